@@ -1,5 +1,7 @@
 package raft
 
+import "github.com/jraft-go/jraft/internal/envelope"
+
 // Message is a message between two members of a group. It may be lost, delayed, duplicated and
 // reordered. The receiver must not change it, because the sender may share its entries with the
 // log.
@@ -10,6 +12,8 @@ type Message struct {
 	To      PeerID
 	Term    Term // the sender's term; in a pre-vote request the term that it would campaign in
 	Body    Body
+	// Envelope is for the receiving member. A transport carries it as it does the body.
+	Envelope envelope.Envelope
 }
 
 // Body is the content of a message. A transport encodes it, but does not interpret it.

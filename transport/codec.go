@@ -64,6 +64,9 @@ const (
 	kindAskMembers           = 14
 	kindMembers              = 15
 
+	// Revision 1.
+	kindExtended = 16 // a binary body of another kind, after its extension
+
 	// kindRequest is the first of the kinds of requests, which are not sent among messages.
 	kindRequest = 64
 )
@@ -73,14 +76,15 @@ const (
 // or no body, [Decode] will refuse the result.
 func Encode(dst []byte, m *raft.Message) []byte {
 	start := len(dst)
-	dst = append(dst, WireVersion, kindOf(m.Body), 0, 0, 0, 0)
+	dst = append(dst, WireVersion, 0, 0, 0, 0, 0)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(m.Term))
 	dst = appendID(dst, m.Cluster)
 	dst = appendID(dst, string(m.Group))
 	dst = appendID(dst, string(m.From))
 	dst = appendID(dst, string(m.To))
-	dst = appendBody(dst, m.Body)
+	dst, kind := appendExtended(dst, m)
 	head := dst[start:]
+	head[kindAt] = kind
 	binary.LittleEndian.PutUint32(head[headAt:], uint32(len(head)))
 	dst = binary.LittleEndian.AppendUint32(dst, raft.Checksum(head))
 	if a, ok := m.Body.(*message.AppendEntries); ok {
@@ -94,7 +98,7 @@ func Encode(dst []byte, m *raft.Message) []byte {
 // EncodedBytes returns how many bytes [Encode] appends at most; for bulk messages it is the exact
 // number.
 func EncodedBytes(m *raft.Message) int {
-	n := minBytes + len(m.Cluster) + len(m.Group) + len(m.From) + len(m.To)
+	n := minBytes + len(m.Cluster) + len(m.Group) + len(m.From) + len(m.To) + extensionBytes(m)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
 		n += appendEntriesBytes
@@ -145,8 +149,7 @@ func Decode(b []byte) (raft.Message, error) {
 	if err != nil {
 		return raft.Message{}, err
 	}
-	m.Body, err = decodeBody(b[kindAt], body, frames, m.Term)
-	if err != nil {
+	if err := decodeExtended(&m, b[kindAt], body, frames); err != nil {
 		return raft.Message{}, fmt.Errorf("message from %s for %s in group %s: %w", m.From, m.To,
 			m.Group, err)
 	}

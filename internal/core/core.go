@@ -40,6 +40,8 @@ type Options struct {
 	// Foreign: members of another Raft library take part, see foreign.go.
 	Foreign   bool
 	CheckPeer func(raft.Peer) error // whether the others can have such a member; nil: any
+	// Revision0 makes the member speak as one of the oldest release does, to simulate upgrades.
+	Revision0 bool
 
 	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
@@ -138,6 +140,7 @@ type Core struct {
 	yielding  yielding
 	blockage  blockage
 
+	speakers     []speaker
 	learnedAddrs []learnedAddr
 	foreignPeers []raft.PeerID // members of another group of the same name
 	refused      []Refused     // the first ones

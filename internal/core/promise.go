@@ -88,7 +88,7 @@ func (c *Core) keepPromises() {
 		if _, ok := p.msg.Body.(*message.RequestVote); ok {
 			c.awaitElection() // the voters' time to answer starts now
 		}
-		c.out.Messages = append(c.out.Messages, p.msg)
+		c.post(p.msg)
 		done++
 	}
 	c.promises = slices.Delete(c.promises, 0, done)

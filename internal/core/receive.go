@@ -15,7 +15,11 @@ import (
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
 	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
-		m.From == c.o.ID || m.From == "" || !c.checkOrigin(&m) {
+		m.From == c.o.ID || m.From == "" {
+		return
+	}
+	c.noteRevision(&m)
+	if !c.checkOrigin(&m) {
 		return
 	}
 	switch b := m.Body.(type) { // these two don't depend on the term

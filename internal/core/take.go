@@ -156,7 +156,7 @@ func (c *Core) sendTerm(to raft.PeerID, term raft.Term, body raft.Body) {
 	if c.sign(body) && !c.incarnationDurable() {
 		return // the other side asks again
 	}
-	c.out.Messages = append(c.out.Messages, raft.Message{
+	c.post(raft.Message{
 		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: term, Body: body,
 	})
 }

@@ -12,6 +12,7 @@ import (
 // package needs an entry here, and one in docs/ARCHITECTURE.md.
 var mayImport = map[string][]string{
 	"raft":                    nil,
+	"internal/envelope":       nil,
 	"internal/vfs":            nil,
 	"internal/invariant":      nil,
 	"internal/logs":           nil, // the logger of who sets none
@@ -133,6 +134,9 @@ func forbidden(f *goFile, p string) string {
 	}
 	if slices.Contains(mayImport[f.dir], ours) || ours == f.dir {
 		return ""
+	}
+	if ours == "internal/envelope" {
+		return "" // a part of raft.Message
 	}
 	if ours == "internal/message" && slices.Contains(mayImport[f.dir], "raft") {
 		return "" // the messages that members exchange

@@ -1,0 +1,100 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Members of different releases work together. Every message says which revision of the protocol
+// its sender understands, and something new is sent or written only when its readers understand it.
+// A peer may go back to an older release at any restart. So only its latest word counts, and only
+// while it keeps talking: a silent peer is addressed in revision 0, which everybody reads.
+
+// speaker is what a peer has last said that it understands.
+type speaker struct {
+	id          raft.PeerID
+	understands envelope.Revision
+	heardAt     time.Duration
+}
+
+// revisionPatience is for how many election timeouts the word of a silent peer holds. A leader that
+// has not heard a majority for one has stepped down.
+const revisionPatience = 2
+
+// revision returns the newest revision that this member understands.
+func (c *Core) revision() envelope.Revision {
+	if c.o.Foreign || c.o.Revision0 {
+		return envelope.Revision0
+	}
+	return envelope.Newest
+}
+
+// speaker returns what a peer has said lately; nil: nothing.
+func (c *Core) speaker(id raft.PeerID) *speaker {
+	for i := range c.speakers {
+		if s := &c.speakers[i]; s.id == id && !c.expired(*s) {
+			return s
+		}
+	}
+	return nil
+}
+
+func (c *Core) expired(s speaker) bool {
+	return c.now-s.heardAt > revisionPatience*c.o.ElectionTimeout
+}
+
+// sharedRevision returns the newest revision that both this member and a peer understand.
+func (c *Core) sharedRevision(id raft.PeerID) envelope.Revision {
+	if id == c.o.ID {
+		return c.revision()
+	}
+	if s := c.speaker(id); s != nil {
+		return min(s.understands, c.revision())
+	}
+	return envelope.Revision0
+}
+
+// understands reports whether a peer may be sent what a revision has added.
+func (c *Core) understands(id raft.PeerID, r envelope.Revision) bool {
+	return c.sharedRevision(id) >= r
+}
+
+// allUnderstand reports whether this member leads, and may append what a revision has added: every
+// peer that is sent the log understands it.
+func (c *Core) allUnderstand(r envelope.Revision) bool {
+	for _, p := range c.peers() {
+		if !c.understands(p.ID, r) {
+			return false
+		}
+	}
+	return c.role == Leader && c.revision() >= r
+}
+
+// noteRevision remembers what the sender of a message understands.
+func (c *Core) noteRevision(m *raft.Message) {
+	switch m.Body.(type) {
+	case *message.Propose, *message.ProposeReply:
+		if m.Envelope.Revision == envelope.Revision0 {
+			return // these have no flags with which to say it
+		}
+	}
+	said := speaker{m.From, m.Envelope.Understands, c.now}
+	if s := c.speaker(m.From); s != nil {
+		*s = said
+		return
+	}
+	// There is room for every member, and for as many that join or leave.
+	if c.speakers = slices.DeleteFunc(c.speakers, c.expired); len(c.speakers) < 2*raft.MaxMembers {
+		c.speakers = append(c.speakers, said)
+	}
+}
+
+// post puts a message into its envelope, and into the output.
+func (c *Core) post(m raft.Message) {
+	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
+	c.out.Messages = append(c.out.Messages, m)
+}

@@ -1,0 +1,166 @@
+package transport
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The extension of a message holds the fields that were added after revision 0: a list of numbers
+// for the envelope, and one for a binary body. A list is a uint8 length and that many bytes of
+// varints. Lists grow at their ends. A reader ignores numbers that it does not know, and takes
+// missing ones for 0.
+//
+// Readers of revision 0 ignore unknown keys, so a map always has the extension, under its first
+// key. They refuse a longer binary body, so that is extended only for a reader that has said that
+// it understands it. Until then flagExtensible says so of the sender.
+const (
+	flagExtensible = 128 // of appends, heartbeats and their replies
+
+	extensionKey = "\xa3ext\xc4" // in msgpack: the key, and the type of its value
+	// extensionRoom is enough for the extension of any message, so that it can be built on the stack.
+	extensionRoom = 160
+)
+
+// envelopeFields lists the fields of the envelope.
+func envelopeFields(f *fields, e *envelope.Envelope) {
+	field(f, &e.Understands)
+	field(f, &e.Revision)
+	field(f, &e.Life)
+	field(f, &e.Incarnation)
+	f.flag(&e.Member)
+}
+
+// bodyFields lists the fields that binary bodies have gained.
+func bodyFields(f *fields, body raft.Body) {
+}
+
+// fields writes a list of numbers, or reads one, so that each list is spelled out once.
+type fields struct {
+	out     [extensionRoom]byte
+	n       int // bytes of out
+	in      []byte
+	reading bool
+	bad     bool
+}
+
+// field writes or reads the next number of a list.
+func field[T ~uint8 | ~uint32 | ~uint64 | ~int64](f *fields, v *T) {
+	if !f.reading {
+		f.n += binary.PutUvarint(f.out[f.n:], uint64(*v))
+		return
+	}
+	if len(f.in) == 0 {
+		return
+	}
+	x, n := binary.Uvarint(f.in)
+	if n <= 0 || uint64(T(x)) != x {
+		f.in, f.bad = nil, true
+		return
+	}
+	*v, f.in = T(x), f.in[n:]
+}
+
+// flag writes or reads the next number of a list as a boolean.
+func (f *fields) flag(v *bool) {
+	n := bitIf(1, *v)
+	if field(f, &n); f.reading {
+		*v = n != 0
+	}
+}
+
+// write returns the extension of a message. It stays in f.
+func (f *fields) write(m *raft.Message) []byte {
+	f.n = 1
+	envelopeFields(f, &m.Envelope)
+	second := f.n
+	f.n++
+	bodyFields(f, m.Body)
+	f.out[0], f.out[second] = byte(second-1), byte(f.n-second-1)
+	return f.out[:f.n]
+}
+
+// hasFlags reports whether bodies of that kind are binary, and begin with flags.
+func hasFlags(kind byte) bool { return kind >= kindAppendEntries && kind <= kindHeartbeatReply }
+
+func isBinary(kind byte) bool {
+	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply
+}
+
+// appendExtended appends the body of a message with as much of its extension as the reader can
+// take, and returns the kind of the result.
+func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
+	var f fields
+	kind, start := kindOf(m.Body), len(dst)
+	if isBinary(kind) && m.Envelope.Revision > envelope.Revision0 {
+		return appendBody(append(append(dst, f.write(m)...), kind), m.Body), kindExtended
+	}
+	dst = appendBody(dst, m.Body)
+	switch {
+	case m.Envelope.Understands == envelope.Revision0 || len(dst) == start:
+	case hasFlags(kind):
+		dst[start] |= flagExtensible
+	case !isBinary(kind):
+		extension := f.write(m)
+		pair := append(make([]byte, 0, extensionRoom), extensionKey...)
+		pair = append(append(pair, byte(len(extension))), extension...)
+		dst[start]++ // the number of keys: no map has more than 14 others
+		dst = slices.Insert(dst, start+1, pair...)
+	}
+	return dst, kind
+}
+
+// extensionBytes returns how many bytes appendExtended adds to the body.
+func extensionBytes(m *raft.Message) int {
+	var f fields
+	switch binaryBody := isBinary(kindOf(m.Body)); {
+	case binaryBody && m.Envelope.Revision > envelope.Revision0:
+		return len(f.write(m)) + 1
+	case !binaryBody && m.Envelope.Understands > envelope.Revision0:
+		return len(extensionKey) + 1 + len(f.write(m))
+	}
+	return 0
+}
+
+// decodeExtended reads what appendExtended wrote into m. The frames are the bytes after the head.
+func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error) {
+	var r reader
+	var ofEnvelope, ofBody []byte
+	switch {
+	case kind == kindExtended:
+		r.b = body
+		ofEnvelope, ofBody = r.list(), r.list()
+		kind = r.uint8()
+		body = r.b
+	case len(body) == 0:
+	case hasFlags(kind) && body[0]&flagExtensible != 0:
+		m.Envelope.Understands = envelope.Revision1 // at least
+	case !isBinary(kind) && bytes.HasPrefix(body[1:], []byte(extensionKey)):
+		r.b = body[1+len(extensionKey):]
+		r.b = r.list()
+		ofEnvelope = r.list()
+	}
+	f := fields{in: ofEnvelope, reading: true, bad: r.bad}
+	envelopeFields(&f, &m.Envelope)
+	if e := &m.Envelope; e.Revision > e.Understands || len(ofEnvelope)+len(ofBody) > 0 &&
+		(e.Understands == envelope.Revision0 || isBinary(kind) && e.Revision == envelope.Revision0) {
+		f.bad = true
+	}
+	if !f.bad {
+		if m.Body, err = decodeBody(kind, body, frames, m.Term); err != nil {
+			return err
+		}
+		f.in = ofBody
+		bodyFields(&f, m.Body)
+	}
+	if f.bad {
+		return corrupt("extension of a message of kind %d is malformed", kind)
+	}
+	return nil
+}
+
+// list reads a uint8 length, and that many bytes.
+func (r *reader) list() []byte { return r.bytes(int(r.uint8())) }
