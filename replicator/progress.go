@@ -39,6 +39,10 @@ type Progress struct {
 	State State
 	Match raft.Index
 	Next  raft.Index
+	// Applied is how far the follower's state machine is, by its last reply to a heartbeat. It falls
+	// when the follower restarts. It is at least 1 if the follower reports it, and 0 if not: earlier
+	// releases and other libraries don't. The core keeps it.
+	Applied raft.Index
 
 	LastReply  time.Duration // when the follower last answered; before that, when this was made
 	HasReplied bool

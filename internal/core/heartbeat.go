@@ -138,6 +138,7 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 		Round: b.Round, Received: c.verified, Match: min(c.verified, c.durableInTerm()),
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
+		Applied: max(c.applied, 1),
 	})
 }
 
@@ -148,6 +149,7 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	}
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
+	p.Applied = b.Applied
 	// A match that is not news is not the answer to a probe, which may still be behind entries.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()

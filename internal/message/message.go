@@ -116,6 +116,9 @@ type HeartbeatReply struct {
 	Lacks bool
 	// Clock tells the follower, and nobody else, when it sent this. See [Freshness].
 	Clock uint64
+	// Applied is the last entry that the follower has applied, and at least 1, which is never a
+	// command. 0: it does not say.
+	Applied raft.Index
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }
