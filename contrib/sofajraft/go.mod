@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/jraft-go/jraft v0.0.0
 	github.com/stretchr/testify v1.12.1
-	google.golang.org/grpc v1.85.0
+	google.golang.org/grpc v1.84.1
 	google.golang.org/protobuf v1.36.12
 )
 
