@@ -2,6 +2,7 @@ package grpctransport
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -53,6 +54,7 @@ type incoming struct {
 
 	msgs         []raft.Message
 	bytes        int
+	unknown      int   // intact messages of a later release, which are not in msgs
 	malformed    int   // messages that did not decode, and are not in msgs
 	malformedErr error // the last one's
 }
@@ -195,7 +197,8 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return fmt.Errorf("%w: frame of %d bytes ends inside a length", raft.ErrCorrupt, data.Len())
 		}
-		if first := len(f.msgs)+f.malformed == 0; !first && data.Len() > frameHeadBytes+frameBytes {
+		if first := r.Remaining() == data.Len()-frameHeadBytes-lengthBytes; !first &&
+			data.Len() > frameHeadBytes+frameBytes {
 			return fmt.Errorf("%w: frame of %d bytes has several messages", raft.ErrCorrupt, data.Len())
 		}
 		n := int64(binary.LittleEndian.Uint32(head[:]))
@@ -208,6 +211,10 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 			return fmt.Errorf("%w: frame of %d bytes: %w", raft.ErrCorrupt, data.Len(), err)
 		}
 		m, err := transport.Decode(b)
+		if errors.Is(err, transport.ErrUnknownKind) {
+			f.unknown++
+			continue
+		}
 		if err != nil {
 			f.malformed++
 			f.malformedErr = err

@@ -1,13 +1,16 @@
 package grpctransport
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/mem"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // rawFrame is a frame of any bytes.
@@ -43,4 +46,24 @@ func FuzzFrame(f *testing.F) {
 			require.LessOrEqual(t, len(in.msgs)*lengthBytes, len(b))
 		}
 	})
+}
+
+func TestUnknownKindsNeverEndAStream(t *testing.T) {
+	known := transport.Encode(nil, &heartbeat(1)[0])
+	later := bytes.Clone(known)
+	later[1] = 63 // the last kind that a message can have
+	binary.LittleEndian.PutUint32(later[len(later)-4:], raft.Checksum(later[:len(later)-4]))
+	frame := slices.Concat([]byte{frameVersion, 0}, bytes.Repeat(prefixed(later), 1000),
+		prefixed(known))
+
+	var logs log
+	b := open(t, local, logs.logger())
+	in := member(t, b, "c", "B")
+	stream := dialRaw(t, b.Addr(), newHello("c", "later:1"))
+	for range 2 {
+		require.NoError(t, stream.SendMsg(rawFrame(frame)))
+	}
+	until(t, func() bool { return b.Stats().Peers["later:1"].Refused == 2000 }, "they are counted")
+	require.Len(t, in.Messages(), 2)
+	require.Zero(t, logs.count("refused a message"), "an upgrade is no reason for a warning")
 }

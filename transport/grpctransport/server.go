@@ -171,7 +171,7 @@ func (in *inbound) receive() error {
 	defer func() { in.onEnd(finished) }()
 	for {
 		clear(f.msgs)
-		f.msgs, f.malformed = f.msgs[:0], 0
+		f.msgs, f.unknown, f.malformed = f.msgs[:0], 0, 0
 		err := in.stream.RecvMsg(&f)
 		if errors.Is(err, io.EOF) {
 			finished = true
@@ -213,7 +213,7 @@ func (in *inbound) deliver(f *incoming) {
 	misaddressed := in.t.registry.Deliver(msgs)
 	in.counters.received.Add(uint64(len(msgs) - misaddressed))
 	in.counters.receivedBytes.Add(uint64(f.bytes))
-	in.counters.refused.Add(uint64(refused + misaddressed))
+	in.counters.refused.Add(uint64(refused + misaddressed + f.unknown))
 	if refused > 0 && !in.warned {
 		in.warned = true
 		in.t.o.logger.Warn("grpctransport: refused a message; further ones on this stream are counted "+

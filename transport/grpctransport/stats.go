@@ -39,8 +39,8 @@ type PeerStats struct {
 	Dropped uint64
 	// TooLarge is how many of Dropped were larger than [WithMaxMessageBytes].
 	TooLarge uint64
-	// Refused messages were received but malformed, from a sender that the certificate does not name,
-	// or for a member that this process does not run.
+	// Refused messages were received but malformed, of a kind that only a later release knows, from a
+	// sender that the certificate does not name, or for a member that this process does not run.
 	Refused uint64
 	// Failures counts failed attempts to connect, and streams that broke.
 	Failures uint64
