@@ -25,7 +25,7 @@ type registration struct {
 	member  Member
 	handler Handler
 
-	// Receive and StreamBroken are called with mu held for reading, and ended is set with it held for
+	// Receive and the watchers are called with mu held for reading, and ended is set with it held for
 	// writing. So when end has the lock, no call is in progress, and none will begin.
 	mu    sync.RWMutex
 	ended bool
@@ -159,7 +159,16 @@ func (r *Registry) deliver(to Member, msgs []raft.Message) bool {
 func receiverOf(m *raft.Message) Member { return Member{m.Cluster, m.Group, m.To} }
 
 // StreamBroken calls every handler that is a [BreakWatcher].
-func (r *Registry) StreamBroken(from raft.PeerID) {
+func (r *Registry) StreamBroken(from raft.PeerID) { notify(r, BreakWatcher.StreamBroken, from) }
+
+// StreamReset calls every handler that is a [ResetWatcher].
+func (r *Registry) StreamReset(from raft.PeerID) { notify(r, ResetWatcher.StreamReset, from) }
+
+// Delivering calls every handler that is a [ProgressWatcher].
+func (r *Registry) Delivering(to raft.PeerID) { notify(r, ProgressWatcher.Delivering, to) }
+
+// notify calls a method of every handler that implements the optional interface W.
+func notify[W any](r *Registry, method func(W, raft.PeerID), peer raft.PeerID) {
 	r.mu.RLock()
 	all := make([]*registration, 0, len(r.members))
 	for _, reg := range r.members {
@@ -167,10 +176,10 @@ func (r *Registry) StreamBroken(from raft.PeerID) {
 	}
 	r.mu.RUnlock()
 	for _, reg := range all {
-		if w, ok := reg.handler.(BreakWatcher); ok {
+		if w, ok := reg.handler.(W); ok {
 			reg.mu.RLock()
 			if !reg.ended {
-				w.StreamBroken(from)
+				method(w, peer)
 			}
 			reg.mu.RUnlock()
 		}

@@ -62,7 +62,8 @@ type Member struct {
 	ID      raft.PeerID
 }
 
-// Handler receives the messages for one member. It may also implement [Server] and [BreakWatcher].
+// Handler receives the messages for one member. It may also implement [Server], [BreakWatcher],
+// [ResetWatcher] and [ProgressWatcher].
 //
 // Receive must not block. It may keep the messages, but not the slice, and is called concurrently.
 // The messages decoded without error, and their cluster, group and receiver are the member's own;
@@ -110,8 +111,25 @@ type Foreign interface {
 
 // BreakWatcher is an optional interface of a [Handler]. The transport calls StreamBroken when the
 // connection that carried a peer's control messages has ended and no other has taken its place. The
-// peer's process may be gone, or may connect again at once. The peer need not be a member of the
+// member then suspects that the peer's process is gone. So a transport should first try a new
+// connection, and not call StreamBroken if the peer answers. The peer need not be a member of the
 // handler's group. StreamBroken must not block.
 type BreakWatcher interface {
 	StreamBroken(from raft.PeerID)
+}
+
+// ResetWatcher is an optional interface of a [Handler]. The transport calls StreamReset when the
+// connection that carried a peer's control messages has ended, before it tries a new one. It
+// explains why the peer is silent for some round trips. If the peer does not answer, a
+// [BreakWatcher] learns that next. StreamReset must not block.
+type ResetWatcher interface {
+	StreamReset(from raft.PeerID)
+}
+
+// ProgressWatcher is an optional interface of a [Handler]. The transport calls Delivering a few
+// times a second while a peer receives more and more of a large message. So a member can tell a
+// slow link from one that carries no entries. The peer need not be a member of the handler's group.
+// Delivering must not block.
+type ProgressWatcher interface {
+	Delivering(to raft.PeerID)
 }
