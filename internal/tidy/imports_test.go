@@ -16,6 +16,7 @@ var mayImport = map[string][]string{
 	"internal/vfs":            nil,
 	"internal/invariant":      nil,
 	"internal/logs":           nil, // the logger of who sets none
+	"internal/netproxy":       nil,
 	"internal/tidy":           nil,
 	"internal/message":        {"raft"},
 	"internal/apply":          {"raft", "fsm"},
@@ -23,7 +24,6 @@ var mayImport = map[string][]string{
 	"replicator":              {"raft"},
 	"fsm":                     {"raft"},
 	"transport":               {"raft"},
-	"transport/grpctransport": {"raft", "transport", "internal/logs"},
 	"transport/transporttest": {"raft", "transport"},
 	"logmanager":              {"raft", "internal/vfs", "internal/invariant"},
 	"logmanager/boltlog":      {"raft", "logmanager"},
@@ -32,6 +32,11 @@ var mayImport = map[string][]string{
 	"internal/core": {
 		"raft", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
+	"transport/grpctransport": {
+		"raft", "transport", "internal/logs",
+		"node", "fsm", "internal/netproxy", // only in tests
+	},
+	"test/chaos": {"raft", "node", "fsm", "transport/grpctransport", "internal/netproxy"},
 	// what a member decides beside the protocol
 	"internal/member": {
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
