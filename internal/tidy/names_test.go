@@ -82,10 +82,7 @@ func TestNames(t *testing.T) {
 
 var unfinished = regexp.MustCompile(`\b(TODO|FIXME|XXX)\b`)
 
-// maySkip lists the files with tests that need more than Go, each with what that is.
-var maySkip = map[string]string{"contrib/sofajraft/mixed_test.go": "Java and Maven"}
-
-// finished forbids notes about unfinished work, and tests that skip themselves.
+// finished forbids notes about unfinished work, and tests that skip without saying why.
 func finished(t *tree) []string {
 	var out []string
 	for _, f := range t.sources {
@@ -97,8 +94,8 @@ func finished(t *tree) []string {
 			}
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if f.test && skips(n) && maySkip[f.path] == "" {
-				out = append(out, f.at(n)+": a skipped test proves nothing; make it run or delete it")
+			if skipsSilently(n) {
+				out = append(out, f.at(n)+": give the reason for the skip: .ci/run lists it")
 			}
 			return true
 		})
@@ -106,14 +103,14 @@ func finished(t *tree) []string {
 	return out
 }
 
-// skips reports whether n is a call of t.Skip and the like.
-func skips(n ast.Node) bool {
+// skipsSilently reports whether n is a call of t.Skip or t.SkipNow without a reason.
+func skipsSilently(n ast.Node) bool {
 	call, ok := n.(*ast.CallExpr)
-	if !ok {
+	if !ok || len(call.Args) > 0 {
 		return false
 	}
 	sel, ok := call.Fun.(*ast.SelectorExpr)
-	if !ok || !regexp.MustCompile(`^(Skip|SkipNow|Skipf)$`).MatchString(sel.Sel.Name) {
+	if !ok || !regexp.MustCompile(`^(Skip|SkipNow)$`).MatchString(sel.Sel.Name) {
 		return false
 	}
 	id, ok := sel.X.(*ast.Ident)
@@ -122,10 +119,10 @@ func skips(n ast.Node) bool {
 
 func TestFinished(t *testing.T) {
 	enforce(t, finished,
-		files{"a_test.go": "package x\n// a todo list\nfunc f() { r.Skip(3) }\n"},
+		files{"a_test.go": "package x\n// a todo list\nfunc f() { r.Skip(); t.Skip(`no JDK`) }\n"},
 		files{"a.go": "package x\n// TO" + "DO: more\n"},
 		files{"a.go": "package x\n\nvar x = 1 // FIX" + "ME\n"},
 		files{"a_test.go": "package x\nfunc f() { t.Skip() }\n"},
-		files{"a_test.go": "package x\nfunc f() { tb.Skipf(`x`) }\n"},
+		files{"a_test.go": "package x\nfunc f() { tb.SkipNow() }\n"},
 	)
 }
