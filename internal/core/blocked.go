@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -19,14 +18,6 @@ import (
 // docs/decisions/0009-a-blocked-leader-makes-way.md.
 
 const (
-	// blockedAfter is how many election timeouts a leader with entries to commit or apply may go
-	// without any progress before it counts as blocked.
-	blockedAfter = 5
-	// invitedAfter is the same for the first entry of a leader that was asked to take over: its
-	// predecessor made progress, and can lead again.
-	invitedAfter = 2
-	// maxDoublings bounds how often that time is doubled, see adjustPatience.
-	maxDoublings = 6
 	// slowestLink is the bandwidth in bytes a second that a link is assumed to have at least. A leader
 	// is given the time that its entries in flight need on such a link, so that one large entry does
 	// not depose one leader after the other.
@@ -35,9 +26,9 @@ const (
 
 // blockage is what a member remembers of a leadership that it lost because it was blocked.
 type blockage struct {
-	lost      bool       // it was blocked when its last leadership ended
-	commit    raft.Index // the commit index at that time
-	doublings uint       // how often the time until it is blocked is doubled
+	lost     bool       // it was blocked when its last leadership ended
+	commit   raft.Index // the commit index at that time
+	patience backoff    // of the time until it is blocked
 }
 
 // Why a leader is blocked.
@@ -54,11 +45,11 @@ func (c *Core) blockedBy() error {
 	if l == nil {
 		return nil
 	}
-	patience := blockedAfter * c.o.ElectionTimeout
+	patience := c.times.blocked
 	if c.invited && l.committedAt == 0 {
-		patience = invitedAfter * c.o.ElectionTimeout
+		patience = c.times.blockedInvited
 	}
-	patience <<= c.blockage.doublings
+	patience = c.blockage.patience.scale(patience)
 	switch {
 	case c.stalled(patience):
 		return errDiskStalled
@@ -80,17 +71,10 @@ func (c *Core) blockedBy() error {
 
 func (c *Core) blocked() bool { return c.blockedBy() != nil }
 
-// applyStalled reports whether the state machine has had work for d, and made no progress.
-func (c *Core) applyStalled(d time.Duration) bool {
-	return c.applied < c.dispatched && c.now-c.appliedAt >= d
-}
-
 // rememberBlockage notes, when this member's leadership ends, whether it was blocked.
 func (c *Core) rememberBlockage(blocked bool) {
 	c.blockage.lost, c.blockage.commit = blocked, c.box.Commit()
-	if blocked {
-		c.leaderless.passes = 1
-	}
+	c.leaderless.wasBlocked = blocked
 }
 
 // adjustPatience is called when this member leads again. If its last leadership ended because it
@@ -99,46 +83,14 @@ func (c *Core) rememberBlockage(blocked bool) {
 func (c *Core) adjustPatience() {
 	b := &c.blockage
 	if c.likelyBlocked() {
-		b.doublings = min(b.doublings+1, maxDoublings)
+		b.patience.fail()
 		return
 	}
-	b.doublings = 0
+	b.patience = backoff{}
 }
 
 // likelyBlocked reports whether this member was blocked when its last leadership ended, and has
 // seen no progress since.
 func (c *Core) likelyBlocked() bool {
 	return c.blockage.lost && c.blockage.commit == c.box.Commit()
-}
-
-// noteLeaderBlocked learns from a heartbeat whether the leader is blocked. Followers take turns to
-// ask for pre-votes, as they do when the stream from the leader breaks. One that was blocked itself
-// lets all others try first: two such members must not depose each other while a third could serve.
-func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
-	s := &c.suspect
-	if blocked {
-		s.released = max(s.released, round)
-	}
-	if s.blocked == blocked {
-		return
-	}
-	invariant.Check(c.role == Follower, "only a follower hears a leader", uint64(c.role))
-	*s = suspicion{blocked: blocked, released: s.released}
-	if blocked && c.electable() {
-		s.askAt = c.now + c.turn() + 1
-		if c.likelyBlocked() {
-			s.askAt += c.o.ElectionTimeout
-		}
-	}
-}
-
-// offerToLead asks for pre-votes because the leader is blocked, once in an election timeout. It
-// asks only if this member would do better: its disk answers, and its state machine has applied
-// what is committed.
-func (c *Core) offerToLead() {
-	c.suspect.askAt = c.now + c.o.ElectionTimeout + c.turn()
-	if !c.stalled(c.o.HeartbeatInterval) && c.applied == c.box.Commit() {
-		c.suspect.asked++
-		c.requestPreVotes()
-	}
 }

@@ -125,7 +125,7 @@ func TestBlockedLeadersMakeWayForOthers(t *testing.T) {
 		b, ok := m.Body.(*message.AppendEntries)
 		return ok && len(b.Entries) > 0 && m.From <= "b" && m.To > "b"
 	}
-	c.use(3 * blockedAfter * testElection)
+	c.use(3 * c.member("a").times.blocked)
 	share, changes := c.use(100 * testElection)
 	require.Greater(t, share, 0.99)
 	require.Zero(t, changes)

@@ -306,7 +306,7 @@ func (c *cluster) elect(id raft.PeerID) *member {
 			return m
 		}
 		c.now += testElection
-		m.Tick(max(c.now, m.electionAt))
+		m.Tick(max(c.now, m.electionAt()))
 		c.now = max(c.now, m.now)
 		c.settle()
 	}

@@ -95,7 +95,10 @@ type Core struct {
 	// term's leader. A commit index from the leader is believed only up to here (§5.3).
 	verified raft.Index
 
-	electionAt     time.Duration    // when to campaign, unless a leader is heard before
+	times          times
+	detector       detector // of the leader's failure, while another member leads
+	candidacy      candidacy
+	horizon        horizon
 	ballot         ballotbox.Ballot // of the current round of votes or pre-votes
 	previousBallot ballotbox.Ballot // of the round of pre-votes before it
 	founding       founding
@@ -199,24 +202,14 @@ func New(
 	c.verified = c.box.Commit()
 	c.wasMember = o.wasMember(&s, snapshot)
 	c.founding = c.newFounding()
-	c.electionAt = now + c.firstTurn()
-	if o.Foreign {
-		c.awaitElection()
-		if c.lacksState() {
-			return nil, errForeignLost(snapshot.Last.Index, tail.First())
-		}
+	if o.Foreign && c.lacksState() {
+		return nil, errForeignLost(snapshot.Last.Index, tail.First())
 	}
-	if c.alone() {
-		if c.lacksState() {
-			return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
-		}
-		c.electionAt = now // nobody else could lead, so there is nothing to wait for
-		if !c.configuration().Founded() {
-			// The group may have more members by now: this one may have begun it alone, and then lost its
-			// disk. The present leader gets the time to say so.
-			c.electionAt += min(o.ElectionTimeout, time.Second)
-		}
+	if c.alone() && c.lacksState() {
+		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
+	c.times, c.horizon = newTimes(&o), horizon{next: tail.Last().Index}
+	c.electAfter(c.firstTurn())
 	c.seen = c.situation()
 	return c, nil
 }
@@ -226,6 +219,7 @@ func (c *Core) term() raft.Term { return c.tail.HardState().Term }
 func (c *Core) advance(now time.Duration) {
 	invariant.Check(now >= c.now, "time never goes back", uint64(now), uint64(c.now))
 	c.now = now
+	c.moveHorizon()
 }
 
 // configuration returns the one in force: the newest in the log, committed or not (§6).
@@ -257,11 +251,8 @@ func (c *Core) Tick(now time.Duration) {
 	c.advance(now)
 	if c.role == Leader {
 		c.tickLeader()
-	} else if c.now >= c.electionAt {
-		c.electionDue()
-	}
-	if c.suspect.askAt != 0 && c.now >= c.suspect.askAt {
-		c.checkLeader()
+	} else {
+		c.tickElection()
 	}
 	c.repeatForwards()
 	c.settleHandovers()
@@ -269,7 +260,7 @@ func (c *Core) Tick(now time.Duration) {
 
 // NextDeadline returns when the next Tick is needed.
 func (c *Core) NextDeadline() time.Duration {
-	at := c.electionAt
+	at := c.electionDeadline()
 	if l := c.leading; l != nil {
 		at = min(l.heartbeatAt, l.checkAt)
 		if l.commitUnannounced {
@@ -278,9 +269,6 @@ func (c *Core) NextDeadline() time.Duration {
 		if l.transfer.until != 0 {
 			at = min(at, l.transfer.until)
 		}
-	}
-	if c.suspect.askAt != 0 {
-		at = min(at, c.suspect.askAt)
 	}
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)

@@ -216,7 +216,7 @@ func TestPreVoteChangesNothing(t *testing.T) {
 		Body: &message.RequestVote{Pre: true, Last: raft.LogID{Index: 1}},
 	})
 	require.Equal(t, before.tail.HardState(), b.tail.HardState())
-	require.Equal(t, before.electionAt, b.electionAt)
+	require.Equal(t, before.electionAt(), b.electionAt())
 	require.Equal(t, before.role, b.role)
 	b.pump()
 	require.True(t, c.inFlight[0].Body.(*message.RequestVoteReply).Granted)

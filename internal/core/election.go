@@ -2,13 +2,37 @@ package core
 
 import (
 	"errors"
-	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
+
+// An election has four steps.
+//
+// 1. A member gets a reason to lead (candidacy.go). It has one reason at a time, and one timer.
+//
+//	reason           arises when                     first asks       asks if (fitness.go)
+//	noLeader         it starts, or loses its leader  after deference  it is electable
+//	leaderSuspected  detector.go suspects a death    in its turn      it is not stalled
+//	leaderBlocked    a heartbeat says so             in its turn      it is up to date
+//	leaderInvites    TimeoutNow arrives              at once          it is not stalled
+//
+// Turns and deference (turns.go) let the best member ask first: the fit before the handicapped,
+// then by priority. They only delay, so the group gets a leader whichever members are down.
+//
+// 2. It asks for pre-votes, which changes nothing anywhere. If it has a leader it keeps following,
+// so a false alarm costs a few messages. A voter refuses if its own log is longer, if its disk is
+// stalled, if it has promised a lease (lease.go), or if it hears a leader that wants no successor.
+//
+// 3. With a quorum of pre-votes it campaigns: it raises its term, votes for itself, and asks for
+// votes once that is durable. A voter gives one vote in a term, and answers once that is durable.
+//
+// 4. With a quorum of votes it leads (role.go).
+//
+// Only steps 3 and 4 matter for safety, and they are those of the paper (§5.2, §5.4.1). Step 2
+// gives stability: no term rises while a majority hears a leader that wants to stay. Step 1 gives
+// speed, and may be wrong at any time. Its durations are in times.go.
 
 // Why leadership ended.
 var (
@@ -17,102 +41,24 @@ var (
 	errRemoved    = errors.New("this member is no longer a voter")
 )
 
-// leaderless is what has happened since this member last got a heartbeat, or led.
-type leaderless struct {
-	deferrals int  // elections left to others
-	passes    int  // elections to leave to others, because this member led and was blocked
-	splitVote bool // a rival candidate was met
-	outdated  bool // a candidate was met whose log is behind
-	removed   bool // a voter said that this member was removed
-	// candidateBlockedAt is since when this member, which may not lead, has kept another from being
-	// elected; 0: it has not.
-	candidateBlockedAt time.Duration
-}
-
-// removedPause is how many times longer a member waits between pre-votes once a voter has told it
-// that it was removed. It keeps asking, because the voter may be behind; a pre-vote disturbs
-// nobody.
-const removedPause = 10
-
-// awaitElection draws a new time to campaign: between one and two election timeouts from now
-// (§5.2).
-func (c *Core) awaitElection() {
-	timeout := c.o.ElectionTimeout
-	if c.leaderless.removed {
-		timeout *= removedPause
-	}
-	c.electionAt = c.now + timeout + time.Duration(c.rand.Int64N(int64(timeout)))
-}
-
-// firstTurn returns how long a member waits after its start before it asks for pre-votes: hardly at
-// all, so that a group that was down elects a leader as soon as a majority is up. If there is a
-// leader, the others refuse.
-func (c *Core) firstTurn() time.Duration {
-	return time.Duration(c.rand.Int64N(int64(c.o.ElectionTimeout/suspectStep) + 1))
-}
-
-// electionDue is called when no leader was heard for long enough.
-func (c *Core) electionDue() {
-	if c.now < c.promised.until {
-		c.electionAt = c.promised.until + c.turn() + 1
-		return
-	}
-	campaigns := c.electable()
-	if campaigns && c.tail.Seq() > c.tail.WrittenSeq() {
-		// A candidacy starts with a write, so a member whose disk is busy can't win one now. To ask for
-		// pre-votes again would cancel the very candidacy that waits for the disk.
-		c.electionAt = c.now + c.o.HeartbeatInterval
-		return
-	}
-	if campaigns && c.leaderless.deferrals < c.deferralsDue() {
-		c.leaderless.deferrals++
-		campaigns = false
-	}
-	if !campaigns {
-		c.askToBeUnblocked()
-		c.setRole(Follower, "", nil)
-		c.awaitElection()
-		return
-	}
-	if c.role == PreCandidate && !c.configuration().Founded() {
-		switch {
-		case !c.ballot.Won(c.configuration()): // the other voters get their time once a majority agrees
-			c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())
-		case c.silenceConsents():
-			c.campaign(false, 0)
-			return
-		}
-	}
-	c.askPreVotes()
-}
-
-// askPreVotes asks whether a candidacy would succeed, without raising the term (thesis §9.6). So a
-// member that was cut off can't disturb the others when it comes back.
-func (c *Core) askPreVotes() {
-	if c.role != PreCandidate {
-		c.ballot.Reset()
-	}
-	c.ballot, c.previousBallot = c.previousBallot, c.ballot
-	c.setRole(PreCandidate, "", nil)
-	c.awaitElection()
-	c.requestPreVotes()
-}
-
+// requestPreVotes asks whether a campaign would succeed, without raising the term (thesis §9.6).
 func (c *Core) requestPreVotes() {
-	invariant.Check(c.role == PreCandidate || c.role == Follower && c.suspect.active(),
-		"a follower asks for pre-votes only if it suspects its leader", uint64(c.role))
+	k := &c.candidacy
+	invariant.Check(c.role == PreCandidate || c.follows() && k.reason != noReason,
+		"a follower asks for pre-votes only for a reason", uint64(c.role))
+	k.asking = true
 	c.ballot.Reset()
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
 		c.sendTerm(id, c.term()+1, &message.RequestVote{
-			Pre: true, Transfer: c.suspect.wantedByLeader(), Released: c.suspect.released,
+			Pre: true, Transfer: k.wantedByLeader(), Released: k.released,
 			Last: c.tail.Last(), Addr: addr,
 		})
 	})
 	c.recordVote(c.self(), true)
 }
 
-// campaign starts a candidacy (§5.2). The requests for votes leave, and the member's own vote
+// campaign stands for election (§5.2). The requests for votes leave, and the member's own vote
 // counts, once the new term and the vote are durable. All writes are one ordered stream, so by then
 // the log that the requests describe is durable, too.
 //
@@ -147,38 +93,6 @@ func (c *Core) eachVoter(f func(raft.PeerID)) {
 	}
 }
 
-// founding is about the very first election of a group. All voters should agree to it: one that is
-// silent may have the log of an earlier life of the group, and be about to say so. A majority is
-// enough after a while, but not once a voter has refused. Then that voter, or another directory in
-// its place, must agree: it may only be restarting.
-type founding struct {
-	majorityAt time.Duration // when a majority may elect the leader
-	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
-}
-
-// foundingPatience is how many election timeouts the first election waits for every voter once a
-// majority agrees.
-const foundingPatience = 4
-
-func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
-
-// consentDue returns when a majority may elect the first leader if it agrees from now on.
-func (c *Core) consentDue() time.Duration { return c.now + foundingPatience*c.o.ElectionTimeout }
-
-// silenceConsents reports whether a majority may elect the first leader without the silent voters.
-func (c *Core) silenceConsents() bool {
-	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
-}
-
-// won reports whether the votes of the current round suffice. In a group's first election, a round
-// of pre-votes without an answer of every voter does not: electionDue decides when that round is
-// over.
-func (c *Core) won() bool {
-	conf := c.configuration()
-	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
-		c.role != PreCandidate && c.silenceConsents())
-}
-
 // recordVote counts one answer of the current round.
 func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	c.ballot.Record(voter, granted)
@@ -187,17 +101,7 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	}
 	switch c.role {
 	case Follower:
-		wanted, released := c.suspect.wantedByLeader(), c.suspect.released
-		invited := c.suspect.invitedAt != 0 && !c.suspect.blocked
-		if c.awaitsConsent() || c.promisedVote(c.term()+1, released) {
-			return
-		}
-		if c.suspect.blocked { // leadership must not go straight back to the blocked leader
-			c.yielding.to, c.yielding.ledAt = c.leader, c.now
-		}
-		c.setRole(PreCandidate, "", nil)
-		c.campaign(wanted, released)
-		c.invited = invited
+		c.challengeLeader()
 	case PreCandidate:
 		c.campaign(false, 0)
 	case Candidate:
@@ -205,6 +109,21 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 			c.becomeLeader()
 		}
 	}
+}
+
+// challengeLeader ends the term of the leader that this member follows: a quorum would elect it.
+func (c *Core) challengeLeader() {
+	k := c.candidacy
+	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
+	if unconfirmed || c.promisedVote(c.term()+1, k.released) {
+		return
+	}
+	if k.reason == leaderBlocked { // leadership must not go straight back
+		c.yielding.to, c.yielding.ledAt = c.leader, c.now
+	}
+	c.setRole(PreCandidate, "", nil)
+	c.campaign(k.wantedByLeader(), k.released)
+	c.invited = k.reason == leaderInvites
 }
 
 // onRequestVote answers a candidate (§5.2, §5.4.1), or a member that asks for a pre-vote. Whether
@@ -277,22 +196,12 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 			l.transfer.agreed = true
 		}
 	case b.Last.Less(c.tail.Last()):
-		c.noteBlockedCandidate(m.From)
+		c.noteRefusedCandidate(m.From)
 		c.outdoCandidate()
 	}
 	c.send(m.From, &message.RequestVoteReply{
 		Pre: true, Granted: granted, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,
 	})
-}
-
-// outdoCandidate brings this member's candidacy forward when one that has just arrived can't win.
-// It does so once until a leader is heard; then chance decides, as in any election.
-func (c *Core) outdoCandidate() {
-	if (c.role == Follower || c.role == PreCandidate) && c.leader == "" && !c.leaderless.outdated &&
-		!c.o.Foreign {
-		c.leaderless.outdated = true
-		c.electionAt = min(c.electionAt, c.now+c.turn()+1)
-	}
 }
 
 // outdated reports whether a candidate's log is behind this member's (§5.4.1).
@@ -309,15 +218,18 @@ func (c *Core) protectsLeader(candidate raft.PeerID, b *message.RequestVote) boo
 }
 
 // hearsLeader reports whether a leader is alive and well as far as this member knows: it was heard
-// lately, the stream from it holds, and it is not blocked.
+// lately, is not suspected, and is not blocked.
 func (c *Core) hearsLeader() bool {
-	return !c.suspect.broken && !c.suspect.blocked && !c.blocked() && c.heardLately()
+	if c.role == Leader {
+		return !c.blocked()
+	}
+	return c.heardLately() && c.detector.verdict == trusted && c.candidacy.reason != leaderBlocked
 }
 
 // heardLately reports whether this member heard a leader within one election timeout, or leads
 // itself (a leader that loses its quorum steps down within that time).
 func (c *Core) heardLately() bool {
-	return c.role == Leader || (c.leader != "" && c.now-c.heardAt < c.o.ElectionTimeout)
+	return c.role == Leader || (c.leader != "" && c.now-c.detector.heardAt < c.o.ElectionTimeout)
 }
 
 // hasRemoved reports whether the peer is no longer in the committed configuration, and has no entry
@@ -336,14 +248,8 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
-	asking := c.role == PreCandidate || c.suspect.asked > 0
-	if c.role == PreCandidate && b.Pre && b.Asked == c.term()+1 && !c.configuration().Founded() {
-		f := &c.founding
-		f.objectors = slices.DeleteFunc(f.objectors, func(id raft.PeerID) bool { return id == from })
-		if !b.Granted { // it has a longer log than a new group has, or hears a leader
-			f.objectors = append(f.objectors, from)
-		}
-	}
+	asking := c.role == PreCandidate || c.follows() && c.candidacy.asking
+	c.noteFoundingAnswer(from, b)
 	switch {
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
 		c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
@@ -356,10 +262,11 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
-	case from == c.leader && !b.Granted && !c.suspect.blocked:
-		c.suspect = suspicion{} // the leader itself says that it still leads
+	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
+		c.detector.acquit() // the leader itself says that it still leads
+		c.dropCandidacy()
 	default:
-		c.suspect.consent = c.suspect.consent || from == c.leader && b.Granted
+		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted
 		c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
 	}
 }

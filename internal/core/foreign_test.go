@@ -72,8 +72,8 @@ func TestForeignLeaderMayBeUnknown(t *testing.T) {
 func TestForeignLeaderGetsTimeToBeHeard(t *testing.T) {
 	c := foreignCluster(t, "a", "b", "c")
 	b := c.member("b")
-	require.GreaterOrEqual(t, b.electionAt, testElection)
+	require.GreaterOrEqual(t, b.electionAt(), testElection)
 	b.Receive(c.now, raft.Message{Cluster: b.o.Cluster, Group: b.o.Group, From: "a", To: "b", Term: 1,
 		Body: &message.RequestVote{Pre: true}}) // it can't win, but that does not hurry this member
-	require.GreaterOrEqual(t, b.electionAt, testElection)
+	require.GreaterOrEqual(t, b.electionAt(), testElection)
 }

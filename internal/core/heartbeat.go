@@ -89,10 +89,6 @@ func (c *Core) lastQuorumAt() time.Duration {
 }
 
 // acceptLeader notes a message of this term's leader. See authorize for a second one.
-//
-// Entries that come now and then are no sign that the leader is well. If its heartbeats are lost,
-// this member is not told that the leader is blocked, and may be the only one that can replace it.
-// So what it knows from elections that were due is kept until a heartbeat arrives.
 func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
 	if c.role != Follower || c.leader != leader {
@@ -104,17 +100,7 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
 		c.termSeq = c.tail.Seq()
 	}
-	c.heardAt = c.now
-	c.leaderless.removed = false // a leader writes to members only
-	if !entries {
-		blockedSince := c.leaderless.candidateBlockedAt
-		c.leaderless = leaderless{}
-		if c.suspect.blocked { // the group still needs a new leader
-			c.leaderless.candidateBlockedAt = blockedSince
-		}
-	}
-	c.trustLeader()
-	c.awaitElection()
+	c.hearLeader(entries)
 }
 
 // onHeartbeat answers the leader at once, whatever the disk does. The answer says that this member

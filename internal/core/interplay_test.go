@@ -175,7 +175,7 @@ func TestRefusalCanBeWithdrawn(t *testing.T) {
 	}
 	a.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "b", To: "a", Term: a.term(),
 		Body: &message.RequestVoteReply{Pre: true, Asked: a.term() + 1, Incarnation: 5}})
-	c.member("b").electionAt = 1000 * testElection
+	c.member("b").candidacy.at = 1000 * testElection
 	c.pass(3 * foundingPatience * testElection)
 	require.Equal(t, Leader, a.role)
 }

@@ -20,7 +20,7 @@ import (
 //
 // It does not lead, because it could neither answer reads nor offer a snapshot to a follower that
 // needs one. But its log may be the longest, and its vote needed. Then it leads until another voter
-// is up to date, takes no commands, and hands over (see noteBlockedCandidate).
+// is up to date, takes no commands, and hands over (see noteRefusedCandidate).
 
 // saveAgainAfter is how many election timeouts must pass before a follower may cause another
 // snapshot.

@@ -114,7 +114,7 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 		t.releasedAt = c.now
 		c.releaseLease()
 	}
-	return c.now-t.releasedAt < c.o.ElectionTimeout/2
+	return c.now-t.releasedAt < c.times.endOfWork
 }
 
 // releaseLease gives up the lease, and returns the round up to which followers are released.

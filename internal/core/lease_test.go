@@ -81,7 +81,7 @@ func TestPromiseOutlivesARestart(t *testing.T) {
 	b.restart()
 	d.restart()
 	b.setRole(PreCandidate, "", nil)
-	b.electionAt = c.now // as impatient as it can be
+	b.candidacy.at = c.now // as impatient as it can be
 	for c.now < end {
 		require.NotEqual(t, Leader, b.role)
 		require.NotEqual(t, Leader, d.role)
@@ -166,7 +166,7 @@ func TestLateTransferDoesNotBreakTheLease(t *testing.T) {
 	c.lose = func(m *raft.Message) bool { return m.To == "a" || m.From == "a" }
 	b := c.member("b")
 	b.Receive(c.now, late[len(late)-1])
-	b.suspect.consent = true // an equally late reply of the leader
+	b.candidacy.confirmed = true // an equally late reply of the leader
 	for c.now < a.leaseEnd() {
 		c.passBy(testElection/100, testElection/100)
 		require.NotEqual(t, Leader, b.role)

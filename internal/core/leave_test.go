@@ -231,13 +231,13 @@ func TestLateNewsOfARemovalDoesNotStopAVoter(t *testing.T) {
 	b.StreamBroken(c.now, "a")
 	c.lose = only[*message.RequestVoteReply]
 	c.passBy(testHeartbeat/2, testHeartbeat/10)
-	require.NotZero(t, b.suspect.asked)
+	require.True(t, b.candidacy.asking)
 	b.Receive(c.now, news)
 	require.Equal(t, raft.PeerID("a"), b.leader, "a follower has not been removed")
 	require.False(t, b.Status().Removed)
 	a.crash()
 	c.lose = func(m *raft.Message) bool { return m.From == "c" }
-	c.now = max(c.now, b.electionAt)
+	c.now = max(c.now, b.electionAt())
 	b.Tick(c.now)
 	b.pump()
 	require.Equal(t, PreCandidate, b.role)
@@ -494,7 +494,7 @@ func TestSnapshotThatBarsACandidate(t *testing.T) {
 			Body: &message.InstallSnapshot{Meta: meta}})
 		f.pump()
 		require.Equal(t, meta, f.install.Meta)
-		c.now = f.electionAt
+		c.now = f.electionAt()
 		f.hold = true
 		if role == Follower {
 			c.now = f.now

@@ -77,7 +77,7 @@ func (c *Core) checkOrigin(m *raft.Message) bool {
 		// today. With others like it, it would begin a second group, unless somebody objects. It may have
 		// moved, and the answer must reach it.
 		c.rememberAddr(m.From, b.Addr, true)
-		c.noteBlockedCandidate(m.From)
+		c.noteRefusedCandidate(m.From)
 		c.send(m.From, &message.RequestVoteReply{Pre: true, Asked: m.Term})
 	}
 	return false

@@ -201,7 +201,7 @@ func TestYieldingPausesAfterItWasCalledOff(t *testing.T) {
 	}
 	require.Equal(t, raft.PeerID("a"), a.hand("a").To)
 	c.lose = nil
-	c.pass((yieldPause - 1) * testElection)
+	c.pass(c.member("a").times.yieldPause - testElection)
 	require.Equal(t, Leader, a.role)
 	c.pass(2 * testElection)
 	require.Equal(t, Leader, c.member("b").role)

@@ -45,7 +45,7 @@ func (c *Core) admit(bytes int, expect raft.Term) error {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
 	case c.role == Leader && c.lacksState():
-		return raft.ErrTransferring // it hands over soon, see noteBlockedCandidate
+		return raft.ErrTransferring // it hands over soon, see noteRefusedCandidate
 	case bytes > c.o.MaxCommandBytes:
 		return raft.ErrTooLarge
 	case expect != 0 && expect != c.term():

@@ -50,8 +50,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	e, _ := raft.MakeEntry(nil, c.term(), c.tail.Last().Index+1, raft.EntryConfiguration, data)
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
-	c.leaderless = leaderless{}
-	c.electionAt = c.now
+	c.electAfter(0)
 	c.founding = c.newFounding() // the new configuration lists no directories
 	c.fresh = Fresh{}            // it may be about entries that are lost
 	return nil

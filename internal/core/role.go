@@ -25,8 +25,6 @@ type roleState struct {
 	pendingBytes int64 // of commands to be forwarded, or appended and not yet durable and applied
 
 	// While another member leads:
-	heardAt  time.Duration // when it was last heard
-	suspect  suspicion
 	forwards forwards
 }
 
@@ -98,6 +96,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	if role == Leader {
 		c.leading = &leadership{since: c.now, waitingSince: c.now}
 	}
+	c.replanFor(old.leader)
 	c.failForwards(&old.forwards)
 	c.failReads(&old)
 	c.noteSuccessor(leader)
@@ -107,8 +106,8 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	c.settleHandovers()
 }
 
-// endLeadership answers the admin requests that only a leader can carry out, and becomes ready for
-// an election. The obstacle is why this leader was blocked; nil: it was not.
+// endLeadership answers the admin requests that only a leader can carry out. The obstacle is why
+// this leader was blocked; nil: it was not.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	c.out.Cause = cmp.Or(obstacle, cause)
 	c.box.Retire()
@@ -117,10 +116,9 @@ func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 		c.answerChange(ch, Changed{Err: raft.ErrLeadershipLost, Unknown: ch.appended})
 	}
 	if t := &l.transfer; len(t.ids) > 0 { // their answer is who leads next
-		until := c.now + 2*c.o.ElectionTimeout
+		until := c.now + c.times.handover
 		c.handovers = append(c.handovers, handover{t.to, t.ids, until})
 	}
-	c.awaitElection()
 }
 
 // becomeLeader makes the winner of an election the leader of its term (§5.2).

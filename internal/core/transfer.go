@@ -232,31 +232,6 @@ func (c *Core) settleHandovers() {
 	c.handovers = nil
 }
 
-// onTimeoutNow asks for pre-votes because the leader wants this member to take over. It campaigns
-// only if a quorum would elect it: the leader knows that its log is complete, but not which members
-// it reaches. Until then it keeps following, so a transfer that can't succeed costs the group only
-// a short pause. The leader asks again.
-func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
-	if c.role != Follower || from != c.leader || !c.electable() ||
-		c.stalled(c.o.HeartbeatInterval) || c.applyStalled(c.o.ElectionTimeout) {
-		return
-	}
-	s := suspicion{invitedAt: c.now, asked: 1, released: b.Round}
-	if c.suspect.blocked {
-		s.blocked, s.askAt, s.released = true, c.suspect.askAt, max(b.Round, c.suspect.released)
-	}
-	c.suspect = s // drops any other suspicion: the leader lives
-	c.requestPreVotes()
-}
-
-// awaitsConsent reports whether the leader, which asked this member to take over, has not confirmed
-// it yet: the request may be an old one.
-func (c *Core) awaitsConsent() bool {
-	s := &c.suspect
-	return s.invitedAt != 0 && !s.blocked && !s.broken && !s.consent &&
-		c.configuration().IsVoter(c.leader)
-}
-
 // successor returns the best voter to hand leadership to, of those that answered lately; empty:
 // there is none. Voters that keep up and have room on their disk come first, then the highest
 // priority, then the longest log. A leader that can't serve prefers those that it has asked less
@@ -264,13 +239,13 @@ func (c *Core) awaitsConsent() bool {
 func (c *Core) successor() raft.PeerID {
 	var best *replicator.Progress
 	priority, able := 0, false
-	unfit := c.unfit()
+	unfit := c.takesNoCommands()
 	for _, v := range c.configuration().Voters {
 		p := c.peer(v.ID)
 		if !c.mayLead(v) || p == nil || !c.responsive(p) {
 			continue
 		}
-		keepsUp := p.Match >= c.box.Commit() || !p.Stuck(c.now, 3*c.o.HeartbeatInterval)
+		keepsUp := p.Match >= c.box.Commit() || !p.Stuck(c.now, c.times.responsive)
 		fit := keepsUp && !p.DiskFull
 		better := best == nil
 		switch {
@@ -296,7 +271,7 @@ func (c *Core) successor() raft.PeerID {
 
 // responsive reports whether a peer answers, and is sent entries as they come.
 func (c *Core) responsive(p *replicator.Progress) bool {
-	return p.HasReplied && c.now-p.LastReply < 3*c.o.HeartbeatInterval &&
+	return p.HasReplied && c.now-p.LastReply < c.times.responsive &&
 		p.State == replicator.Replicate
 }
 

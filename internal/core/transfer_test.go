@@ -223,7 +223,7 @@ func TestTransferThatNobodyAnswersEnds(t *testing.T) {
 	c.settle()
 	c.lose = nil
 	c.breakFrom("a")
-	a.electionAt = c.now
+	a.candidacy.at = c.now
 	a.Tick(c.now)
 	c.settle()
 	require.Equal(t, Leader, a.role)

@@ -6,7 +6,7 @@ package sim
 var claimMutants = []mutant{
 	{"the log keeps every entry in memory", "logmanager/tail_write.go", [][2]string{
 		{"for n < len(t.entries) && bytes > t.cacheBytes {", "for n < 0 {"}}},
-	{"election timeouts are six times too long", "internal/core/election.go", [][2]string{
+	{"election timeouts are six times too long", "internal/core/turns.go", [][2]string{
 		{"timeout := c.o.ElectionTimeout", "timeout := 6 * c.o.ElectionTimeout"}}},
 	{"a command that was never forwarded is reported as unknown",
 		"internal/core/forward.go", [][2]string{
@@ -47,8 +47,8 @@ var claimScripted = []mutant{
 		{"message.DecodeRestoreChunk(data); err != nil {",
 			"message.DecodeRestoreChunk(data); err != nil && false {"}}},
 	{"a member that receives the first configuration founds the group again",
-		"internal/core/priority.go",
-		[][2]string{{"c.mustUnblock() || c.foundedElsewhere() {", "c.mustUnblock() {"}}},
+		"internal/core/fitness.go",
+		[][2]string{{"c.mustStandIn() || c.foundedElsewhere() {", "c.mustStandIn() {"}}},
 	{"an absurdly high term is adopted", "internal/core/authority.go", [][2]string{
 		{"if m.Term > reach {", "if false {"}}},
 	{"a repeated change is made again although it was undone", "internal/core/change.go", [][2]string{

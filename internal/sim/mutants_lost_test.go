@@ -12,7 +12,7 @@ var lostMutants = []mutant{
 			{"invariant.Check(was == 0 || was == n.Number,", "invariant.Check(true,"}}},
 	{"a voter that lost its log never gets its vote back", "internal/core/incarnation.go", [][2]string{
 		{"case listed == 0 && c.caughtUp(p):", "case false:"}}},
-	{"a member that lost its log campaigns", "internal/core/priority.go", [][2]string{
+	{"a member that lost its log campaigns", "internal/core/fitness.go", [][2]string{
 		{"conf.Counts(c.o.ID, c.incarnation()) &&", "c.incarnation() != 0 &&"}}},
 	{"a change begins although too many of its voters lost their logs",
 		"internal/core/change.go", [][2]string{
@@ -31,12 +31,14 @@ var lostScripted = []mutant{
 		[][2]string{{"if c.distrusts(p) {", "if false {"}}},
 	{"a reply from a lost log confirms reads", "internal/core/heartbeat.go", [][2]string{
 		{"p != nil && conf.Counts(id, p.Incarnation) {", "p != nil {"}}},
-	{"a second group is founded while the voter with data restarts", "internal/core/election.go",
-		[][2]string{
+	{"a second group is founded while the voter with data restarts",
+		"internal/core/founding_election.go", [][2]string{
 			{"if !b.Granted { // it has", "if false { // it has"},
 			{"c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())", ""}}},
-	{"a second group is founded although a voter has data", "internal/core/election.go", [][2]string{
-		{"if !b.Granted { // it has", "if false { // it has"},
-		{"c.ballot.Record(voter, granted)",
-			"if granted || c.configuration().Founded() { c.ballot.Record(voter, granted) }"}}},
+	{"a second group is founded although a voter has data",
+		"internal/core/election.go", [][2]string{
+			{"c.noteFoundingAnswer(from, b)",
+				""},
+			{"c.ballot.Record(voter, granted)",
+				"if granted || c.configuration().Founded() { c.ballot.Record(voter, granted) }"}}},
 }

@@ -40,8 +40,9 @@ var memberMutants = []mutant{
 		{"granted := m.Term > c.term() && !c.protectsLeader(m.From, b) &&",
 			"granted := m.Term > c.term() &&"}}},
 	{"a follower that suspects its leader campaigns without pre-votes",
-		"internal/core/suspect.go", [][2]string{
-			{"\tc.requestPreVotes()", "\tc.setRole(PreCandidate, \"\", nil)\n\tc.campaign(false, 0)"}}},
+		"internal/core/candidacy.go", [][2]string{
+			{"\tif ask {",
+				"\tif ask && c.follows() {\nc.challengeLeader()\n} else if ask {"}}},
 	{"a new leader does not complete a joint change", "internal/core/change.go", [][2]string{
 		{"if conf.Joint() {\n\t\tnext", "if conf.Joint() && l.change != nil {\n\t\tnext"}}},
 	{"a removed leader does not step down", "internal/core/change.go", [][2]string{
@@ -55,7 +56,7 @@ var memberMutants = []mutant{
 		{"\t\tc.yield()\n", ""}}},
 	{"a leader writes to a removed member forever", "internal/core/change.go", [][2]string{
 		{"return c.now >= l.until })", "return c.now >= l.until+1<<40 })"}}},
-	{"a learner campaigns", "internal/core/priority.go", [][2]string{
+	{"a learner campaigns", "internal/core/fitness.go", [][2]string{
 		{"return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&",
 			"return p.ID != \"\" &&"}}},
 }
@@ -76,14 +77,15 @@ var memberScripted = []mutant{
 		{"if c.hearsLeader() && !b.Transfer || c.promisedVote", "if c.promisedVote"}}},
 	{"a vote is refused to the target of a transfer", "internal/core/election.go",
 		[][2]string{{"if c.hearsLeader() && !b.Transfer ||", "if c.hearsLeader() ||"}}},
-	{"a follower stops following when a stream breaks", "internal/core/suspect.go", [][2]string{
-		{"\tc.suspect = suspicion{broken: true}\n", "\tc.setRole(Follower, \"\", nil)\n" +
-			"\tc.suspect = suspicion{broken: true}\n"}}},
+	{"a follower stops following when a stream breaks",
+		"internal/core/candidacy.go", [][2]string{
+			{"c.plan(leaderSuspected, c.now+c.turn())",
+				"c.setRole(Follower, \"\", nil)"}}},
 	{"a removed member is not sent its removal", "internal/core/change.go", [][2]string{
 		{"c.leading.leavers = append(c.leading.leavers, leaver{peer: p})", ""}}},
 	{"a new voter counts before it has caught up", "internal/core/change.go", [][2]string{
 		{"ready, err := c.prepareVoters(ch)", "ready, err := true, error(nil)"}}},
-	{"a removed member whose vote is still needed does not campaign", "internal/core/priority.go",
+	{"a removed member whose vote is still needed does not campaign", "internal/core/fitness.go",
 		[][2]string{{" || c.electableIn(c.previousConfiguration())", ""}}},
 	{"a reset of the peers reuses a term", "internal/core/reset.go",
 		[][2]string{{"skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))", "skip := raft.Term(0)"}}},
@@ -92,16 +94,22 @@ var memberScripted = []mutant{
 	{"a reset of the peers drops entries that may be committed", "internal/core/reset.go",
 		[][2]string{{"\tc.abortInstall()", "\tif i := c.box.Commit() + 1; i <= c.tail.Last().Index {\n" +
 			"\t\tc.tail.Truncate(i)\n\t}\n\tc.abortInstall()"}}},
-	{"a broken stream is ignored", "internal/core/suspect.go", [][2]string{
-		{"c.suspect.askAt = max(c.now, c.promised.until) + c.turn() + 1", ""}}},
+	{"a broken stream is ignored",
+		"internal/core/candidacy.go", [][2]string{
+			{"c.plan(leaderSuspected, c.now+c.turn())",
+				""}}},
 	{"a blocked leader does not report it", "internal/core/heartbeat.go", [][2]string{
 		{"Blocked: c.blocked(),", ""}}},
-	{"followers of a blocked leader elect nobody else", "internal/core/election.go", [][2]string{
-		{"!c.suspect.broken && !c.suspect.blocked &&", "!c.suspect.broken &&"},
-		{"return c.hearsLeader() && !b.Transfer", "return c.hearsLeader()"}}},
-	{"the target of a transfer campaigns without pre-votes", "internal/core/transfer.go", [][2]string{
-		{"the leader lives\n\tc.requestPreVotes()",
-			"the leader lives\n\tc.setRole(PreCandidate, \"\", nil)\n\tc.campaign(true, b.Round)"}}},
+	{"followers of a blocked leader elect nobody else",
+		"internal/core/election.go", [][2]string{
+			{"trusted && c.candidacy.reason != leaderBlocked",
+				"trusted"},
+			{"return c.hearsLeader() && !b.Transfer",
+				"return c.hearsLeader()"}}},
+	{"the target of a transfer campaigns without pre-votes",
+		"internal/core/candidacy.go", [][2]string{
+			{"c.requestPreVotes() // at once",
+				"k.confirmed = true\nc.challengeLeader() // at once"}}},
 }
 
 func everyMutant() []mutant {

@@ -1,0 +1,268 @@
+package core
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file decides when a member asks for pre-votes, and why. No other sets that time. See
+// election.go for the whole picture.
+
+// reason is why a member wants to lead.
+type reason uint8
+
+const (
+	noReason        reason = iota // it leads, or is content with its leader
+	noLeader                      // it knows no leader
+	leaderSuspected               // its failure detector suspects the leader
+	leaderBlocked                 // the leader says that it makes no progress, see blocked.go
+	leaderInvites                 // the leader hands over to this member, see transfer.go
+)
+
+// candidacy is a member's plan to become the leader. A new reason replaces the whole.
+type candidacy struct {
+	reason reason
+	since  time.Duration // when the reason arose
+	at     time.Duration // when candidacyDue takes the next step
+
+	asking    bool   // pre-votes were requested, and the answers count
+	confirmed bool   // the leader has granted its own pre-vote, so its invitation is not an old one
+	released  uint64 // up to this round the leader has released leases, see lease.go
+}
+
+// wantedByLeader reports whether the leader itself wants a successor. Voters that hear it must be
+// told.
+func (k *candidacy) wantedByLeader() bool {
+	return k.reason == leaderBlocked || k.reason == leaderInvites
+}
+
+// leaderless is what has happened since this member last got a heartbeat, or led. Times are 0 for
+// what has not.
+type leaderless struct {
+	dueAt      time.Duration // its first election was due
+	refusedAt  time.Duration // it first kept a candidate from winning, although it may not lead
+	wasBlocked bool          // its own leadership ended while it was blocked
+	removed    bool          // a voter said that it was removed
+
+	hurriedFor raft.Term // the last term whose election it brought forward
+	hurries    backoff
+}
+
+// never is the time of a step that is not planned.
+const never = time.Duration(math.MaxInt64)
+
+// plan sets the reason of the candidacy, and the time of its next step.
+func (c *Core) plan(why reason, at time.Duration) {
+	if c.candidacy.reason != why {
+		c.candidacy = candidacy{reason: why, since: c.now}
+	}
+	c.candidacy.at = at
+}
+
+func (c *Core) dropCandidacy() { c.plan(noReason, never) }
+
+// awaitElection restarts the election timer of a member that knows no leader.
+func (c *Core) awaitElection() {
+	if c.leader == "" {
+		c.plan(noLeader, c.now+c.drawTimeout())
+	}
+}
+
+// electAfter forgets earlier elections, and plans the first one of a member that was just started,
+// or reset.
+func (c *Core) electAfter(wait time.Duration) {
+	c.leaderless = leaderless{}
+	c.plan(noLeader, c.now+wait)
+}
+
+// replanFor replaces the candidacy when the leader has changed from the given one.
+func (c *Core) replanFor(former raft.PeerID) {
+	switch {
+	case c.leader != "":
+		c.dropCandidacy()
+	case former == c.o.ID:
+		c.awaitElection()
+	case former != "": // only a leader or a granted vote restarts the election timer (§5.2)
+		c.plan(noLeader, c.detector.lostAt)
+	}
+}
+
+// follows reports whether another member is known to lead.
+func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
+
+// hearLeader notes a message of the leader. Entries that come now and then are no sign that it is
+// well. If its heartbeats are lost, this member is not told that the leader is blocked, and may be
+// the only one that can replace it. So it remembers past elections until a heartbeat arrives.
+func (c *Core) hearLeader(entries bool) {
+	switch {
+	case entries:
+		c.leaderless.removed = false // a leader writes to members only
+	case c.candidacy.reason == leaderBlocked: // the group still needs a new leader
+		c.leaderless = leaderless{refusedAt: c.leaderless.refusedAt}
+	default:
+		c.leaderless = leaderless{}
+	}
+	c.detector.hear(c.now, c.drawTimeout())
+	if !c.candidacy.wantedByLeader() {
+		c.dropCandidacy()
+	}
+}
+
+// StreamBroken reports that the connection over which a peer's messages came has ended, and that
+// all its messages have been received.
+func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
+	c.advance(now)
+	if c.follows() && from == c.leader {
+		c.detector.disconnect()
+		c.plan(leaderSuspected, c.now+c.turn())
+	}
+}
+
+// noteLeaderBlocked learns from a heartbeat whether the leader is blocked. A follower that was
+// blocked itself lets all others try first: two such members must not depose each other while a
+// third could serve.
+func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
+	switch known := c.candidacy.reason == leaderBlocked; {
+	case blocked == known:
+	case !blocked:
+		c.dropCandidacy()
+	case c.likelyBlocked():
+		c.plan(leaderBlocked, c.now+c.o.ElectionTimeout+c.turn())
+	default:
+		c.plan(leaderBlocked, c.now+c.turn())
+	}
+	if blocked {
+		c.candidacy.released = max(c.candidacy.released, round)
+	}
+}
+
+// onTimeoutNow asks for pre-votes because the leader wants this member to take over. The leader
+// knows that its log is complete, but not which members it reaches. So a transfer that can't
+// succeed costs the group only a short pause. The leader repeats its invitation.
+func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
+	if from != c.leader || c.fitness() >= stalled {
+		return
+	}
+	c.detector.acquit()
+	k := &c.candidacy
+	if k.reason != leaderBlocked {
+		c.plan(leaderInvites, c.now+c.o.ElectionTimeout)
+	}
+	k.confirmed, k.released = false, max(k.released, b.Round)
+	c.requestPreVotes() // at once: it is nobody else's turn
+}
+
+// electionDeadline returns when tickElection must be called next.
+func (c *Core) electionDeadline() time.Duration {
+	if c.follows() {
+		return min(c.detector.deadline(), c.candidacy.at)
+	}
+	return c.candidacy.at
+}
+
+// tickElection is the Tick of a member that does not lead.
+func (c *Core) tickElection() {
+	if c.follows() && c.detector.tick(c.now) {
+		// Deference counts from a moment that is the same for all followers.
+		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
+		c.setRole(Follower, "", nil)
+	}
+	if c.now >= c.candidacy.at {
+		c.candidacyDue()
+	}
+}
+
+// candidacyDue asks for pre-votes if this member should, and plans the next step.
+func (c *Core) candidacyDue() {
+	k, ask := &c.candidacy, false
+	switch {
+	case k.reason == leaderInvites: // the leader has abandoned the transfer by now
+		c.dropCandidacy()
+	case c.promisedVote(c.term()+1, k.released):
+		c.plan(k.reason, c.promised.until+c.turn())
+	case k.reason == noLeader:
+		ask = c.openElection()
+	case k.reason == leaderBlocked:
+		ask = c.fitness() < replaying // else it would do no better
+		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.turn())
+	case k.reason == leaderSuspected:
+		f, age := c.fitness(), c.now-k.since
+		ask = f == fit || f < stalled && age >= c.times.headStart
+		c.plan(k.reason, c.now+max(c.allTurns(), age/2)) // others may begin to suspect it later
+	}
+	if ask {
+		c.requestPreVotes()
+	}
+}
+
+// openElection makes a member without a leader a pre-candidate if its time has come, and reports
+// whether it is to ask for pre-votes.
+func (c *Core) openElection() bool {
+	if !c.electable() {
+		c.askForStandIn()
+		c.setRole(Follower, "", nil)
+		c.awaitElection()
+		return false
+	}
+	if c.tail.Seq() > c.tail.WrittenSeq() {
+		// A campaign starts with a write, so a member whose disk is busy can't win one now. To ask for
+		// pre-votes again would cancel the very campaign that waits for the disk.
+		c.plan(noLeader, c.now+c.o.HeartbeatInterval)
+		return false
+	}
+	c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.now)
+	if at := c.leaderless.dueAt + c.deference(); c.now < at {
+		c.setRole(Follower, "", nil)
+		c.plan(noLeader, at+c.jitter(c.o.ElectionTimeout))
+		return false
+	}
+	if c.endFoundingRound() {
+		c.campaign(false, 0)
+		return false
+	}
+	if c.role != PreCandidate {
+		c.ballot.Reset()
+	}
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot
+	c.setRole(PreCandidate, "", nil)
+	c.awaitElection()
+	return true
+}
+
+// deferElectionTo lets a voter that precedes this one campaign first: two that challenge the leader
+// at the same time must not split the vote.
+func (c *Core) deferElectionTo(to raft.PeerID) {
+	k := &c.candidacy
+	if (k.reason == leaderSuspected || k.reason == leaderBlocked) && c.precedes(to) {
+		k.asking = false
+		c.plan(k.reason, c.now+c.allTurns())
+	}
+}
+
+// outdoCandidate brings this member's election forward because a candidate has a shorter log.
+func (c *Core) outdoCandidate() {
+	if c.leader == "" && c.role != Candidate && !c.o.Foreign {
+		c.hurry(c.turn())
+	}
+}
+
+// retrySplitVote brings this candidate's next election forward because it has met a rival.
+func (c *Core) retrySplitVote() {
+	if c.role == Candidate {
+		c.hurry(2 * (c.allTurns() + c.turn()))
+	}
+}
+
+// hurry cuts the election timer short, once in a term. The wait doubles each time, so that soon
+// chance decides again, as in any election.
+func (c *Core) hurry(wait time.Duration) {
+	if l := &c.leaderless; l.hurriedFor <= c.term() {
+		c.plan(noLeader, min(c.candidacy.at, c.now+l.hurries.scale(wait)))
+		l.hurriedFor = c.term() + 1
+		l.hurries.fail()
+	}
+}

@@ -1,0 +1,77 @@
+package core
+
+import "time"
+
+// times are the durations that the protocol goes by. All derive from the election timeout and the
+// heartbeat interval. Most bound a time without progress, so they hold for any link, disk and state
+// machine.
+type times struct {
+	// turn separates two followers that ask for pre-votes. It covers an election on a local network,
+	// so the second one rarely has to ask.
+	turn time.Duration
+	// headStart is how long a handicapped follower leaves a suspected leader's place to others: enough
+	// for an election on any link that suits the election timeout.
+	headStart time.Duration
+	// removedPause replaces the election timeout once a voter has said that this member was removed.
+	// It keeps asking, because that voter may be behind.
+	removedPause time.Duration
+	// standIn is how long a member that may not lead keeps another from being elected before it
+	// campaigns itself. Every other voter has had an election by then.
+	standIn time.Duration
+
+	// diskStall is the age of a write that keeps a member from challenging a leader. It is short,
+	// because a candidacy begins with a write, and the group has no leader until that is durable.
+	diskStall time.Duration
+	// applyStall is the same for a call of the state machine, which an election does not wait for.
+	applyStall time.Duration
+
+	// blocked is how long a leader with work may go without progress before it invites a successor.
+	// It is long, because a stall often hits all members alike.
+	blocked time.Duration
+	// blockedInvited is the same for the first entry of a leader that was asked to take over. Its
+	// predecessor made progress, and can lead again.
+	blockedInvited time.Duration
+
+	// responsive is how lately a successor must have answered. It tolerates one lost heartbeat.
+	responsive time.Duration
+	// endOfWork is how long a transfer waits for work that rests on the lease. The other half of the
+	// transfer's time is for the election.
+	endOfWork time.Duration
+	// handover is how long the caller of a transfer waits to learn who leads next: until the election
+	// timer of every voter has fired.
+	handover time.Duration
+	// yieldPause separates attempts to hand over to a better leader. An attempt that fails delays
+	// commands for an election timeout, so this keeps the group available nine tenths of the time.
+	yieldPause time.Duration
+}
+
+func newTimes(o *Options) times {
+	election, heartbeat := o.ElectionTimeout, o.HeartbeatInterval
+	return times{
+		turn:         election / 50,
+		headStart:    election / 2,
+		removedPause: 10 * election,
+		standIn:      3 * election,
+
+		diskStall:  heartbeat,
+		applyStall: election,
+
+		blocked:        5 * election,
+		blockedInvited: 2 * election,
+
+		responsive: 3 * heartbeat,
+		endOfWork:  election / 2,
+		handover:   2 * election,
+		yieldPause: 10 * election,
+	}
+}
+
+// backoff doubles a wait with each consecutive failure. The zero value has seen none.
+type backoff struct{ failures uint }
+
+// maxDoublings bounds a backoff, so that the group notices within minutes that an obstacle is gone.
+const maxDoublings = 5
+
+func (b *backoff) fail() { b.failures = min(b.failures+1, maxDoublings) }
+
+func (b *backoff) scale(wait time.Duration) time.Duration { return wait << b.failures }

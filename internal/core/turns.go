@@ -1,0 +1,100 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Members that campaign at the same moment split the vote, and the best one should win. These are
+// the waits that put them in order.
+
+// jitter draws a time below d.
+func (c *Core) jitter(d time.Duration) time.Duration {
+	return time.Duration(c.rand.Int64N(int64(max(d, 1))))
+}
+
+// drawTimeout draws a time between one and two election timeouts (§5.2).
+func (c *Core) drawTimeout() time.Duration {
+	timeout := c.o.ElectionTimeout
+	if c.leaderless.removed {
+		timeout = c.times.removedPause
+	}
+	return timeout + c.jitter(timeout)
+}
+
+// firstTurn returns how long a member waits after its start before it asks for pre-votes: hardly at
+// all, so that a group that was down elects a leader as soon as a majority is up. If there is a
+// leader, the others refuse.
+func (c *Core) firstTurn() time.Duration {
+	switch {
+	case c.alone():
+		return c.loneFounderWait()
+	case c.o.Foreign:
+		return c.drawTimeout()
+	}
+	return c.jitter(c.times.turn)
+}
+
+// turn returns how long this member lets others ask first when all have a reason at the same
+// moment. It is never 0.
+func (c *Core) turn() time.Duration {
+	wait := 1 + c.jitter(c.times.turn/4)
+	for _, p := range c.configuration().Voters {
+		if p.ID != c.leader && c.precedes(p.ID) {
+			wait += c.times.turn
+		}
+	}
+	return wait
+}
+
+// allTurns returns the time in which every voter has its turn.
+func (c *Core) allTurns() time.Duration {
+	return time.Duration(max(len(c.configuration().Voters), 1)) * c.times.turn
+}
+
+// deference returns how long a member without a leader leaves elections to better ones: an election
+// timeout for each priority above its own, and one if it has just failed as the leader. A member
+// with a handicap comes after all priorities.
+func (c *Core) deference() time.Duration {
+	self, _ := c.configuration().Peer(c.o.ID)
+	n := c.rank(self.Priority)
+	if c.fitness() != fit && !c.alone() && !c.mustStandIn() {
+		n = c.rank(raft.NeverLeader)
+	}
+	if c.leaderless.wasBlocked {
+		n++
+	}
+	return time.Duration(n) * c.o.ElectionTimeout
+}
+
+// rank returns how many different priorities of voters are above the given one.
+func (c *Core) rank(priority int) (above int) {
+	voters := c.configuration().Voters
+	for i, v := range voters {
+		same := func(p raft.Peer) bool { return p.Priority == v.Priority }
+		if v.Priority > priority && !slices.ContainsFunc(voters[:i], same) {
+			above++
+		}
+	}
+	return above
+}
+
+// precedes reports whether another voter should take over rather than this one: its priority is
+// higher, or equal and it comes first in the configuration.
+func (c *Core) precedes(id raft.PeerID) bool {
+	conf := c.configuration()
+	self, _ := conf.Peer(c.o.ID)
+	first := true // until this member's own entry in the list
+	for _, p := range conf.Voters {
+		switch p.ID {
+		case c.o.ID:
+			first = false
+		case id:
+			return p.Priority != raft.NeverLeader &&
+				(p.Priority > self.Priority || p.Priority == self.Priority && first)
+		}
+	}
+	return false
+}
