@@ -36,7 +36,6 @@ var mayImport = map[string][]string{
 		"raft", "transport", "internal/logs",
 		"node", "fsm", "internal/netproxy", // only in tests
 	},
-	"test/chaos": {"raft", "node", "fsm", "transport/grpctransport", "internal/netproxy"},
 	// what a member decides beside the protocol
 	"internal/member": {
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
@@ -84,14 +83,19 @@ var testsMayImport = []string{
 }
 
 // publicOnly are the directories that show what a user can do, and import only what a user may.
-var publicOnly = []string{"examples", "cmd"}
+var publicOnly = []string{"examples", "test/compat"}
+
+// programs are the directories that no package of the library imports. They need no entry in the
+// import table.
+var programs = []string{"examples", "cmd", "test"}
 
 // soleImporters are the third-party modules that only these directories of the core module may
-// import, apart from examples.
+// import, apart from programs.
 var soleImporters = map[string][]string{
 	"google.golang.org/grpc":     {"transport/grpctransport", "admin/grpchealth"},
 	"google.golang.org/protobuf": {"transport/grpctransport"},
 	"go.etcd.io/bbolt":           {"logmanager/boltlog"},
+	"github.com/spf13/cobra":     {"cmd/raftctl"},
 }
 
 func importTable(t *tree) []string {
@@ -100,7 +104,7 @@ func importTable(t *tree) []string {
 		if !f.core {
 			continue
 		}
-		if _, known := mayImport[f.dir]; !known && !f.in(publicOnly...) {
+		if _, known := mayImport[f.dir]; !known && !f.in(programs...) {
 			out = append(out, f.path+": package "+f.dir+" is not in the import table; "+
 				"add it to internal/tidy/imports_test.go and docs/ARCHITECTURE.md")
 			continue
@@ -121,7 +125,7 @@ func importTable(t *tree) []string {
 // forbidden returns why the file may not import the package, or "" if it may.
 func forbidden(f *goFile, p string) string {
 	for _, prefix := range sorted(soleImporters) {
-		if (p == prefix || strings.HasPrefix(p, prefix+"/")) && !f.in(publicOnly...) &&
+		if (p == prefix || strings.HasPrefix(p, prefix+"/")) && !f.in(programs...) &&
 			!slices.Contains(soleImporters[prefix], f.dir) {
 			return "only " + strings.Join(soleImporters[prefix], " and ") + " may import " + prefix
 		}
@@ -137,7 +141,7 @@ func forbidden(f *goFile, p string) string {
 		}
 		return ""
 	}
-	if slices.Contains(mayImport[f.dir], ours) || ours == f.dir {
+	if f.in(programs...) || slices.Contains(mayImport[f.dir], ours) || ours == f.dir {
 		return ""
 	}
 	if ours == "internal/envelope" {
