@@ -3,6 +3,8 @@
 package vfs
 
 import (
+	"errors"
+	"math"
 	"os"
 	"syscall"
 )
@@ -12,10 +14,23 @@ func free(dir string) (int64, error) {
 	for {
 		err := syscall.Statfs(dir, &s)
 		if err == nil {
-			return int64(s.Bavail) * int64(s.Bsize), nil
+			return freeBytes(&s)
 		}
 		if err != syscall.EINTR {
 			return 0, os.NewSyscallError("statfs", err)
 		}
 	}
+}
+
+// freeBytes returns the space that s reports as available.
+func freeBytes(s *syscall.Statfs_t) (int64, error) {
+	unit := blockBytes(s)
+	if int64(s.Blocks) <= 0 || unit <= 0 { // no size: ramfs, tmpfs without a limit, some of FUSE
+		return 0, errors.ErrUnsupported
+	}
+	blocks := max(int64(s.Bavail), 0) // negative on BSD while root uses its reserve
+	if blocks > math.MaxInt64/unit {
+		return math.MaxInt64, nil
+	}
+	return blocks * unit, nil
 }

@@ -30,6 +30,7 @@ type Mem struct {
 	open     map[any]*memNode // open files and directories, by their handles
 	maxOpen  int              // limit of open files, locks included; negative: none
 	capacity int64            // of the disk in bytes; negative: no limit
+	windows  bool             // see UseWindowsRules
 }
 
 // NewMem returns an empty file system. Its crashes draw from rng.
@@ -119,11 +120,13 @@ func (m *Mem) Create(name string) (File, error) {
 	}
 	n := &memNode{}
 	d.add(last, n)
-	return m.opened(n), nil
+	return m.opened(n, name, false), nil
 }
 
 // Open opens a file.
-func (m *Mem) Open(name string) (File, error) {
+func (m *Mem) Open(name string) (File, error) { return m.openFile(name, false) }
+
+func (m *Mem) openFile(name string, readOnly bool) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.begin(OpOpen, name); err != nil {
@@ -139,11 +142,12 @@ func (m *Mem) Open(name string) (File, error) {
 	if err := m.checkLimit(name); err != nil {
 		return nil, err
 	}
-	return m.opened(n), nil
+	return m.opened(n, name, readOnly && m.windows), nil
 }
 
-func (m *Mem) opened(n *memNode) File {
-	f := &memFile{mem: m, node: n, generation: m.generation}
+func (m *Mem) opened(n *memNode, name string, readOnly bool) File {
+	f := &memFile{mem: m, node: n, name: path.Clean(name), readOnly: readOnly,
+		generation: m.generation}
 	m.open[f] = n
 	return f
 }
@@ -156,8 +160,8 @@ func (m *Mem) checkLimit(name string) error {
 	return nil
 }
 
-// OpenRead is like Open: it does not prevent writes.
-func (m *Mem) OpenRead(name string) (File, error) { return m.Open(name) }
+// OpenRead is like Open: it prevents writes only under Windows's rules.
+func (m *Mem) OpenRead(name string) (File, error) { return m.openFile(name, true) }
 
 // Link gives a file a second name.
 func (m *Mem) Link(from, to string) error {
@@ -205,6 +209,9 @@ func (m *Mem) Rename(from, to string) error {
 	if old := d.now[path.Base(to)]; old != nil && (old.names != nil || n.names != nil) {
 		return pathError("rename", to, fs.ErrExist)
 	}
+	if err := m.checkClosed(OpRename, from, to); err != nil {
+		return err
+	}
 	d.rename(a, path.Base(to), n)
 	return nil
 }
@@ -226,6 +233,9 @@ func (m *Mem) Remove(name string) error {
 	}
 	if n.names != nil && len(n.names.now) > 0 {
 		return pathError("remove", name, fs.ErrInvalid)
+	}
+	if err := m.checkClosed(OpRemove, name); err != nil {
+		return err
 	}
 	d.remove(last)
 	return nil

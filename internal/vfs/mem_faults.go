@@ -159,6 +159,7 @@ func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := NewMem(m.rng)
+	c.windows = m.windows
 	seen := map[*memNode]*memNode{}
 	c.root = m.root.clone(seen)
 	return c

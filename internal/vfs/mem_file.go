@@ -152,6 +152,8 @@ func (c *memContent) crash(keep Keep, rng *rand.Rand) {
 type memFile struct {
 	mem        *Mem
 	node       *memNode
+	name       string // under which it was opened
+	readOnly   bool
 	generation int
 	closed     bool
 }
@@ -164,6 +166,8 @@ func (f *memFile) begin(op Op) error {
 		return fileError(op.String(), fs.ErrClosed)
 	case f.generation != f.mem.generation:
 		return fileError(op.String(), ErrCrashed)
+	case f.readOnly && op != OpRead:
+		return fileError(op.String(), fs.ErrPermission)
 	}
 	var named *fs.PathError
 	if err := f.mem.begin(op, ""); errors.As(err, &named) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 )
 
@@ -48,13 +49,14 @@ func (osFS) Open(name string) (File, error) { return open(name, os.O_RDWR) }
 
 func (osFS) OpenRead(name string) (File, error) { return open(name, os.O_RDONLY) }
 
-// Link rejects symbolic links, because a second name for one would not have the content.
+// Link rejects symbolic links, because a second name for one would not have the content. On
+// Windows it rejects read-only files, which can't be synced there.
 func (osFS) Link(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
 		return wrapShortage(err)
 	}
-	if !info.Mode().IsRegular() {
+	if !info.Mode().IsRegular() || runtime.GOOS == "windows" && info.Mode()&0o200 == 0 {
 		return pathError("link", from, fs.ErrInvalid)
 	}
 	return wrapShortage(os.Link(from, to))
@@ -208,15 +210,20 @@ func (o osFile) WriteBack(offset, size int64) error {
 	return o.SyncData()
 }
 
-// wrapShortage makes a full disk and too many open files recognizable on every system.
+// IsFull reports whether an error of package os comes from a full disk or quota.
+func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || isFull(err) }
+
+// wrapShortage makes the errors of [IsTransient] recognizable on every system.
 func wrapShortage(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, syscall.ENOSPC) || isFull(err):
+	case IsFull(err):
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
 		return fmt.Errorf("%w: %w", ErrNoFiles, err)
+	case isOpen(err):
+		return fmt.Errorf("%w: %w", ErrFileOpen, err)
 	}
 	return err
 }

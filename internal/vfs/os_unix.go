@@ -20,6 +20,8 @@ func syncDir(dir string) error {
 
 func isFull(err error) bool { return errors.Is(err, syscall.EDQUOT) }
 
+func isOpen(error) bool { return false }
+
 // lockFile opens name and locks it with flock. The lock belongs to this open file: a second attempt
 // fails in the same process too, and the end of the process releases it.
 func lockFile(name string) (*os.File, error) {

@@ -43,6 +43,8 @@ func isFull(err error) bool {
 	return errors.Is(err, errorDiskFull) || errors.Is(err, errorHandleDiskFull)
 }
 
+func isOpen(err error) bool { return errors.Is(err, errorSharingViolation) }
+
 // lockFile opens name so that others can read it, but not open it for writing. It opens a symbolic
 // link itself, not its target.
 func lockFile(name string) (*os.File, error) {

@@ -19,7 +19,7 @@ func writeBack(f *os.File, offset, size int64) error {
 
 func syncRange(f *os.File, offset, size int64, flags int) error {
 	return call(f, "sync_file_range", func(fd int) error {
-		return syscall.SyncFileRange(fd, offset, size, flags)
+		return syncFileRange(fd, offset, size, flags)
 	})
 }
 

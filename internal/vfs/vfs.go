@@ -13,6 +13,9 @@ import (
 // Durability is as on POSIX. The content of a file is durable after its Sync or SyncData. A name
 // that was created, renamed or removed is durable after SyncDir of its directory. Nothing else is,
 // except what MkdirAll makes.
+//
+// What is allowed is as on Windows: close a file before you rename, replace or remove it or its
+// directory. See [Mem.UseWindowsRules].
 type FS interface {
 	// MkdirAll creates dir and its missing parents, durably.
 	MkdirAll(dir string) error
@@ -93,12 +96,17 @@ var (
 	ErrNoSpace = errors.New("no space left")
 	// ErrNoFiles is wrapped by errors caused by too many open files, of the process or the system.
 	ErrNoFiles = errors.New("too many open files")
+	// ErrFileOpen is wrapped by the errors with which Windows refuses to rename or remove a file that
+	// is open, in this process or in another one, such as a virus scanner.
+	ErrFileOpen = errors.New("the file is open")
 	// ErrCrashed is wrapped by the errors of a [Mem] that has crashed, and of files opened before
 	// that.
 	ErrCrashed = errors.New("crashed")
 )
 
-// IsTransient reports whether an error comes from a shortage that may end by itself, of space or of
-// file descriptors. The failed operation has changed nothing and may be tried again, unless it was
-// a Sync.
-func IsTransient(err error) bool { return errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoFiles) }
+// IsTransient reports whether the cause of an error may end by itself: a shortage of space or of
+// file descriptors, or a file that somebody has open. The failed operation has changed nothing and
+// may be tried again, unless it was a Sync.
+func IsTransient(err error) bool {
+	return errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoFiles) || errors.Is(err, ErrFileOpen)
+}

@@ -1,0 +1,49 @@
+package vfs
+
+import (
+	"path"
+	"strings"
+)
+
+// UseWindowsRules makes the file system refuse what Windows refuses of files that package os has
+// opened:
+//
+//   - An open file can't be renamed, replaced or removed, under any of its names.
+//   - A directory can't be renamed or removed while a file or a lock below it is open.
+//   - A file that was opened for reading can't be changed or synced.
+//
+// The first two fail with [ErrFileOpen], the last with fs.ErrPermission. What is durable stays as
+// on POSIX.
+func (m *Mem) UseWindowsRules() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.windows = true
+}
+
+// checkClosed returns an error if Windows's rules forbid taking one of the names away.
+func (m *Mem) checkClosed(op Op, names ...string) error {
+	for _, name := range names {
+		if m.windows && m.inUse(path.Clean(name)) {
+			return pathError(op.String(), name, ErrFileOpen)
+		}
+	}
+	return nil
+}
+
+// inUse ignores open directories: on Windows, OpenDir opens nothing.
+func (m *Mem) inUse(name string) bool {
+	node, _ := m.find(name) // nil if there is none
+	for handle := range m.open {
+		if f, ok := handle.(*memFile); ok && (f.node == node || within(f.name, name)) {
+			return true
+		}
+	}
+	for lock := range m.locks {
+		if within(lock, name) {
+			return true
+		}
+	}
+	return false
+}
+
+func within(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/") }
