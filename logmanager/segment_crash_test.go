@@ -155,7 +155,7 @@ func TestCrashAnywhere(t *testing.T) {
 	for n := range changes {
 		for how := range 5 {
 			seed := uint64(n*100 + how)
-			l := &life{t: t, files: vfs.NewMem(source(seed)), rng: source(7), sure: newModel()}
+			l := &life{t: t, files: diskOf(seed), rng: source(7), sure: newModel()}
 			l.what = fmt.Sprintf("stopped after %d changes, crash %d", n, how)
 			l.files.StopAfter(n)
 			require.ErrorIs(t, l.run(calls), vfs.ErrCrashed, l.what)
@@ -182,7 +182,7 @@ func TestCrashAnywhere(t *testing.T) {
 // TestCrashSeeds does the same with random workloads and crash points.
 func TestCrashSeeds(t *testing.T) {
 	for seed := range uint64(100) {
-		l := &life{t: t, files: vfs.NewMem(source(seed)), rng: source(seed + 1e6), sure: newModel()}
+		l := &life{t: t, files: diskOf(seed), rng: source(seed + 1e6), sure: newModel()}
 		for round := range 8 {
 			l.what = fmt.Sprintf("seed %d, round %d", seed, round)
 			l.files.StopAfter(l.rng.IntN(60))

@@ -158,12 +158,32 @@ func (m *segmentMaker) discard(s *segment) error {
 	return errors.Join(s.file.Close(), m.files.Remove(s.name))
 }
 
-// publish gives a segment its final name, which the caller syncs. After an error it has the old
-// one.
+// publish gives a segment its final name, which the caller syncs. After an error that wraps
+// [ErrAgain] it has the old one.
+//
+// The file stays open where the system allows that, because there may be no descriptor to open it
+// again. Windows does not allow it.
 func (m *segmentMaker) publish(s *segment) error {
+	err := m.rename(s)
+	if !errors.Is(err, vfs.ErrFileOpen) {
+		return err
+	}
+	if err := s.file.Close(); err != nil {
+		return storageError("close "+s.name, err)
+	}
+	renameErr := m.rename(s)
+	file, err := m.files.Open(s.name)
+	if err != nil {
+		return storageError("open "+s.name, err)
+	}
+	s.file = file
+	return renameErr
+}
+
+func (m *segmentMaker) rename(s *segment) error {
 	name := path.Join(m.dir, segmentName(s.number)+segmentSuffix)
 	if err := m.files.Rename(s.name, name); err != nil {
-		return storageError("rename "+s.name, err)
+		return retryable(storageError("rename "+s.name, err))
 	}
 	s.name = name
 	return nil

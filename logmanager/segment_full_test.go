@@ -19,7 +19,7 @@ import (
 func TestWriteContinuesWhenSpaceReturns(t *testing.T) {
 	stopped := 0
 	for seed := range uint64(40) {
-		l := &life{t: t, files: vfs.NewMem(source(seed)), rng: source(seed), sure: newModel()}
+		l := &life{t: t, files: diskOf(seed), rng: source(seed), sure: newModel()}
 		require.NoError(t, l.open())
 		for call := range 40 {
 			l.what = fmt.Sprintf("seed %d, call %d", seed, call)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"strings"
 )
 
 // list returns the numbers of the segments, which must have no gap, and removes spares. It can't
@@ -16,18 +15,23 @@ func (s *Segments) list() (numbers []uint64, err error) {
 		return nil, storageError("list "+s.dir, err)
 	}
 	var first uint64 // the number of the first segment; 0: unknown
+	var others []string
 	for _, name := range names {
 		if number, ok := parseSegmentName(name, segmentSuffix); ok {
 			numbers = append(numbers, number)
-		}
-		if number, ok := parseSegmentName(name, retiredSuffix); ok {
+		} else if number, ok := parseSegmentName(name, retiredSuffix); ok {
 			first = max(first, number+1)
-		}
-		if strings.HasPrefix(name, segmentPrefix) && strings.HasSuffix(name, spareSuffix) {
+		} else if _, ok := parseSegmentName(name, spareSuffix); ok {
 			if err := s.files.Remove(path.Join(s.dir, name)); err != nil {
 				return nil, storageError("remove a spare", err)
 			}
+		} else if name != lockName && name != markName && name != "lost+found" {
+			others = append(others, name)
 		}
+	}
+	if len(others) > 0 {
+		s.log.Warn("log store: ignored files that are not part of the log; move them elsewhere",
+			"dir", s.dir, "count", len(others), "first", others[0])
 	}
 	slices.Sort(numbers)
 	if first > 0 {

@@ -3,6 +3,7 @@ package logmanager
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -30,7 +31,10 @@ func (p *spares) init(m segmentMaker) {
 // half of the free space, because others write to the disk too. If a quota is used up, only a
 // failed write tells: cause is its error.
 func (p *spares) measure(cause error) {
-	room := p.maker.free() / 2
+	room := p.maker.free()
+	if room != math.MaxInt64 { // which stands for unknown
+		room /= 2
+	}
 	if errors.Is(cause, vfs.ErrNoSpace) {
 		room = 0
 	}
@@ -90,8 +94,12 @@ func (p *spares) take(atLeast int64) (*segment, error) {
 		}
 	}
 	if err := p.maker.publish(s); err != nil {
-		p.ready = s
-		return nil, retryable(err)
+		if errors.Is(err, ErrAgain) {
+			p.ready = s
+		} else {
+			_ = s.file.Close() // it may be closed already
+		}
+		return nil, err
 	}
 	if err := p.maker.names.Sync(); err != nil {
 		return nil, errors.Join(storageError("sync "+p.maker.dir, err), s.file.Close())

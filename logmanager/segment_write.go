@@ -2,6 +2,7 @@ package logmanager
 
 import (
 	"errors"
+	"math"
 
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
@@ -195,7 +196,11 @@ func (s *Segments) Compact(id raft.GroupID, to raft.Index) {
 // Room implements [BoundedStore]. A record is never split, so it returns the larger one of the
 // space left in the current segment and the space that can follow it, not their sum.
 func (s *Segments) Room() int64 {
-	room := max(s.last().size-s.end, s.spares.room.Load()-s.opening)
+	next := s.spares.room.Load()
+	if next == math.MaxInt64 {
+		return next
+	}
+	room := max(s.last().size-s.end, next-s.opening)
 	return max(room-batchHead-alignment-closeBytes, 0)
 }
 

@@ -41,7 +41,8 @@ var ErrAgain = errors.New("write incomplete, to be repeated")
 // commands before the disk is full. Only the goroutine that calls Write calls these methods.
 type BoundedStore interface {
 	Store
-	// Room returns how many more bytes of entries can be written, as far as the store can tell.
+	// Room returns how many more bytes of entries can be written, as far as the store can tell;
+	// math.MaxInt64 if the file system reports no size.
 	Room() int64
 	// Compact does what Write.Compact does. It is called before a Write that ended with [ErrAgain] is
 	// repeated, because it may free the space for that.
