@@ -20,32 +20,22 @@ const servedFor = time.Minute
 func (f *Files) Collect(now time.Duration) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
-	if err := f.removeOld(); err != nil {
-		return err
+	err := f.removeOld()
+	for _, snap := range f.unlistSurplus(now) { // one that can't be removed must not keep the others
+		err = errors.Join(err, f.discard([]*published{snap}, snap.name))
 	}
-	surplus := f.unlistSurplus(now)
-	for i, snap := range surplus {
-		if err := f.discard(surplus[i:], snap.name); err != nil {
-			return err
-		}
-	}
-	return f.collectInstalls()
+	return errors.Join(err, f.collectInstalls())
 }
 
 // removeOld finishes removals that an error has interrupted.
 func (f *Files) removeOld() error {
-	names, err := f.files.List(f.dir)
-	if err != nil {
-		return failed("list "+f.dir, err)
-	}
+	names, _, err := f.listOwn()
 	for _, name := range names {
 		if strings.HasPrefix(name, oldPrefix) {
-			if err := removeTree(f.files, path.Join(f.dir, name)); err != nil {
-				return failed("remove "+name, err)
-			}
+			err = errors.Join(err, failed("remove "+name, f.removeTree(path.Join(f.dir, name))))
 		}
 	}
-	return nil
+	return err
 }
 
 // unlistSurplus removes from f.published what is older than the newest Keep sound snapshots and not
@@ -92,7 +82,7 @@ func (f *Files) remove(name string) error {
 	if err := f.files.SyncDir(f.dir); err != nil {
 		return failed("sync "+f.dir, err)
 	}
-	return failed("remove "+from, removeTree(f.files, to))
+	return failed("remove "+from, f.removeTree(to))
 }
 
 // collectInstalls removes abandoned installs of snapshots that are not newer than the newest one
@@ -112,14 +102,14 @@ func (f *Files) collectInstalls() error {
 
 // removeInstalls removes the directories of the installs for which useless returns true.
 func (f *Files) removeInstalls(useless func(name string, last raft.LogID) bool) error {
-	names, err := f.files.List(f.dir)
+	names, _, err := f.listOwn()
 	if err != nil {
-		return failed("list "+f.dir, err)
+		return err
 	}
 	for _, name := range names {
 		last, ok := parseName(installPrefix, name)
 		if ok && useless(name, last) {
-			if err := removeTree(f.files, path.Join(f.dir, name)); err != nil {
+			if err := f.removeTree(path.Join(f.dir, name)); err != nil {
 				return failed("remove "+name, err)
 			}
 		}

@@ -180,20 +180,6 @@ func writeFile(files vfs.FS, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// removeTree removes a directory that contains only files.
-func removeTree(files vfs.FS, dir string) error {
-	names, err := files.List(dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if err := files.Remove(dir + "/" + name); err != nil {
-			return err
-		}
-	}
-	return files.Remove(dir)
-}
-
 var errVersion = errors.New("unknown format version")
 
 // failed wraps an error, if there is one, with what could not be done. A full disk also wraps

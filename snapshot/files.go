@@ -105,15 +105,20 @@ func (f *Files) scan() error {
 	if err := f.files.SyncDir(f.dir); err != nil {
 		return failed("sync "+f.dir, err)
 	}
-	names, err := f.files.List(f.dir)
+	names, others, err := f.listOwn()
 	if err != nil {
-		return failed("list "+f.dir, err)
+		return err
+	}
+	if len(others) > 0 {
+		f.o.Logger.Warn("snapshot: ignored files that are not part of a snapshot; move them elsewhere",
+			"dir", f.dir, "count", len(others), "first", others[0])
 	}
 	for _, name := range names {
 		f.copyAll = f.copyAll || name == copyAllName
 		if strings.HasPrefix(name, newPrefix) || strings.HasPrefix(name, oldPrefix) {
-			if err := removeTree(f.files, path.Join(f.dir, name)); err != nil {
-				return failed("remove "+name, err)
+			if err := f.removeTree(path.Join(f.dir, name)); err != nil {
+				f.o.Logger.Warn("snapshot: can't remove a directory that is no longer needed; delete it "+
+					"to free its space", "dir", path.Join(f.dir, name), "error", err)
 			}
 			continue
 		}

@@ -266,7 +266,7 @@ func (in *installation) Close() error {
 	if !in.diskFailed || in.dir == "" || in.published {
 		return err
 	}
-	removed := removeTree(in.store.files, in.dir)
+	removed := in.store.removeTree(in.dir)
 	if errors.Is(removed, fs.ErrNotExist) { // publishing failed at its last step
 		return err
 	}

@@ -218,7 +218,7 @@ func listLength(raw []byte) int {
 	case len(raw) > 2 && raw[0] == 0xdc:
 		return int(binary.BigEndian.Uint16(raw[1:]))
 	case len(raw) > 4 && raw[0] == 0xdd:
-		return int(binary.BigEndian.Uint32(raw[1:]))
+		return int(min(binary.BigEndian.Uint32(raw[1:]), math.MaxInt32))
 	}
 	return math.MaxInt
 }
@@ -256,7 +256,8 @@ func (m *manifest) validate(sizeOfChunks uint32) error {
 			return fmt.Errorf("file %q has size %d", f.Name, f.Size)
 		}
 		total += f.Size
-		if len(f.SHA256) != sha256.Size || len(f.Chunks)%4 != 0 || len(f.Chunks)/4 != f.chunks() {
+		chunks := (f.Size + chunkBytes - 1) / chunkBytes // may not fit into an int yet
+		if len(f.SHA256) != sha256.Size || int64(len(f.Chunks)) != 4*chunks {
 			return fmt.Errorf("file %q of %d bytes has %d bytes of checksums", f.Name, f.Size, len(f.Chunks))
 		}
 	}

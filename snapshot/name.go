@@ -3,6 +3,7 @@ package snapshot
 import (
 	"fmt"
 	"io/fs"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -39,10 +40,19 @@ const (
 	newPrefix       = "new-"  // being written or staged; removed when the store is opened
 	oldPrefix       = "old-"  // being removed; likewise
 	installPrefix   = "recv-" // being installed
+	asidePrefix     = "left-" // only files of other programs are left; see Files.removeTree
 	lockName        = "LOCK"
 	copyAllName     = "COPY" // exists: files are copied, never linked; see Files.stopLinking
 	manifestName    = "manifest"
 	copyName        = "copy" // of a file being installed; see partialFile.rewrite
+)
+
+// The names that the store gives to its directories, and to the files in them. A prefix is not
+// enough: old-copy is somebody else's.
+var (
+	ownDirectory = regexp.MustCompile(`^(((old-)?(snap|mark)|new)-\d{20}-\d{10,}|` +
+		`recv-\d{20}-\d{10,}-[0-9a-f]{8}|new-staged-\d+)$`)
+	ownFile = regexp.MustCompile(`^(manifest|copy|state|file-\d{8,})$`)
 )
 
 func suffix(last raft.LogID) string { return fmt.Sprintf("%020d-%010d", last.Index, last.Term) }

@@ -15,7 +15,7 @@ import (
 // [ErrGone].
 func OwnerOf(dir string) (cluster string, group raft.GroupID, err error) {
 	f := &Files{files: vfs.OS(), dir: dir}
-	names, err := f.files.List(dir)
+	names, _, err := f.listOwn()
 	for _, name := range names {
 		m, damage := f.readManifest(path.Join(dir, name))
 		if damage == nil {

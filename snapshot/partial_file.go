@@ -117,10 +117,14 @@ func (p *partialFile) reuse(from source, count func(bytes int)) error {
 		}
 		p.reset(count) // the linked file is damaged, and must not be written to: use a copy
 	}
+	written := p.path
 	if err == nil {
-		err = p.rewrite(in, size, count)
+		written, err = p.rewrite(in, size, count)
 	}
-	if err = errors.Join(err, in.file.Close()); err != nil {
+	if err = errors.Join(err, in.file.Close()); err == nil && written != p.path {
+		err = p.files.Rename(written, p.path) // only now: in may be the file that this replaces
+	}
+	if err != nil {
 		return failed("reuse "+from.path, err)
 	}
 	if p.missing == 0 {
@@ -148,20 +152,23 @@ func (p *partialFile) link(from string) bool {
 
 // rewrite writes the sound chunks of in again. If in is the incomplete file itself, they are
 // written in place, which takes no space. Otherwise they go to a new file, also if in is this file
-// at full size: that may be a hard link to a file of a published snapshot.
-func (p *partialFile) rewrite(in *chunkReader, size int64, count func(bytes int)) (err error) {
+// at full size: that may be a hard link to a file of a published snapshot. It returns the path
+// of the file that it wrote.
+func (p *partialFile) rewrite(
+	in *chunkReader, size int64, count func(bytes int),
+) (written string, err error) {
 	var out vfs.File
-	inPlace := in.path == p.path && size < p.Size
-	temporary := path.Join(path.Dir(p.path), copyName)
-	if inPlace {
+	if in.path == p.path && size < p.Size {
+		written = p.path
 		if out, err = p.files.Open(p.path); err == nil {
 			err = out.Truncate(size) // the size may not be durable either
 		}
 	} else {
-		out, err = p.files.Create(temporary)
+		written = path.Join(path.Dir(p.path), copyName)
+		out, err = p.files.Create(written)
 	}
 	if out == nil {
-		return err
+		return "", err
 	}
 	if err == nil {
 		err = p.scan(in, size, out, count)
@@ -169,10 +176,7 @@ func (p *partialFile) rewrite(in *chunkReader, size int64, count func(bytes int)
 	if err == nil {
 		err = out.Sync()
 	}
-	if err = errors.Join(err, out.Close()); err != nil || inPlace {
-		return err
-	}
-	return p.files.Rename(temporary, p.path)
+	return written, errors.Join(err, out.Close())
 }
 
 // scan finds the sound chunks of in, and writes them to out unless that is nil.

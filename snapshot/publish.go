@@ -22,7 +22,7 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	target := path.Join(f.dir, name)
 	if snap := f.supersedes(m); snap != nil { // published in the meantime, with the same state
 		defer f.release(snap)
-		return snap.manifest.meta(), failed("remove "+dir, removeTree(f.files, dir))
+		return snap.manifest.meta(), failed("remove "+dir, f.removeTree(dir))
 	}
 	if err := f.files.SyncDir(dir); err != nil {
 		return raft.SnapshotMeta{}, failed("sync "+dir, err)
@@ -69,7 +69,7 @@ func (f *Files) unlist(name string) (unlisted []*published) {
 func (f *Files) makeEmpty(name string) (dir string, err error) {
 	dir = path.Join(f.dir, name)
 	if _, err := f.files.List(dir); err == nil {
-		if err := removeTree(f.files, dir); err != nil {
+		if err := f.removeTree(dir); err != nil {
 			return "", failed("remove "+dir, err)
 		}
 	}

@@ -84,9 +84,9 @@ type donor struct {
 // called name.
 func (in *installation) donors(name string) (donors []donor, err error) {
 	s := in.store
-	names, err := s.files.List(s.dir)
+	names, _, err := s.listOwn()
 	if err != nil {
-		return nil, failed("list "+s.dir, err)
+		return nil, err
 	}
 	for _, meta := range s.All() {
 		if snap, err := s.use(meta.Last); err == nil {

@@ -25,7 +25,12 @@ import (
 
 const chunk = snapshot.ChunkBytes
 
-func mem(seed uint64) *vfs.Mem { return vfs.NewMem(rand.New(rand.NewPCG(seed, 0))) }
+// mem has Windows's rules: they only forbid, so what passes here passes without them.
+func mem(seed uint64) *vfs.Mem {
+	files := vfs.NewMem(rand.New(rand.NewPCG(seed, 0)))
+	files.UseWindowsRules()
+	return files
+}
 
 func options() snapshot.Options {
 	return snapshot.Options{Cluster: "c", Group: "orders", Peer: "peer-1"}
@@ -530,7 +535,7 @@ func TestDamageFallsBack(t *testing.T) {
 		case "short":
 			file, err := files.Open(f)
 			require.NoError(t, err)
-			require.NoError(t, file.Truncate(3))
+			require.NoError(t, errors.Join(file.Truncate(3), file.Close()))
 		case "content":
 			require.NoError(t, files.FlipBit(f, 2, 5))
 		}

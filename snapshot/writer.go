@@ -161,8 +161,8 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 // addLinked syncs a file that is linked, and computes its checksums. The state machine may have
 // written it just now, so that all of it is still to be written to the disk.
 func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
-	file, err := w.store.files.Open(to)
-	if err != nil { // it may be read-only
+	file, notWritable := w.store.files.Open(to)
+	if notWritable != nil { // it may be read-only
 		if file, err = w.store.files.OpenRead(to); err != nil {
 			return fileInfo{}, err
 		}
@@ -190,7 +190,7 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 		err = notSynced
 	}
 	if notSynced != nil {
-		err = errors.Join(err, w.store.stopLinking(notSynced))
+		err = errors.Join(err, notWritable, w.store.stopLinking(notSynced))
 	}
 	return sum.info(name), err
 }
@@ -261,7 +261,7 @@ func (w *writer) Abort() {
 			w.store.o.Logger.Debug("snapshot: can't close the stream of an aborted one", "error", err)
 		}
 	}
-	if err := removeTree(w.store.files, w.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := w.store.removeTree(w.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		w.store.o.Logger.Debug("snapshot: can't remove an aborted one", "dir", w.dir, "error", err)
 	}
 	w.end()

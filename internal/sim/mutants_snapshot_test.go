@@ -52,5 +52,5 @@ var snapshotScripted = []mutant{
 	{"a lost chunk of a backup is not sent again", "internal/member/restore.go",
 		[][2]string{{"r.resend, r.next = false, r.staged\n", "r.resend = false\n"}}},
 	{"unfinished installs are never removed", "snapshot/collect.go", [][2]string{
-		{"return f.collectInstalls()", "return nil"}}},
+		{"errors.Join(err, f.collectInstalls())", "err"}}},
 }
