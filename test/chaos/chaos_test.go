@@ -1,0 +1,140 @@
+//go:build unix
+
+package chaos
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/netproxy"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+var (
+	duration = flag.Duration("duration", 14*time.Second,
+		"how long faults go on; each occurs at least once")
+	seed     = flag.Uint64("seed", rand.Uint64N(1e9), "decides the faults and their order")
+	isMember = flag.Bool("member", false, "run as a member; the test starts its processes with this")
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *isMember {
+		serveMember()
+		return
+	}
+	m.Run()
+}
+
+func TestChaos(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes 20 seconds")
+	}
+	for i, size := range []int{3, 5} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			runChaos(t, size, *seed%2 == uint64(i))
+		})
+	}
+}
+
+func runChaos(t *testing.T, size int, leases bool) {
+	t.Logf("seed %d, leases: %v", *seed, leases)
+	modes := []node.ReadMode{node.ReadIndex}
+	if leases {
+		modes = append(modes, node.Lease)
+	}
+	g := startGroup(t, size, leases)
+	c := startClients(g, modes...)
+	g.awaitRecovery()
+	before := g.hosts[0].usage()
+
+	network, member := deck{faults: networkFaults}, deck{faults: memberFaults}
+	rounds, fewest := 0, max(len(networkFaults), len(memberFaults))
+	for start := time.Now(); rounds < fewest || time.Since(start) < *duration; rounds++ {
+		g.round(network.deal(g.rand), member.deal(g.rand))
+		g.awaitRecovery()
+	}
+	c.finish()
+
+	var after Usage
+	g.await(func() error {
+		after = g.hosts[0].usage()
+		return checkFlat(before, after, size-1)
+	})
+	var writes, reads int64
+	for _, h := range g.hosts {
+		writes, reads = writes+h.writes.Load(), reads+h.reads.Load()
+	}
+	s := g.hosts[0].status()
+	require.NotZero(t, s.Snapshot, "no snapshot was taken")
+	t.Logf("%d rounds, %d terms; %d writes and %d reads of %d calls succeeded; n1 held %+v, then %+v",
+		rounds, s.Term, writes, reads, c.calls.Load(), before, after)
+}
+
+// awaitRecovery waits until every member serves writes and reads, and has its vote. So a history
+// can't pass for lack of traffic, and no volume is lost before the last one was replaced.
+func (g *group) awaitRecovery() {
+	const least = 8
+	var writes, reads []int64
+	for _, h := range g.hosts {
+		writes, reads = append(writes, h.writes.Load()), append(reads, h.reads.Load())
+	}
+	g.await(func() error {
+		for _, h := range g.hosts {
+			// Each time anew: a removal that has timed out may still take effect.
+			if s := h.status(); s.Leader == h.settings.Self.ID && s.Voters < len(g.peers) {
+				if err := h.call("Replace", raft.Configuration{Voters: g.peers}, nil); err != nil {
+					return err
+				}
+			}
+		}
+		for i, h := range g.hosts {
+			if w, r := h.writes.Load()-writes[i], h.reads.Load()-reads[i]; min(w, r) < least {
+				return fmt.Errorf("too little traffic: %s has served %d writes and %d reads", h.name, w, r)
+			}
+			if votes := h.status().Votes; votes < len(g.hosts) {
+				return fmt.Errorf("%s counts only %d votes", h.name, votes)
+			}
+		}
+		return nil
+	})
+}
+
+// checkFlat allows the same growth after any number of faults: the cache of recent entries, more
+// segments of the log, and connections to each peer that were not open at first.
+func checkFlat(before, after Usage, peers int) error {
+	if after.HeapKiB > before.HeapKiB+32<<10 || after.Goroutines > before.Goroutines+30*peers ||
+		after.Descriptors > before.Descriptors+4+6*peers {
+		return fmt.Errorf("a leak: the member held %+v at first, and now %+v", before, after)
+	}
+	return nil
+}
+
+// The planted defect: members answer reads from their own state, without asking the leader.
+func TestPlantedStaleReadIsCaught(t *testing.T) {
+	g := startGroup(t, 3, false)
+	g.net.SetDelay(netproxy.Any, netproxy.Any, 20*time.Millisecond)
+	c := startClients(g, node.Stale)
+	g.awaitRecovery()
+	c.stop()
+	g.await(func() error {
+		if errors.Is(c.check(g.dir), errNotLinearizable) {
+			return nil
+		}
+		for i := range g.hosts { // chance has not made one: read right after a write elsewhere
+			c.call(i*clientsPerMember, Call{})
+			c.call(i*clientsPerMember, Call{Write: c.calls.Add(1)})
+		}
+		return errors.New("no stale read was caught")
+	})
+	require.FileExists(t, filepath.Join(g.dir, "history.html"))
+}

@@ -1,0 +1,16 @@
+// Package chaos tests groups of three and five real processes under mixed faults. They use gRPC,
+// mutual TLS and real disks, and reach each other through a proxy on loopback.
+//
+//	go test ./test/chaos                                         # some 20 seconds
+//	go test ./test/chaos -v -timeout 0 -run Chaos -duration 20m  # any length
+//
+// Clients write and read on every member. Each round combines a fault of the network with one of a
+// process or an operator's change, and then heals both. The test fails if:
+//
+//   - the history is not linearizable, or the members end in different states;
+//   - a member ends by itself, or serves too few calls after a round;
+//   - memory, goroutines or descriptors grow on the member that is never killed.
+//
+// A failure keeps the logs and directories of the members, and a picture of a wrong history. It
+// prints the command that repeats its faults; the timing of real processes can't be repeated.
+package chaos
