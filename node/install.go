@@ -2,9 +2,11 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -12,6 +14,7 @@ import (
 // feedSnapshots gives the core the snapshots that were taken here or received from other members.
 func (l *loop) feedSnapshots(now time.Duration) {
 	c, w := l.core, &l.work
+	c.Saving(now, l.node.snapshotter.SavingState())
 	if w.saved.Last.Index > 0 { // everything it covers is applied, and the core knows that by now
 		c.Saved(now, w.saved)
 		w.saved = raft.SnapshotMeta{}
@@ -25,6 +28,33 @@ func (l *loop) feedSnapshots(now time.Duration) {
 		c.Installed(now, w.installed[i].meta, l.keepReceived(&w.installed[i]))
 	}
 	w.installed = w.installed[:0]
+}
+
+// reportHindrances logs what keeps peers from catching up: each cause when it is new, and again
+// every hindranceInterval.
+func (l *loop) reportHindrances(now time.Duration, peers []core.PeerStatus) {
+	l.hindrances = slices.DeleteFunc(l.hindrances, func(h hindrance) bool {
+		return now-h.loggedAt >= hindranceInterval
+	})
+	for i := range peers {
+		p := &peers[i]
+		same := func(h hindrance) bool { return h.peer == p.ID && h.cause == p.Hindrance }
+		if p.Hindrance == "" || slices.ContainsFunc(l.hindrances, same) {
+			continue
+		}
+		l.hindrances = append(l.hindrances, hindrance{p.ID, p.Hindrance, now})
+		l.node.log.Warn("raft: a member is slow to catch up", "member", string(p.ID),
+			"cause", string(p.Hindrance))
+	}
+}
+
+const hindranceInterval = 10 * time.Minute
+
+// hindrance is a warning that was logged within the last hindranceInterval.
+type hindrance struct {
+	peer     raft.PeerID
+	cause    core.Hindrance
+	loggedAt time.Duration
 }
 
 // keepReceived stores the reader of a snapshot until the core has decided on the snapshot. It

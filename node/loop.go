@@ -41,6 +41,7 @@ type loop struct {
 	logged    logged
 
 	leaderless *leaderless // nil: there is a leader
+	hindrances []hindrance
 
 	leaseWanted, leaseWorking bool      // see tenure
 	tenureTerm                raft.Term // these two as the tenure has them

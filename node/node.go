@@ -27,6 +27,7 @@ type Node struct {
 	snapshots                snapshot.Store
 	epoch                    time.Time // what now counts from
 	maxPending               int64     // bytes, see Options.maxPendingFrames
+	catchUpScales            bool      // Options.Snapshot.CatchUpBytes was left to its default
 
 	inbox       inbox
 	writer      logWriter

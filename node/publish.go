@@ -14,6 +14,7 @@ func (l *loop) publish(now time.Duration) {
 	s := l.statusOf(&c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.reportForgot(c.Forgot)
+	l.reportHindrances(now, c.Peers)
 	l.node.setStatus(s)
 	l.published, l.stale = now, false
 }

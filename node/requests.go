@@ -88,6 +88,7 @@ func (l *loop) feedAdmin(now time.Duration) {
 		} else if t.Request.Op == member.OpTransfer {
 			l.node.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
 		} else if s := l.core.Status(); s.Changing != nil {
+			l.publish(now) // the status says who may fetch snapshots, and a new voter may ask at once
 			l.node.log.Info("raft: membership change started", "from", s.Configuration.String(),
 				"to", s.Changing.String(), "by", by)
 		}

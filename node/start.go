@@ -37,6 +37,7 @@ func Start(o Options) (*Node, error) {
 		return nil, err
 	}
 	n := newNode(o.withDefaults())
+	n.catchUpScales = o.Snapshot.CatchUpBytes == 0
 	err := n.openStores()
 	if err == nil {
 		err = n.start()
@@ -164,6 +165,8 @@ func (n *Node) newCore(stored logmanager.Stored, state member.Recovered) (*core.
 		TrailingEntries: n.opts.Snapshot.TrailingEntries,
 		TrailingBytes:   n.opts.Snapshot.TrailingBytes,
 		CatchUpBytes:    n.opts.Snapshot.CatchUpBytes,
+		CatchUpScales:   n.catchUpScales,
+		MaxEntryBytes:   n.opts.Transport.MaxMessageBytes() - n.opts.messageHeadBytes(),
 		KeepSnapshots:   n.opts.Snapshot.Keep,
 		DurableState:    n.durable(),
 		Kept:            state.Kept,

@@ -30,8 +30,8 @@ type Policy struct {
 	TrailingBytes int64
 	// CatchUpBytes bounds the log that a leader keeps for followers that install a snapshot, so that
 	// they can continue from the log afterwards. A follower that takes longer must install the next
-	// snapshot: if snapshots are large and the write load is high, raise it or BytesPerSecond. Default
-	// 1 GiB; negative: no bound.
+	// snapshot, and the leader logs a warning: then raise it or BytesPerSecond. Default 1 GiB, or the
+	// size of the snapshot if that is larger; negative: no bound.
 	CatchUpBytes int64
 	// BytesPerSecond limits how fast snapshots are sent, and how fast they are received, so that an
 	// install does not delay the leader's writes. Default 16 MiB; negative: no limit.

@@ -79,6 +79,7 @@ type wireInstallSnapshotReply struct {
 	Done      bool   `codec:"done,omitempty"`
 	Failed    bool   `codec:"failed,omitempty"`
 	Match     uint64 `codec:"match,omitempty"`
+	Working   bool   `codec:"working,omitempty"`
 
 	Incarnation uint64 `codec:"incarnation,omitempty"`
 }
@@ -117,7 +118,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 			uint64(m.Files)}
 	case *message.InstallSnapshotReply:
 		w = &wireInstallSnapshotReply{uint64(b.Last.Term), uint64(b.Last.Index), uint64(b.Bytes), b.Done,
-			b.Failed, uint64(b.Match), b.Incarnation}
+			b.Failed, uint64(b.Match), b.Working, b.Incarnation}
 	default:
 		return dst
 	}
@@ -174,7 +175,8 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		err := decodeMap(body, &w, &w.LastTerm, &w.LastIndex, &w.Bytes, &w.Match)
 		last := raft.LogID{Term: raft.Term(w.LastTerm), Index: raft.Index(w.LastIndex)}
 		return &message.InstallSnapshotReply{Last: last, Bytes: int64(w.Bytes), Done: w.Done,
-			Failed: w.Failed, Match: raft.Index(w.Match), Incarnation: w.Incarnation}, err
+			Failed: w.Failed, Match: raft.Index(w.Match), Working: w.Working,
+			Incarnation: w.Incarnation}, err
 	}
 	return nil, fmt.Errorf("%w: %d", ErrUnknownKind, kind)
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -49,10 +50,8 @@ type change struct {
 
 // joiner is a peer that is to become a voter.
 type joiner struct {
-	peer           raft.Peer
-	match          raft.Index // these two as of movedAt
-	installedBytes int64
-	movedAt        time.Duration // when it last made progress
+	peer  raft.Peer
+	since time.Duration
 }
 
 // leaver is a peer that is no longer in the newest configuration. It is sent the log a little
@@ -61,14 +60,6 @@ type leaver struct {
 	peer  raft.Peer
 	until time.Duration // 0: its removal is not committed yet
 }
-
-const (
-	// catchUpEntries is how far a new voter may be behind the commit index: it receives that many
-	// entries faster than an election timeout passes.
-	catchUpEntries = 1000
-	// catchUpPatience is how many election timeouts a new voter may go without progress.
-	catchUpPatience = 10
-)
 
 // Change begins a change of the membership. The result comes once in [Output.Changes], unless this
 // member stops. To ask again for the change in progress is to wait for it, too.
@@ -116,7 +107,7 @@ func (c *Core) beginChange(ch *Change) error {
 	l.change = &change{ids: []uint64{ch.ID}, target: target, appended: conf.Joint()}
 	for _, p := range target.Voters {
 		if !conf.IsVoter(p.ID) {
-			l.change.joiners = append(l.change.joiners, joiner{peer: p, movedAt: c.now})
+			l.change.joiners = append(l.change.joiners, joiner{peer: p, since: c.now})
 			c.forgetLeaver(p.ID)
 		}
 	}
@@ -174,6 +165,11 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 		return
 	}
 	ch.ids = slices.DeleteFunc(ch.ids, func(other uint64) bool { return other == id })
+	for _, j := range ch.joiners {
+		if !ch.appended && !c.caughtUp(c.peer(j.peer.ID)) {
+			cause = fmt.Errorf("%w; %s", cause, c.describeCatchUp(j.peer))
+		}
+	}
 	c.out.Changes = append(c.out.Changes, Changed{
 		ID: id, Err: cause, Unknown: ch.appended || len(ch.ids) > 0,
 	})
@@ -234,20 +230,20 @@ func (c *Core) advanceChange() {
 // prepareVoters reports whether the new voters can take over their part. An error means that they
 // have made no progress for too long.
 func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
-	if ready, err = c.catchUp(ch); !ready {
+	if ready, err = c.awaitJoiners(ch); !ready {
 		return false, err
 	}
 	return c.awaitNewVoters(ch)
 }
 
-// catchUp follows the progress of the joiners, and reports whether all have caught up.
-func (c *Core) catchUp(ch *change) (done bool, err error) {
+// awaitJoiners follows the progress of the joiners, and reports whether all have caught up.
+func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	for _, p := range ch.target.Voters {
 		// A voter that has lost its log can't decide either. Its vote must count again before other
 		// voters are removed.
 		joins := func(j joiner) bool { return j.peer.ID == p.ID }
 		if c.lostLog(p.ID) && !slices.ContainsFunc(ch.joiners, joins) {
-			ch.joiners = append(ch.joiners, joiner{peer: p, movedAt: c.now})
+			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
 		}
 	}
 	done = true
@@ -255,41 +251,35 @@ func (c *Core) catchUp(ch *change) (done bool, err error) {
 		j := &ch.joiners[i]
 		p := c.peer(j.peer.ID)
 		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
-		if p.Match > j.match || p.InstalledBytes > j.installedBytes {
-			j.movedAt = c.now
-		}
-		j.match, j.installedBytes = p.Match, p.InstalledBytes
 		if c.caughtUp(p) && !c.lostLog(p.ID) {
 			continue
 		}
 		done = false
-		if c.now-j.movedAt > catchUpPatience*c.o.ElectionTimeout {
-			return false, c.errStuck(j, p)
+		if err := c.checkJoiner(j, c.catchUpOf(p)); err != nil {
+			return false, err
 		}
 	}
 	return done, nil
 }
 
-// caughtUp reports whether a peer has nearly all of the log, and knows the configuration: then it
+// caughtUp reports whether a peer keeps pace with the log, and knows the configuration: then it
 // is of use as a voter at once. One that has forgotten something is about to get another
 // incarnation.
 func (c *Core) caughtUp(p *replicator.Progress) bool {
 	return !p.LostLog() && p.State == replicator.Replicate &&
-		p.Match >= c.configuration().Index && p.Match+catchUpEntries >= c.box.Commit()
+		p.Match >= c.configuration().Index && c.keepsPace(c.catchUpOf(p))
 }
 
-// errStuck says how far a joiner got, and what is known of the reason.
-func (c *Core) errStuck(j *joiner, p *replicator.Progress) error {
-	how := fmt.Sprintf("has %d of %d entries", p.Match, c.box.Commit())
-	switch {
-	case !p.HasReplied:
-		how = "has never answered"
-	case p.State == replicator.Snapshot:
-		how = fmt.Sprintf("has %d of %d bytes of a snapshot", p.InstalledBytes, p.Installing.Bytes)
+// checkJoiner returns why a joiner that is behind will not catch up; nil: it may.
+func (c *Core) checkJoiner(j *joiner, k *catchUp) error {
+	if k.outruns >= maxOutruns {
+		return fmt.Errorf("%w: %s; nothing was changed", raft.ErrCatchUp, c.describeCatchUp(j.peer))
 	}
-	return fmt.Errorf("%w: %s at %s %s, was last heard %v ago, and made no progress for %v; "+
-		"nothing was changed", raft.ErrCatchUp, j.peer.ID, j.peer.Addr, how,
-		(c.now - p.LastReply).Round(time.Millisecond), (c.now - j.movedAt).Round(time.Millisecond))
+	if idle := c.now - max(j.since, k.movedAt, k.workedAt); idle > c.times.catchUp {
+		return fmt.Errorf("%w: %s, and made no progress for %v; nothing was changed", raft.ErrCatchUp,
+			c.describeCatchUp(j.peer), idle.Round(time.Millisecond))
+	}
+	return nil
 }
 
 // endChange ends the change in progress with the same result for all callers.
@@ -393,10 +383,17 @@ func (c *Core) renewPeers() {
 	for i := range l.leavers {
 		keep(l.leavers[i].peer)
 	}
+	maps.DeleteFunc(l.catchUps, func(id raft.PeerID, _ *catchUp) bool { return c.peer(id) == nil })
 }
 
 func (c *Core) newProgress(id raft.PeerID) *replicator.Progress {
-	p := replicator.New(id, c.tail.Last().Index, c.o.Replication, 2*c.o.HeartbeatInterval, c.now)
+	p := replicator.New(id, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Fetching = slices.Contains(c.fetching, id)
+	if c.leading.catchUps == nil {
+		c.leading.catchUps = map[raft.PeerID]*catchUp{}
+	}
+	c.leading.catchUps[id] = &catchUp{
+		lapEnd: max(c.box.Commit(), 1), lapBegan: c.now, gapAt: c.now, movedAt: c.now,
+	}
 	return p
 }

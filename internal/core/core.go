@@ -52,6 +52,7 @@ type Options struct {
 	Replication replicator.Limits
 
 	MaxCommandBytes int   // of one command
+	MaxEntryBytes   int   // of the largest frame that a message can carry; 0: any
 	MaxPendingBytes int64 // of commands to be forwarded, or appended and not yet durable and applied
 	MaxApplyBytes   int   // of entries handed out for applying and not yet reported as applied
 	MaxPendingReads int
@@ -66,6 +67,7 @@ type Options struct {
 	TrailingEntries int   // kept in the log although a snapshot covers them
 	TrailingBytes   int64 // upper bound of the trailing entries; 0: no bound
 	CatchUpBytes    int64 // upper bound of what is kept for followers that install a snapshot; 0: none
+	CatchUpScales   bool  // that bound is at least the size of the snapshot
 
 	// KeepSnapshots is how many snapshots are kept. The log reaches back to the oldest of them, so
 	// that it can still be used if the newer ones are damaged, but only while the log takes no more
@@ -129,6 +131,8 @@ type Core struct {
 	saveAgainAt    time.Duration     // when a follower may cause another snapshot, see offerSnapshot
 	installing     Install           // the install in progress; zero: none
 	installedBytes int64             // of its snapshot, received so far
+	installWorked  bool              // the host has worked on it since the leader was last told
+	saving         bool              // see Saving
 
 	fetching     []raft.PeerID // peers for which a [Fetch] is not answered yet
 	lastForward  uint64        // number of the last batch forwarded to a leader

@@ -50,7 +50,7 @@ func (c *Core) broadcast() {
 		if !p.InstallDue(c.now, c.o.HeartbeatInterval) {
 			continue
 		}
-		if c.replacesInstall(p) && p.Stuck(c.now, 10*c.o.ElectionTimeout) {
+		if c.replacesInstall(p) && c.stuck(p) {
 			p.Install(c.now, c.snapshot) // the log after the old snapshot may be compacted
 		}
 		p.InstallSent(c.now)

@@ -224,7 +224,7 @@ func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 		return true, nil
 	case ch.silentAt == 0:
 		ch.silentAt = c.now
-	case c.now-ch.silentAt > catchUpPatience*c.o.ElectionTimeout:
+	case c.now-ch.silentAt > c.times.catchUp:
 		return false, fmt.Errorf("%w: only %d of the %d new voters answer; nothing was changed",
 			raft.ErrCatchUp, there, len(ch.target.Voters))
 	}

@@ -25,7 +25,7 @@ func (c *Core) replicate(p *replicator.Progress) {
 			c.sendEntries(p, nil)
 			continue
 		}
-		if p.Next > last {
+		if p.Next > last || c.bypassLarge(p) {
 			return
 		}
 		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
@@ -47,6 +47,9 @@ func (c *Core) replicate(p *replicator.Progress) {
 }
 
 func (c *Core) sendEntries(p *replicator.Progress, entries []raft.Entry) {
+	if len(entries) > 0 && !c.admitLarge(p, &entries[0]) {
+		return
+	}
 	prev := raft.LogID{Index: p.Next - 1}
 	term, ok := c.tail.TermAt(prev.Index)
 	invariant.Check(ok, "the leader knows the term before what it sends", uint64(prev.Index))

@@ -48,6 +48,7 @@ type leadership struct {
 
 	change   *change // of the membership; nil: none
 	leavers  []leaver
+	catchUps map[raft.PeerID]*catchUp // one for each of peers
 	transfer transfer
 }
 

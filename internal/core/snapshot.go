@@ -17,6 +17,12 @@ func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 		uint64(meta.Last.Index), uint64(c.applied))
 	if meta.Last.Index >= c.snapshot.Last.Index { // equal: the first one was damaged
 		c.setSnapshot(meta)
+		for _, p := range c.peers() {
+			if k := c.catchUpOf(p); k.awaitsSave && p.State == replicator.Snapshot && !meta.Mark {
+				k.awaitsSave, k.movedAt = false, c.now
+				c.startInstall(p)
+			}
+		}
 	}
 	c.compact()
 }
@@ -72,17 +78,36 @@ func (c *Core) compact() {
 // install a snapshot can continue with the log after it. That ends once they have reached the
 // trailing entries, which begin after tail.
 func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
-	most := to
+	least := raft.Index(0) // that must go
+	if limit := c.o.CatchUpBytes; limit > 0 {
+		if c.o.CatchUpScales {
+			limit = max(limit, c.largestInstall())
+		}
+		least = min(to, c.tail.Trailing(c.tail.Last().Index, limit))
+	}
 	for _, p := range c.peers() {
 		p.CatchingUp = p.CatchingUp && p.Match < tail
-		if p.CatchingUp && !p.Stuck(c.now, 10*c.o.ElectionTimeout) {
-			to = min(to, p.CompactableTo())
+		if !p.CatchingUp || c.stuck(p) {
+			continue
+		}
+		has := p.CompactableTo()
+		to = min(to, has)
+		if k := c.catchUpOf(p); has < least && has+1 >= c.tail.First() && !k.awaitsSave {
+			k.outruns++
 		}
 	}
-	if c.o.CatchUpBytes > 0 {
-		to = max(to, min(most, c.tail.Trailing(c.tail.Last().Index, c.o.CatchUpBytes)))
+	return max(to, least)
+}
+
+// largestInstall returns the size of the largest snapshot from which a peer is catching up. A log of
+// that size is cheaper to send than another snapshot.
+func (c *Core) largestInstall() (bytes int64) {
+	for _, p := range c.peers() {
+		if p.CatchingUp {
+			bytes = max(bytes, c.catchUpOf(p).snapshotBytes)
+		}
 	}
-	return to
+	return bytes
 }
 
 // startInstall sends the newest snapshot's name to a follower that needs entries which are no
@@ -132,7 +157,10 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		install := c.installing
 		c.out.Install = &install
 	}
-	c.send(from, &message.InstallSnapshotReply{Last: m.Last, Bytes: c.installedBytes})
+	c.send(from, &message.InstallSnapshotReply{
+		Last: m.Last, Bytes: c.installedBytes, Working: c.installWorked,
+	})
+	c.installWorked = false
 }
 
 // answerInstalled tells the leader that this member has all that a snapshot covers. What is
@@ -147,11 +175,12 @@ func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
 	}
 }
 
-// InstallProgress reports how many bytes of the snapshot have been received so far.
+// InstallProgress reports how many bytes of the snapshot have been received so far. The host also
+// calls it, with the same number, while it works on the files of the snapshot.
 func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) {
 	c.advance(now)
 	if c.installing.Meta.Last == last {
-		c.installedBytes = bytes
+		c.installedBytes, c.installWorked = bytes, true
 	}
 }
 
@@ -209,7 +238,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 		return
 	}
 	if b.Failed && b.Last == c.snapshot.Last { // it is damaged, or a mark without the state
-		c.saveAgain()
+		c.saveFor(p)
 	}
 	switch {
 	case b.Done && b.Match <= c.tail.Last().Index:
@@ -223,6 +252,9 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 		c.offerSnapshot(from, b.Last.Index)
 	default:
 		p.InstallProgress(c.now, b.Last, b.Bytes)
+		if b.Working && b.Last == p.Installing.Last {
+			c.catchUpOf(p).workedAt = c.now
+		}
 	}
 }
 

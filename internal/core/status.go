@@ -54,6 +54,7 @@ type PeerStatus struct {
 
 	Snapshot      raft.SnapshotMeta // what it is installing, in state snapshot
 	SnapshotBytes int64             // of it, received so far
+	Hindrance     Hindrance
 }
 
 // Status returns a copy of the state, for people to look at.
@@ -89,7 +90,7 @@ func (c *Core) Status() Status {
 			ID: p.ID, State: p.State.String(), Match: p.Match, Next: p.Next,
 			Inflight: messages, InflightBytes: bytes, LastHeard: c.now - p.LastReply,
 			DiskFull: p.DiskFull, Incarnation: p.Incarnation, NoVote: c.lostLog(p.ID), LostLog: p.LostLog(),
-			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes,
+			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.hindrance(p),
 		})
 	}
 	return s

@@ -55,6 +55,7 @@ func (c *Core) flush() {
 		c.releaseLeavers() // this member may have been paused
 	}
 	c.startReads()
+	c.trackCatchUps()
 	c.advanceChange()
 	c.advanceTransfer()
 	if l := c.leading; l != nil {

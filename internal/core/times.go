@@ -43,6 +43,16 @@ type times struct {
 	// yieldPause separates attempts to hand over to a better leader. An attempt that fails delays
 	// commands for an election timeout, so this keeps the group available nine tenths of the time.
 	yieldPause time.Duration
+
+	// repeat is how long a message may go unanswered before its receiver is asked for it. Asking is
+	// cheap, so it may well be less than a round trip.
+	repeat time.Duration
+	// catchUp is how long a peer that is behind may go without progress: enough for a restart, or for
+	// a new connection.
+	catchUp time.Duration
+	// largeEntry is how long a large entry is tried before a snapshot is. The rest of catchUp is for
+	// beginning that snapshot.
+	largeEntry time.Duration
 }
 
 func newTimes(o *Options) times {
@@ -63,6 +73,10 @@ func newTimes(o *Options) times {
 		endOfWork:  election / 2,
 		handover:   2 * election,
 		yieldPause: 10 * election,
+
+		repeat:     2 * heartbeat,
+		catchUp:    10 * election,
+		largeEntry: 5 * election,
 	}
 }
 

@@ -223,6 +223,8 @@ type InstallSnapshotReply struct {
 	Done   bool
 	Failed bool
 	Match  raft.Index
+	// Working: the follower has worked on the snapshot since its last reply, whatever Bytes says.
+	Working bool
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }

@@ -95,8 +95,9 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 			"from", string(from.peer.ID))}
 	s.installer.last = i.machine
 	i.log.Info("raft: installing a snapshot", "bytes", from.meta.Bytes)
-	reported := make(chan struct{})
-	go i.report(ctx, reported)
+	var helpers sync.WaitGroup
+	helpers.Go(func() { i.report(ctx) })
+	helpers.Go(func() { i.holdSource(ctx) })
 	defer func() {
 		cancel()
 		for ; i.inFlight > 0; i.inFlight-- {
@@ -105,18 +106,22 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 		if err := i.machine.Close(); err != nil {
 			i.log.Warn("raft: closing an unfinished snapshot failed", "error", err)
 		}
-		<-reported
+		helpers.Wait()
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	i.work.Store(&work{since: s.o.Now()})
 	for !i.advance(ctx) {
 		if at, ok := i.machine.Deadline(); ok {
 			timer.Reset(max(at-s.o.Now(), 0))
 		}
+		i.work.Store(nil)
 		select {
 		case r := <-i.replies:
+			i.work.Store(&work{s.o.Now(), r.request.Bytes})
 			i.onReply(r)
 		case <-timer.C:
+			i.work.Store(&work{since: s.o.Now()})
 		case <-ctx.Done():
 			return
 		}
@@ -130,10 +135,17 @@ type install struct {
 	machine     *member.Install
 	log         *slog.Logger
 	onDisk      atomic.Pointer[snapshot.Installation] // the last one that was opened; nil: none
+	work        atomic.Pointer[work]                  // nil: it waits for the source
 	replies     chan reply
 	inFlight    int // requests
 	buffers     [][]byte
 	warned      error // the last error that was logged
+}
+
+// work is a turn of an install, in which it calls the store.
+type work struct {
+	since   time.Duration
+	request []byte // whose reply began the turn; nil: none
 }
 
 type reply struct {
@@ -202,16 +214,21 @@ func (i *install) send(ctx context.Context, request member.InstallRequest) {
 		buffer, i.buffers = i.buffers[last], i.buffers[:last]
 	}
 	i.inFlight++
-	o := &i.snapshotter.o
-	call := transport.Request{Cluster: o.Member.Cluster, Group: o.Member.Group, From: o.Member.ID,
-		To: i.peer.ID, Kind: transport.SnapshotRequest, Body: request.Bytes, ReplyBuffer: buffer}
 	go func() {
-		body, err := o.Transport.Call(ctx, i.peer.Addr, &call)
+		body, err := i.call(ctx, request.Bytes, buffer)
 		if err == nil {
 			buffer = body
 		}
 		i.replies <- reply{request, body, buffer, err}
 	}()
+}
+
+func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, error) {
+	o := &i.snapshotter.o
+	return o.Transport.Call(ctx, i.peer.Addr, &transport.Request{
+		Cluster: o.Member.Cluster, Group: o.Member.Group, From: o.Member.ID, To: i.peer.ID,
+		Kind: transport.SnapshotRequest, Body: request, ReplyBuffer: buffer,
+	})
 }
 
 // onReply passes a reply to the machine, and keeps to the limit of bytes per second.
@@ -239,27 +256,42 @@ func (i *install) warn(err error) {
 	i.log.Warn("raft: installing a snapshot failed, will retry", "error", err)
 }
 
-const progressInterval = 100 * time.Millisecond
+const (
+	progressInterval = 100 * time.Millisecond
+	// holdInterval is well below the minute for which a source keeps a snapshot after a request.
+	holdInterval = 15 * time.Second
+)
 
-// report reports progress, from a goroutine of its own: after a restart the installation may take
-// long to check what is on disk already, and the leader stops waiting for a member that makes no
-// progress.
-func (i *install) report(ctx context.Context, ended chan<- struct{}) {
-	defer close(ended)
-	tick := time.NewTicker(progressInterval)
-	defer tick.Stop()
+// workingFor returns the present turn if it has lasted for d; else nil.
+func (i *install) workingFor(d time.Duration) *work {
+	if w := i.work.Load(); w != nil && i.snapshotter.o.Now()-w.since >= d {
+		return w
+	}
+	return nil
+}
+
+// report reports progress, from a goroutine of its own: the store may take long to create, verify
+// or sync files, and the leader stops waiting for a member that makes no progress.
+func (i *install) report(ctx context.Context) {
 	reported := int64(0)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for sleep(ctx, progressInterval) == nil {
+		bytes := reported
 		if in := i.onDisk.Load(); in != nil {
-			if bytes := (*in).Bytes(); bytes != reported {
-				reported = bytes
-				i.snapshotter.o.Listener.InstallProgress(i.meta.Last, bytes)
-			}
+			bytes = (*in).Bytes()
+		}
+		if bytes != reported || i.workingFor(progressInterval) != nil {
+			reported = bytes
+			i.snapshotter.o.Listener.InstallProgress(i.meta.Last, bytes)
+		}
+	}
+}
+
+// holdSource repeats the last request while the store works for long. Otherwise the source would
+// remove the snapshot in the meantime, and the same would happen to the next one.
+func (i *install) holdSource(ctx context.Context) {
+	for sleep(ctx, holdInterval) == nil {
+		if w := i.workingFor(holdInterval); w != nil && w.request != nil {
+			_, _ = i.call(ctx, w.request, nil) // the next real request reports what is wrong
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
@@ -17,6 +18,8 @@ type saver struct {
 	now   func() time.Duration
 	wake  chan struct{} // capacity 1
 	ended chan struct{} // closed when the goroutine has ended
+
+	savesState atomic.Bool
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
@@ -70,6 +73,9 @@ func (s *Snapshotter) Saving() bool {
 	defer s.saver.mu.Unlock()
 	return s.saver.schedule.Working()
 }
+
+// SavingState reports whether a snapshot is being taken that other members can install.
+func (s *Snapshotter) SavingState() bool { return s.saver.savesState.Load() }
 
 // Uncovered returns what [member.SaveSchedule.Uncovered] does.
 func (s *Snapshotter) Uncovered() int64 {
@@ -203,6 +209,8 @@ func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *appl
 
 // save takes one snapshot of everything that is applied.
 func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
+	s.saver.savesState.Store(withState)
+	defer s.saver.savesState.Store(false)
 	begun := s.o.Now()
 	cut, err := s.pin(withState)
 	if err != nil {

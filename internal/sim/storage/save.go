@@ -101,6 +101,9 @@ func (s *Snapshots) runSaver() {
 
 // end reports the outcome of a snapshot.
 func (s *Snapshots) end(err error) {
+	if s.save != nil {
+		s.env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, false) })
+	}
 	s.save = nil
 	var restoring *apply.RestoringError
 	if errors.As(err, &restoring) {
@@ -144,6 +147,7 @@ func (s *Snapshots) begin() (begun bool) {
 	}
 	v.steps = append(v.steps, v.commit)
 	s.save = v
+	env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, !cut.Mark) })
 	env.Note("saves", uint64(cut.Last.Index))
 	s.run(v.steps[0], v.next)
 	return true
