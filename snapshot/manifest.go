@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
@@ -64,11 +63,6 @@ func (f *fileInfo) chunkSize(i int) int { return int(min(chunkBytes, f.Size-int6
 // sound reports whether p is the content of chunk i.
 func (f *fileInfo) sound(i int, p []byte) bool {
 	return len(p) == f.chunkSize(i) && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])
-}
-
-// sameContent reports whether two files have the same content.
-func (f *fileInfo) sameContent(other *fileInfo) bool {
-	return f.Size == other.Size && bytes.Equal(f.SHA256, other.SHA256)
 }
 
 // wireManifest is the msgpack map. Fields may be added, never reused. Decoding leaves the list of

@@ -39,10 +39,11 @@ func (in *installation) prepare(m *manifest) error {
 			defer s.release(d.snap)
 		}
 	}
+	sources := sourcesOf(donors)
 	for i := range m.files {
 		p := newPartialFile(s.files, in.dir, i, &m.files[i])
 		in.files = append(in.files, p)
-		from := in.findSource(donors, p)
+		from := in.findSource(sources, p)
 		if err := p.reuse(from, in.addBytes); err != nil {
 			return err
 		}
@@ -104,22 +105,44 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 	return donors, nil
 }
 
+// contentID identifies the content of a file.
+type contentID struct {
+	size   int64
+	sha256 string
+}
+
+func (f *fileInfo) contentID() contentID { return contentID{f.Size, string(f.SHA256)} }
+
+// sourcesOf lists the files of the donors by content, in the order of the donors.
+func sourcesOf(donors []donor) map[contentID][]source {
+	sources := map[contentID][]source{}
+	for _, d := range donors {
+		for i := range d.manifest.files {
+			if id := d.manifest.files[i].contentID(); id.size > 0 {
+				sources[id] = append(sources[id], source{path.Join(d.dir, contentName(i)), d.snap != nil})
+			}
+		}
+	}
+	return sources
+}
+
 // findSource returns the best source for a file's content: a published snapshot, whose file can be
 // linked; else what an earlier attempt has written of the file itself; else an abandoned install.
 // Whatever they hold is verified.
-func (in *installation) findSource(donors []donor, p *partialFile) source {
+func (in *installation) findSource(sources map[contentID][]source, p *partialFile) source {
 	exists := func(name string) bool {
 		file, err := in.store.files.OpenRead(name)
 		return err == nil && file.Close() == nil
 	}
 	started := exists(p.path)
-	for _, d := range donors {
-		for i := range d.manifest.files {
-			name := path.Join(d.dir, contentName(i))
-			if p.Size > 0 && d.manifest.files[i].sameContent(p.fileInfo) &&
-				(d.snap != nil || !started) && exists(name) {
-				return source{name, d.snap != nil}
-			}
+	id := p.contentID()
+	for ; len(sources[id]) > 0; sources[id] = sources[id][1:] { // missing ones are dropped
+		s := sources[id][0]
+		if started && !s.published {
+			break
+		}
+		if exists(s.path) {
+			return s
 		}
 	}
 	if started {
