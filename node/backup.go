@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -97,13 +98,16 @@ func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 // Import creates the data directory of a member from a backup, to start a new group with the state
 // of an old one. Call it once for each first member of the new group, with the same backup and with
 // the options that the member is then started with. It uses the fields Dir, ID, Group, Cluster,
-// Peers and Learners; Dir must be empty or missing.
+// Peers, Learners, Store and Snapshots. Dir may hold other files, but no data of a member. To give
+// the new group another name than the old one, pass the backup through [snapshot.RenameExport].
 //
 // Stop all members of the old group first: they would mistake new members at the same addresses for
 // their own. To try a backup while the old group runs, give the new members other addresses.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
-// [raft.ErrCorrupt] if it is damaged or incomplete. After an error Dir is unchanged.
+// [raft.ErrCorrupt] if it is damaged or incomplete. It wraps [errors.ErrUnsupported] if Snapshots
+// has no method like [snapshot.Files.Import]. After an error Dir is unchanged. After a crash, call
+// Import again.
 func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	if r == nil {
 		return meta, fmt.Errorf("raft: import: %w", errNilReader)
@@ -114,8 +118,8 @@ func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	}
 	identity := o.validateIdentity()
 	err = errors.Join(err, errors.Join(identity...))
-	if o.Dir == "" {
-		bad("Dir", `""`, "a directory")
+	if o.Dir == "" && (o.Store == nil || o.Snapshots == nil) {
+		bad("Dir", `""`, "a directory, or Store and Snapshots instead")
 	}
 	if len(o.Peers) == 0 {
 		bad("Peers", "empty", "the voters of the new group")
@@ -126,7 +130,8 @@ func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	if err != nil {
 		return meta, err
 	}
-	if meta, err = o.dataDir(o.Logger).Import(o.firstConfiguration(), r); err != nil {
+	own := datadir.Stores{Log: o.Store, Snapshots: o.Snapshots}
+	if meta, err = o.dataDir(o.Logger).Import(own, o.firstConfiguration(), r); err != nil {
 		return meta, fmt.Errorf("raft: import: %w", err)
 	}
 	return meta, nil

@@ -119,7 +119,6 @@ func TestImportRefuses(t *testing.T) {
 				left, err := os.ReadDir(o.Dir)
 				require.NoError(t, err)
 				require.Empty(t, left)
-				require.NoDirExists(t, o.Dir+".import")
 			}
 		})
 	}
@@ -130,18 +129,6 @@ func TestImportRefuses(t *testing.T) {
 	left, err := os.ReadDir(o.Dir)
 	require.NoError(t, err)
 	require.Empty(t, left, "Export leaves nothing behind")
-
-	mine := filepath.Join(o.Dir+".import", "backup")
-	require.NoError(t, os.Mkdir(filepath.Dir(mine), 0o755))
-	require.NoError(t, os.WriteFile(mine, whole, 0o600))
-	_, err = node.Import(o, bytes.NewReader(whole))
-	require.ErrorContains(t, err, "contains unexpected file")
-	require.FileExists(t, mine)
-	// What an interrupted import leaves behind.
-	require.NoError(t, os.Rename(mine, filepath.Join(filepath.Dir(mine), "log")))
-	_, err = node.Import(o, bytes.NewReader(whole))
-	require.NoError(t, err)
-	require.NoDirExists(t, filepath.Dir(mine))
 }
 
 // TestExportOfDamaged: Export writes the newest undamaged snapshot, and nothing at all if every

@@ -30,8 +30,7 @@ func (f *Files) Export(w io.Writer, last raft.LogID) error {
 		return fmt.Errorf("%w with a state up to %v, because the state machine keeps it itself: start "+
 			"the member and call Backup", ErrGone, last)
 	}
-	head := binary.LittleEndian.AppendUint32([]byte(exportMagic), exportVersion)
-	if _, err := w.Write(append(head, snap.manifest.raw...)); err != nil {
+	if _, err := w.Write(snap.manifest.exportHead()); err != nil {
 		return fmt.Errorf("snapshot: export: %w", err)
 	}
 	var writeErr error // an error of w does not mean that the snapshot is damaged
@@ -43,13 +42,22 @@ func (f *Files) Export(w io.Writer, last raft.LogID) error {
 		return f.noteDamage(snap, err)
 	}
 	if writeErr == nil {
-		end := binary.LittleEndian.AppendUint32([]byte(exportEnd), snap.manifest.sum)
-		_, writeErr = w.Write(end)
+		_, writeErr = w.Write(snap.manifest.exportEnd())
 	}
 	if writeErr != nil {
 		return fmt.Errorf("snapshot: export: %w", writeErr)
 	}
 	return nil
+}
+
+// exportHead returns what comes before the content of the files.
+func (m *manifest) exportHead() []byte {
+	return append(binary.LittleEndian.AppendUint32([]byte(exportMagic), exportVersion), m.raw...)
+}
+
+// exportEnd returns what comes after it.
+func (m *manifest) exportEnd() []byte {
+	return binary.LittleEndian.AppendUint32([]byte(exportEnd), m.sum)
 }
 
 // Import reads what Export wrote, up to its end and no further, and publishes the snapshot. The

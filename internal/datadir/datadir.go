@@ -33,15 +33,27 @@ type Dir struct {
 	Covered func(raft.GroupID) raft.Index
 	// ReadOnly means that the log and the snapshots are only looked at, see [vfs.ReadOnly].
 	ReadOnly bool
+	// Files is the file system of the log and the snapshots; nil: the operating system's.
+	Files vfs.FS
+}
+
+func (d Dir) files() vfs.FS {
+	switch {
+	case d.Files != nil:
+		return d.Files
+	case d.ReadOnly:
+		return vfs.ReadOnly()
+	}
+	return vfs.OS()
 }
 
 // OpenLog opens the log, and creates it if it does not exist. It refuses the log of another group:
 // the member would start with an empty log beside it.
 func (d Dir) OpenLog() (*logmanager.Segments, error) {
 	open := logmanager.OpenDir
-	if d.ReadOnly {
+	if d.ReadOnly || d.Files != nil {
 		open = func(dir string, o logmanager.SegmentOptions) (*logmanager.Segments, error) {
-			return logmanager.OpenSegments(vfs.ReadOnly(), dir, o)
+			return logmanager.OpenSegments(d.files(), dir, o)
 		}
 	}
 	s, err := open(filepath.Join(d.Path, logDir), logmanager.SegmentOptions{
@@ -62,11 +74,7 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 
 // OpenSnapshots opens the snapshots, and creates their directory if it does not exist.
 func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
-	files := vfs.OS()
-	if d.ReadOnly {
-		files = vfs.ReadOnly()
-	}
-	s, err := snapshot.Open(files, filepath.Join(d.Path, snapshotDir), snapshot.Options{
+	s, err := snapshot.Open(d.files(), filepath.Join(d.Path, snapshotDir), snapshot.Options{
 		Cluster: d.Member.Cluster, Group: d.Member.Group, Peer: d.Member.ID,
 		Keep: d.Keep, Logger: d.Logger,
 	})
@@ -99,90 +107,4 @@ func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 		err = errors.Join(err, damage)
 	}
 	return meta, errors.Join(gone, err)
-}
-
-// Import creates the data directory of a member of a new group, from an exported snapshot and the
-// group's first configuration. The directory must be empty or not exist. It appears all at once, so
-// that no member ever starts with half of it.
-func (d Dir) Import(first raft.Configuration, r io.Reader) (meta raft.SnapshotMeta, err error) {
-	there, err := os.ReadDir(d.Path)
-	switch {
-	case err == nil && len(there) > 0:
-		return meta, fmt.Errorf("%s is not empty: use an empty directory or a new one", d.Path)
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return meta, err
-	}
-	target := filepath.Clean(d.Path)
-	d.Path = target + ".import"
-	if err := removeUnfinished(d.Path); err != nil {
-		return meta, err
-	}
-	if meta, err = d.importSnapshot(r); err == nil {
-		err = d.importLog(first, meta)
-	}
-	if err == nil {
-		err = moveDir(d.Path, target)
-	}
-	if err != nil {
-		return raft.SnapshotMeta{}, errors.Join(err, os.RemoveAll(d.Path))
-	}
-	return meta, nil
-}
-
-// removeUnfinished removes what an interrupted import has left, and nothing else.
-func removeUnfinished(dir string) error {
-	left, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	for _, e := range left {
-		if e.Name() != logDir && e.Name() != snapshotDir {
-			return fmt.Errorf("temporary directory %s contains unexpected file %s: move it away, or "+
-				"import into another directory", dir, e.Name())
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return os.RemoveAll(dir)
-}
-
-func (d Dir) importSnapshot(r io.Reader) (meta raft.SnapshotMeta, err error) {
-	s, err := d.OpenSnapshots()
-	if err != nil {
-		return meta, err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	return s.Import(r)
-}
-
-// importLog creates a log that continues after the snapshot. Its only entry is the new
-// configuration. It is the same on every member, as if a leader of the next term had sent it (§5.3,
-// Log Matching).
-func (d Dir) importLog(first raft.Configuration, meta raft.SnapshotMeta) (err error) {
-	s, err := d.OpenLog()
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	term, index := meta.Last.Term+1, meta.Last.Index+1
-	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
-		raft.EncodeConfiguration(first))
-	// With its own vote nobody else can lead in that term, and a group of one knows that it began
-	// here.
-	hard := raft.HardState{Term: term, Vote: d.Member.ID}
-	return s.Write([]logmanager.Write{{
-		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
-	}})
-}
-
-// moveDir renames a directory, durably. It replaces an empty directory of that name.
-func moveDir(from, to string) error {
-	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	return vfs.OS().SyncDir(filepath.Dir(to))
 }

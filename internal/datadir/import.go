@@ -1,0 +1,183 @@
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// Stores are the stores that a member has in place of those in its directory. Either may be nil.
+type Stores struct {
+	Log       logmanager.Store
+	Snapshots snapshot.Store
+}
+
+// importer is a store of snapshots that can read what it exports.
+type importer interface {
+	snapshot.Store
+	Import(r io.Reader) (raft.SnapshotMeta, error)
+}
+
+var errOccupied = errors.New("is not empty: it holds the data of a member; move that away, or " +
+	"import elsewhere")
+
+// Import gives a member of a new group its data: an exported snapshot, and the group's first
+// configuration. It writes only where the member will, so the directory may be a mount point, and
+// may hold other files.
+//
+// The snapshot comes first, and one write to the log completes the import. After a crash in between
+// the member refuses to start, because it has a snapshot and no log, and the same import continues.
+func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.SnapshotMeta, error) {
+	if _, ok := own.Snapshots.(importer); !ok && own.Snapshots != nil {
+		return raft.SnapshotMeta{}, fmt.Errorf("%w: the store of snapshots, a %T, has no method "+
+			"Import like that of snapshot.Files; start a new group, and call Restore",
+			errors.ErrUnsupported, own.Snapshots)
+	}
+	var undo []func() error
+	if own.Log == nil {
+		undo = append(undo, d.undoer(logDir))
+	}
+	if own.Snapshots == nil {
+		undo = append(undo, d.undoer(snapshotDir))
+	}
+	_, missing := d.files().List(d.Path)
+	meta, err := d.importInto(own, first, r)
+	if err == nil {
+		return meta, nil
+	}
+	if !errors.Is(err, vfs.ErrLocked) { // otherwise what is there now belongs to the lock's holder
+		for _, f := range undo {
+			err = errors.Join(err, f())
+		}
+		if errors.Is(missing, fs.ErrNotExist) {
+			_ = d.files().Remove(d.Path) // it may not have been created
+		}
+	}
+	return raft.SnapshotMeta{}, err
+}
+
+func (d Dir) importInto(
+	s Stores, first raft.Configuration, r io.Reader,
+) (meta raft.SnapshotMeta, err error) {
+	logName, snapshotsName := "the store of the log", "the store of snapshots"
+	if s.Log == nil {
+		logName = d.Path
+		if s.Log, err = d.OpenLog(); err != nil {
+			return meta, d.explainOpen(err)
+		}
+		defer func() { err = errors.Join(err, s.Log.Close()) }()
+	}
+	stored, err := s.Log.Load(d.Member.Group)
+	if err != nil {
+		return meta, err
+	}
+	if !stored.Empty() || stored.HardState.Incarnation != 0 {
+		return meta, fmt.Errorf("%s %w", logName, errOccupied)
+	}
+	if s.Snapshots == nil {
+		snapshotsName = d.Path
+		if s.Snapshots, err = d.OpenSnapshots(); err != nil {
+			return meta, d.explainOpen(err)
+		}
+		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
+	}
+	meta, found := s.Snapshots.Newest()
+	if !found {
+		meta, err = s.Snapshots.(importer).Import(r)
+	} else if differs := s.Snapshots.Export(comparer{r}, meta.Last); differs != nil {
+		err = fmt.Errorf("%s %w (%v)", snapshotsName, errOccupied, differs)
+	}
+	if err != nil {
+		return meta, err
+	}
+	return meta, d.importLog(s.Log, first, meta)
+}
+
+// explainOpen keeps an error about data that is there already from looking like one about the
+// backup.
+func (d Dir) explainOpen(err error) error {
+	switch {
+	case errors.Is(err, vfs.ErrLocked):
+		return fmt.Errorf("%s %w (%w)", d.Path, errOccupied, err)
+	case errors.Is(err, raft.ErrWrongCluster), errors.Is(err, raft.ErrCorrupt):
+		return fmt.Errorf("%s %w (%v)", d.Path, errOccupied, err)
+	}
+	return err
+}
+
+// comparer is a writer that fails unless it is given what a reader returns.
+type comparer struct{ r io.Reader }
+
+// Write implements io.Writer.
+func (c comparer) Write(p []byte) (int, error) {
+	want := make([]byte, len(p))
+	if _, err := io.ReadFull(c.r, want); err != nil {
+		return 0, err
+	}
+	if !bytes.Equal(p, want) {
+		return 0, errors.New("the snapshot differs from the backup")
+	}
+	return len(p), nil
+}
+
+// importLog begins a log that continues after the snapshot. Its only entry is the new
+// configuration. It is the same on every member, as if a leader of the next term had sent it (§5.3,
+// Log Matching).
+func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.SnapshotMeta) error {
+	term, index := meta.Last.Term+1, meta.Last.Index+1
+	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
+		raft.EncodeConfiguration(first))
+	// With its own vote nobody else can lead in that term, and a group of one knows that it began
+	// here.
+	hard := raft.HardState{Term: term, Vote: d.Member.ID}
+	return s.Write([]logmanager.Write{{
+		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
+	}})
+}
+
+// undoer returns a function that removes what is added to the directory of a store from now on. If
+// the directory holds more than a new volume does, the function does nothing: that may be data.
+func (d Dir) undoer(store string) func() error {
+	files, dir := d.files(), filepath.Join(d.Path, store)
+	before, err := files.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return func() error { return removeAll(files, dir) }
+	}
+	isData := func(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, ".") }
+	if err != nil || slices.ContainsFunc(before, isData) {
+		return func() error { return nil }
+	}
+	return func() error {
+		names, err := files.List(dir)
+		for _, name := range names {
+			if isData(name) {
+				err = errors.Join(err, removeAll(files, filepath.Join(dir, name)))
+			}
+		}
+		return err
+	}
+}
+
+// removeAll removes a file, or a directory with all that it holds.
+func removeAll(files vfs.FS, name string) error {
+	inside, _ := files.List(name) // fails for a file
+	for _, child := range inside {
+		if err := removeAll(files, filepath.Join(name, child)); err != nil {
+			return err
+		}
+	}
+	if err := files.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

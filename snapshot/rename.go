@@ -1,0 +1,45 @@
+package snapshot
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// RenameExport returns the backup in r as one of another cluster and group. Pass it to node.Import
+// or node.Node.Restore to rename a group, or to copy production to staging. It reads only the
+// beginning at once; what is damaged in r is damaged in the result.
+func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, error) {
+	if err := errors.Join(raft.ValidateCluster(cluster), group.Validate()); err != nil {
+		return nil, fmt.Errorf("snapshot: %w", err)
+	}
+	m, err := readExportHead(r)
+	if err != nil {
+		return nil, err
+	}
+	renamed := *m
+	if cluster != m.cluster || group != m.group {
+		renamed.cluster, renamed.group = cluster, group
+		if err := renamed.encode(); err != nil {
+			return nil, err
+		}
+	}
+	return io.MultiReader(bytes.NewReader(renamed.exportHead()), io.LimitReader(r, m.meta().Bytes),
+		endChecker{r, m}, bytes.NewReader(renamed.exportEnd()), r), nil
+}
+
+// endChecker is an empty reader that consumes the end of an export, and fails if that is wrong.
+type endChecker struct {
+	r io.Reader
+	m *manifest
+}
+
+func (e endChecker) Read([]byte) (int, error) {
+	if err := readExportEnd(e.r, e.m); err != nil {
+		return 0, err
+	}
+	return 0, io.EOF
+}
