@@ -260,24 +260,30 @@ each other by those in --voter and --learner. With the same addresses, the two g
 			if err != nil {
 				return failed(err, "use a file that raftctl backup or raftctl dir export has made")
 			}
-			meta, err := node.Import(node.Options{Dir: args[0], ID: raft.PeerID(id),
+			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
-				Peers: peers(voters), Learners: peers(learners)},
-				io.MultiReader(&head, f))
-			if errors.Is(err, raft.ErrWrongCluster) {
-				return failed(err, "use another backup, or leave out --cluster and --group")
+				Peers: peers(voters), Learners: peers(learners)}
+			backup, err := store.RenameExport(io.MultiReader(&head, f), o.Cluster, o.Group)
+			if err != nil {
+				return failed(err, "correct --cluster and --group")
 			}
+			renamed := ""
+			if o.Cluster != ofCluster || o.Group != ofGroup {
+				renamed = fmt.Sprintf(" of cluster %q, group %q, renamed to cluster %q, group %q",
+					ofCluster, ofGroup, o.Cluster, o.Group)
+			}
+			meta, err := node.Import(o, backup)
 			if err != nil {
 				return dirFailure(args[0], err)
 			}
 			return t.print(map[string]any{"dir": args[0], "last": position(meta.Last)},
-				fmt.Sprintf("done. %s has the state up to entry %v. Import the same backup for the other "+
-					"members, then start all of them", args[0], meta.Last))
+				fmt.Sprintf("done. %s has the state up to entry %v%s. Import the same backup for the other "+
+					"members, then start all of them", args[0], meta.Last, renamed))
 		})}
 	f := c.Flags()
 	f.StringVar(&id, "id", "", "of the member that will use the directory")
-	f.StringVar(&group, "group", "", "refuse a backup of another group")
-	f.StringVar(&cluster, "cluster", "", "refuse a backup of another cluster")
+	f.StringVar(&group, "group", "", "name of the new group (default: as in the backup)")
+	f.StringVar(&cluster, "cluster", "", "name of the new cluster (default: as in the backup)")
 	f.StringSliceVar(&voters, "voter", nil, "a voter of the new group, as ID=HOST:PORT")
 	f.StringSliceVar(&learners, "learner", nil, "a learner of the new group, likewise")
 	_, _ = c.MarkFlagRequired("id"), c.MarkFlagRequired("voter")

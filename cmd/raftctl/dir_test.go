@@ -122,7 +122,11 @@ func TestTryABackup(t *testing.T) {
 		return ctl(t, code, append([]string{"dir", "import", trial.dir(id), file, "--id", string(id),
 			"--voter", "n1=" + addr("n1"), "--voter", "n2=" + addr("n2")}, more...)...)
 	}
-	require.Contains(t, importAs(exitFailed, "n1", "--cluster", "other"), "leave out --cluster")
+	staging := newGroupWith(t, func(o *node.Options) { o.Cluster, o.Group = "staging", "accounts" })
+	require.Contains(t, ctl(t, 0, "dir", "import", staging.dir("s1"), file, "--id", "s1",
+		"--voter", "s1=s1:7000", "--cluster", "staging"), `renamed to cluster "staging"`)
+	staging.start("s1")
+	require.Equal(t, "a", staging.state("s1"))
 	for _, id := range []raft.PeerID{"n1", "n2"} {
 		importAs(0, id)
 		trial.start(id)
