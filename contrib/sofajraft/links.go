@@ -3,7 +3,9 @@ package sofajraft
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -58,7 +60,7 @@ func (l *links) to(addr string) *link {
 	k := l.all[addr]
 	if k == nil {
 		k = &link{addr: addr, electionTimeout: l.t.o.ElectionTimeout,
-			queue: make(chan *exchange, queuedCalls), life: l.life}
+			queue: make(chan *exchange, queuedCalls), life: l.life, logger: l.t.o.Logger}
 		l.all[addr] = k
 		l.t.wg.Go(k.run)
 	}
@@ -75,6 +77,8 @@ type link struct {
 	electionTimeout time.Duration
 	queue           chan *exchange
 	life            context.Context
+	logger          *slog.Logger
+	unreachable     atomic.Bool // that was logged, and no answer has come since
 
 	mu         sync.Mutex
 	conn       *grpc.ClientConn
@@ -126,6 +130,7 @@ func (l *link) connection() (*grpc.ClientConn, error) {
 	}
 	conn, err := grpc.NewClient("passthrough:///"+l.addr,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithNoProxy(), // HTTPS_PROXY is for the way out of the network, not for the way to members
 		grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 3 * time.Second,
@@ -189,8 +194,12 @@ func (l *link) receive(x *exchange, err error) (wire.Message, error) {
 		err = x.stream.RecvMsg(&b)
 	}
 	if err != nil {
+		if status.Code(err) == codes.Unavailable && l.life.Err() == nil && !l.unreachable.Swap(true) {
+			l.logger.Warn("sofajraft: peer unreachable, retrying", "addr", l.addr, "error", err)
+		}
 		return nil, err
 	}
+	l.unreachable.Store(false)
 	l.mu.Lock()
 	l.answeredAt = time.Now()
 	l.mu.Unlock()
