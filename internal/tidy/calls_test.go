@@ -121,6 +121,9 @@ func TestNoSleep(t *testing.T) {
 	)
 }
 
+// grpcCodec is the one file with an init function: gRPC has no other way to add a codec.
+const grpcCodec = "transport/grpctransport/codec.go"
+
 // noExit lets only a main package end the process, and forbids work at package initialization.
 func noExit(t *tree) []string {
 	var out []string
@@ -130,7 +133,7 @@ func noExit(t *tree) []string {
 				out = append(out, f.at(n)+": "+end+" in a library: return an error")
 			}
 		}
-		if fn, ok := n.(*ast.FuncDecl); ok && function == "init" {
+		if fn, ok := n.(*ast.FuncDecl); ok && function == "init" && f.path != grpcCodec {
 			out = append(out, f.at(fn)+": no init functions: no global registries or settings")
 		}
 	})

@@ -96,7 +96,8 @@ func (h *history) check(dir string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, ops := range h.byKey {
-		switch result, info := porcupine.CheckOperationsVerbose(register, bounded(ops), patience); result {
+		result, info := porcupine.CheckOperationsVerbose(register, bounded(ops), patience)
+		switch result {
 		case porcupine.Unknown:
 			return fmt.Errorf("%d operations on register %d were not checked in time", len(ops), key)
 		case porcupine.Illegal:

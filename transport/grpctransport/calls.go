@@ -219,7 +219,7 @@ func (cc *callConn) close(cause error) {
 }
 
 // retryNow ends gRPC's pause before the next attempt to connect: the next call gets a new
-// connection. (ClientConn.ResetConnectBackoff has a data race in gRPC 1.85.)
+// connection. (ClientConn.ResetConnectBackoff has a data race.)
 func (c *calls) retryNow() {
 	inBackoff := func() bool { return c.conn.GetState() == connectivity.TransientFailure }
 	c.detach(inBackoff).close(errBackoff)

@@ -96,10 +96,13 @@ func (*replyOut) Get(length int) *[]byte {
 // replyIn is a received reply. It is copied once, into buffer if that is large enough.
 type replyIn struct{ buffer, reply []byte }
 
-// codec turns frames into gRPC messages, and leaves everything else to protobuf's codec. So a
-// server can use it for all its services, health checks included. Registering it by name instead
-// would change a list that is global to the process.
+// codec turns frames into gRPC messages, and leaves everything else to protobuf's codec. So the
+// transport's own server can use it for health checks, too.
 type codec struct{}
+
+// An application's server finds the codec by its name. Forcing it on that server would disable all
+// other codecs, and gRPC allows registering only during initialization.
+func init() { encoding.RegisterCodecV2(codec{}) }
 
 // callCodec makes a client's stream use the codec, serverCodec a server.
 func callCodec() grpc.CallOption     { return grpc.ForceCodecV2(codec{}) }

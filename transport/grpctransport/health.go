@@ -32,7 +32,10 @@ func (t *Transport) healthDesc() *grpc.ServiceDesc {
 			if err := t.authorizeHealth(stream.Context()); err != nil {
 				return err
 			}
-			return s.Handler(srv, timedStream{stream, t})
+			ctx, cancel := context.WithCancel(stream.Context())
+			defer cancel()
+			defer context.AfterFunc(t.serving, cancel)() // a watch must not hold up GracefulStop
+			return s.Handler(srv, timedStream{contextStream{stream, ctx}, t})
 		}
 	}
 	return &d

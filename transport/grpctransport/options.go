@@ -30,6 +30,7 @@ type options struct {
 	openHealth      bool
 	maxConnections  int // 0: derived from the descriptor limit
 	dialer          func(ctx context.Context, addr string) (net.Conn, error)
+	listen          func(network, addr string) (net.Listener, error)
 	server          *grpc.Server
 	serverOptions   []grpc.ServerOption
 	dialOptions     []grpc.DialOption
@@ -60,6 +61,7 @@ type times struct {
 	call        time.Duration // for one call, until its reply has been read
 	request     time.Duration // from the headers of a request to its end
 	write       time.Duration // for one write to a connection, if the peer does not read
+	linger      time.Duration // from GracefulStop of a shared server to the end of raft's streams
 	certificate time.Duration // between two looks at the certificate of this process
 }
 
@@ -67,6 +69,7 @@ func defaults() options {
 	return options{
 		maxMessageBytes: DefaultMaxMessageBytes,
 		queueBytes:      DefaultQueueBytes,
+		listen:          net.Listen,
 		logger:          logs.Default(),
 		dialer: func(ctx context.Context, addr string) (net.Conn, error) {
 			var d net.Dialer
@@ -84,6 +87,7 @@ func defaults() options {
 			call:        transport.MaxCallTime,
 			request:     5 * time.Second,
 			write:       20 * time.Second,
+			linger:      5 * time.Second,
 			certificate: time.Minute,
 		},
 	}
@@ -221,24 +225,6 @@ func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) O
 	}
 }
 
-// WithServer uses the application's gRPC server, so that one port has its services and raft. Create
-// the server with [ServerOptions], register the application's services, and then call Listen, which
-// adds the raft service and the standard health service, and starts to serve. Don't call Serve
-// yourself. Close ends raft's streams and closes the listener, but does not stop the server.
-//
-// If the server was not created with ServerOptions, each stream is refused, with a warning in the
-// log of both sides.
-//
-// The transport protects its own services by certificates, and the server's credentials protect the
-// application's. But it does not limit the connections of an application's server, nor the memory
-// that they take. If clients that you don't trust reach the port, use another port for raft.
-func WithServer(s *grpc.Server) Option {
-	return func(o *options) {
-		o.require(s != nil, "WithServer needs a server; leave the option out to have one created")
-		o.server = s
-	}
-}
-
 // WithServerOptions adds options for the transport's gRPC server, such as interceptors or a
 // stats.Handler.
 func WithServerOptions(opts ...grpc.ServerOption) Option {
@@ -286,19 +272,12 @@ func WithLogger(l *slog.Logger) Option {
 	return func(o *options) { o.logger = l }
 }
 
-// ServerOptions returns the options for a server that is passed to [WithServer]: an encoding for
-// raft beside protobuf, room for the largest message, and flow control windows of 8 MiB.
-// maxMessageBytes is the value of [WithMaxMessageBytes].
-//
-// They also limit the application's services: headers to 16 KiB, and streams to 64 for each
-// connection. Connections without a stream are closed after two minutes, and dead ones after 15
-// seconds. Options that follow these replace them. Do not set MaxConnectionAge: it ends raft's
-// streams, and an election may follow.
-func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
+// streamOptions returns what raft's streams need of any server.
+func streamOptions(maxMessageBytes int) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		serverCodec(), grpc.MaxRecvMsgSize(maxFrameBytes(maxMessageBytes)),
+		grpc.MaxRecvMsgSize(maxFrameBytes(maxMessageBytes)),
 		grpc.StaticStreamWindowSize(windowBytes), grpc.StaticConnWindowSize(windowBytes),
-		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.MaxHeaderListSize(maxHeaderBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			MaxConnectionIdle: 2 * time.Minute, // peers close an idle connection after one
 			Time:              10 * time.Second,

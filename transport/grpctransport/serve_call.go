@@ -15,7 +15,7 @@ import (
 // serveCall is the receiving side of [Transport.Call]. On the wire the call is unary. Here it is a
 // stream, because gRPC reports of a stream when its reply has been sent.
 func (t *Transport) serveCall(stream grpc.ServerStream) error {
-	if err := t.checkCodec(stream); err != nil {
+	if err := t.checkServer(stream); err != nil {
 		return err
 	}
 	ctx := stream.Context()
@@ -49,7 +49,7 @@ func (t *Transport) serveRequest(stream grpc.ServerStream, r *remote, wire []byt
 	// A peer that died without closing its connection does not cancel the call.
 	ctx, cancel := context.WithTimeout(stream.Context(), t.o.times.call)
 	defer cancel()
-	defer context.AfterFunc(t.ctx, cancel)()
+	defer context.AfterFunc(t.serving, cancel)()
 	return t.registry.Serve(ctx, &req, func(reply []byte, release func()) error {
 		if len(reply) > t.o.maxMessageBytes {
 			release()

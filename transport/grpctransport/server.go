@@ -75,25 +75,14 @@ func (t *Transport) serve(stream grpc.ServerStream) error {
 		return status.Error(codes.DeadlineExceeded, "no ping arrived on this stream")
 	case <-expired.C:
 		return refuse(stream.Context(), fmt.Errorf("%w: the certificate has expired", errIdentity))
-	case <-t.ctx.Done():
+	case <-t.serving.Done():
 		return status.Error(codes.Unavailable, "the peer is shutting down")
 	}
 }
 
-// checkCodec returns an error if the server can't read what peers send.
-func (t *Transport) checkCodec(stream grpc.ServerStream) error {
-	if usesCodec(stream) {
-		return nil
-	}
-	err := status.Error(codes.Internal,
-		"the server given WithServer was not created with ServerOptions")
-	t.countRefusal(err)
-	return err
-}
-
 // accept does the receiving side of a stream's handshake.
 func (t *Transport) accept(stream grpc.ServerStream) (*inbound, error) {
-	if err := t.checkCodec(stream); err != nil {
+	if err := t.checkServer(stream); err != nil {
 		return nil, err
 	}
 	r, err := t.authenticate(stream.Context())

@@ -41,6 +41,9 @@ type Transport struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // every goroutine of the transport
 
+	serving     context.Context // of incoming streams; ends with ctx, or with leaveServer
+	stopServing context.CancelFunc
+
 	mu             sync.Mutex
 	closed         bool
 	peerCount      int
@@ -91,15 +94,16 @@ func listen(addr string, o options) (*Transport, error) {
 		return nil,
 			errors.New("grpctransport: the server already has a transport; use one server for each")
 	}
-	listener, err := net.Listen("tcp", addr)
+	listener, err := o.listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("grpctransport: %w", err)
 	}
-	t.listener = listener
+	t.listener = sharedListener{listener, sync.OnceFunc(func() { t.spawn(t.leaveServer) })}
 	if t.connections != nil {
 		t.listener = boundedListener{listener, t.connections}
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.serving, t.stopServing = context.WithCancel(t.ctx)
 	t.server.RegisterService(t.serviceDesc(), nil)
 	if _, ok := services[healthpb.Health_ServiceDesc.ServiceName]; !ok {
 		t.health = health.NewServer()
@@ -115,7 +119,11 @@ func listen(addr string, o options) (*Transport, error) {
 		o.logger.Warn("grpctransport: peers can't dial this address; set WithAdvertise to one that "+
 			"they can", "addr", t.Addr())
 	}
-	t.spawn(t.listen)
+	if o.server == nil {
+		t.spawn(t.listen)
+	} else {
+		go t.listen() // during GracefulStop, Serve waits for the application's calls. Close must not
+	}
 	if o.tls != nil {
 		t.spawn(t.watchCertificate)
 	}
@@ -143,7 +151,8 @@ func (t *Transport) serverOptions() []grpc.ServerOption {
 	if t.o.tls != nil {
 		creds = t.o.tls.serverCredentials()
 	}
-	opts := append(ServerOptions(t.o.maxMessageBytes),
+	opts := append(streamOptions(t.o.maxMessageBytes),
+		serverCodec(), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.ConnectionTimeout(2*t.o.times.connect), grpc.Creds(sniffingCredentials{creds, t}))
 	return append(opts, t.o.serverOptions...)
 }

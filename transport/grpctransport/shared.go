@@ -1,0 +1,110 @@
+package grpctransport
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// WithServer uses the application's gRPC server, so that one port has its services and raft. Create
+// the server with [ServerOptions], register the application's services, and then call Listen, which
+// adds the raft service and the standard health service, and starts to serve. Don't call Serve
+// yourself. Shut down in this order:
+//
+//	n.Stop(ctx)      // hands leadership over, for which it needs the server
+//	t.Close()        // ends raft's streams and closes the listener
+//	s.GracefulStop() // finishes the application's calls
+//
+// If GracefulStop comes first, raft's streams stay for five seconds, so that calls in progress can
+// finish. Then they end, and the member hears nobody any longer.
+//
+// If the server was not created with ServerOptions, each stream is refused, with a warning in the
+// log of both sides.
+//
+// The transport protects its own services by certificates, and the server's credentials protect the
+// application's. But it does not limit the connections and streams of an application's server, nor
+// the memory that they take. If clients that you don't trust reach the port, use another port for
+// raft.
+func WithServer(s *grpc.Server) Option {
+	return func(o *options) {
+		o.require(s != nil, "WithServer needs a server; leave the option out to have one created")
+		o.server = s
+	}
+}
+
+// ServerOptions returns the options for a server that is passed to [WithServer]: room for the
+// largest message, and flow control windows of 8 MiB. maxMessageBytes is the value of
+// [WithMaxMessageBytes].
+//
+// They also apply to the application's services, and limit headers to 16 KiB. Connections without a
+// stream are closed after two minutes, and dead ones after 15 seconds. Options that follow these
+// replace them. Registered codecs work, but don't force one on the whole server.
+func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
+	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
+}
+
+// prepared is a key in the context of raft's streams on a server that has [ServerOptions]. Another
+// server would seem to work, until the first large message.
+type prepared struct{}
+
+func markPrepared(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo,
+	handler grpc.StreamHandler) error {
+	if info.FullMethod == streamMethod || info.FullMethod == callMethod {
+		stream = contextStream{stream, context.WithValue(stream.Context(), prepared{}, true)}
+	}
+	return handler(srv, stream)
+}
+
+// contextStream is a stream with another context.
+type contextStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements [grpc.ServerStream].
+func (s contextStream) Context() context.Context { return s.ctx }
+
+// checkServer returns an error if the server can't read what peers send.
+func (t *Transport) checkServer(stream grpc.ServerStream) error {
+	var problem string
+	switch {
+	case t.o.server != nil && stream.Context().Value(prepared{}) == nil:
+		problem = "the server given WithServer was not created with ServerOptions"
+	case !usesCodec(stream):
+		problem = "the server forces another codec; register that with encoding.RegisterCodecV2 instead"
+	default:
+		return nil
+	}
+	err := status.Error(codes.Internal, problem)
+	t.countRefusal(err)
+	return err
+}
+
+// sharedListener is the listener of an application's server. That it is closed is the only sign
+// that the server stops.
+type sharedListener struct {
+	net.Listener
+	onClose func()
+}
+
+// Close implements [net.Listener].
+func (l sharedListener) Close() error {
+	l.onClose()
+	return l.Listener.Close()
+}
+
+// leaveServer ends raft's streams on a server that stops. GracefulStop waits for all streams, and
+// these never end by themselves.
+func (t *Transport) leaveServer() {
+	select {
+	case <-t.ctx.Done():
+	case <-time.After(t.o.times.linger):
+		t.o.logger.Warn("grpctransport: the server was stopped before the transport, so peers no " +
+			"longer reach this process; call Node.Stop and Transport.Close before GracefulStop")
+		t.stopServing()
+	}
+}
