@@ -36,9 +36,13 @@ type Session struct {
 // next one when it has the answer to the last. Each number belongs to one command forever.
 //
 // [Node.Apply] then retries by itself until the outcome is known or its context ends. A repeated
-// command gets the result of the first. A result survives restarts if it is nil, a number, a
-// string, a []byte, an error (of which the text remains), or of a type that is registered with
-// encoding/gob. If the result is lost, the error has the outcome [raft.Committed].
+// command gets a result equal to that of the first, or an error with the outcome [raft.Committed]
+// if the result is lost.
+//
+// A result survives restarts if it is nil, a number, a string, a []byte, or of a type that is
+// registered with encoding/gob and comes back from it unchanged. Of any other error the text
+// remains. All other results are shared with the first caller, who should only read them: they are
+// lost when they change, or when the member restarts.
 //
 // [raft.ErrSessionExpired] means that the client needs another session; what it has sent without
 // getting an answer may have been applied. Call [Node.EndSession] when a client is done.

@@ -6,21 +6,30 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"reflect"
+	"sync"
 )
 
 // result is the result of a command that may be repeated. It is encoded when the command is
 // applied, because the caller who gets it may change it, and because snapshots contain it. A value
-// that can't be encoded is kept as it is, and lost when the member restarts. An error is kept in
-// both ways, so that errors.Is works with it until then.
+// without a faithful encoding is kept as it is, and lost when it changes or the member restarts. An
+// error is kept in both ways, so that errors.Is works with it until then.
 type result struct {
 	encoded []byte // nil: see live
-	live    any    // nil: see encoded; if both are, nothing is kept
+	live    *live  // nil: see encoded; if both are, nothing is kept
 }
 
-// liveBytes is the size that a value counts with if nobody knows it.
+// live is a value that the state machine and the first caller may have as well.
+type live struct {
+	value any
+	was   fingerprint
+}
+
+// liveBytes is the least that a live value counts with: it may hold more than can be seen.
 const liveBytes = 16 << 10
 
 // The first byte of an encoded result says what follows. The numbers are part of the disk format.
+// Every release takes a number that it does not know for a lost result.
 const (
 	resultNil    = 0
 	resultFalse  = 1
@@ -32,6 +41,8 @@ const (
 	resultBytes  = 7
 	resultGob    = 8 // an interface value in the encoding of encoding/gob
 	resultError  = 9 // the text of an error
+
+	resultNilBytes = 10
 )
 
 // resultOf encodes the common types itself, because gob takes microseconds.
@@ -56,31 +67,78 @@ func resultOf(value any) result {
 	case string:
 		return result{encoded: append([]byte{resultString}, v...)}
 	case []byte:
-		if v != nil {
-			return result{encoded: append([]byte{resultBytes}, v...)}
+		if v == nil {
+			return result{encoded: []byte{resultNilBytes}}
 		}
-	case error:
-		return result{encoded: append([]byte{resultError}, v.Error()...), live: v}
-	default:
-		if b, err := encodeGob(value); err == nil {
-			return result{encoded: b}
-		}
+		return result{encoded: append([]byte{resultBytes}, v...)}
 	}
-	return result{live: value}
+	return otherResult(value)
+}
+
+// otherResult returns the result for a value of any type.
+func otherResult(value any) (r result) {
+	was := fingerprintOf(value)
+	if was.huge {
+		return r
+	}
+	if !was.cyclic && !was.guarded {
+		r.encoded = encodeFaithfully(value, was)
+	}
+	refusal, isError := value.(error)
+	if isError || r.encoded == nil {
+		r.live = &live{value, was}
+	}
+	if isError && r.encoded == nil && !was.cyclic {
+		r.encoded = encodeError(refusal)
+	}
+	return r
+}
+
+// faithfulTypes is the set of the [reflect.Type] whose values all come back from gob as they were.
+// To decode a value takes much longer than to encode it.
+var faithfulTypes sync.Map
+
+// encodeFaithfully returns nil unless the encoding decodes to an equal value. Gob drops unexported
+// fields, flattens pointers, and takes what is empty or points to zero for nil.
+func encodeFaithfully(value any, was fingerprint) []byte {
+	b, err := encodeGob(value)
+	if err != nil {
+		return nil
+	}
+	if _, known := faithfulTypes.Load(reflect.TypeOf(value)); known {
+		return b
+	}
+	if decoded, err := decodeGob(b[1:]); err != nil || fingerprintOf(decoded) != was {
+		return nil
+	}
+	if !was.varied {
+		faithfulTypes.Store(reflect.TypeOf(value), nil)
+	}
+	return b
+}
+
+// encodeError returns nil if the error has no text, or if it stands for success, as a nil *MyError
+// or a code of 0 does: the text would come back as a refusal.
+func encodeError(err error) (b []byte) {
+	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
+		return nil
+	}
+	defer func() { _ = recover() }()
+	return append([]byte{resultError}, err.Error()...)
 }
 
 // bytes returns how much memory the result counts for.
 func (r *result) bytes() int {
 	if r.live != nil {
-		return liveBytes
+		return max(liveBytes, r.live.was.bytes+len(r.encoded))
 	}
 	return len(r.encoded)
 }
 
 // value returns the result, or an error that wraps [ErrNoResult].
 func (r *result) value() (any, error) {
-	if r.live != nil {
-		return r.live, nil
+	if r.live != nil && fingerprintOf(r.live.value) == r.live.was {
+		return r.live.value, nil
 	}
 	if len(r.encoded) == 0 {
 		return nil, ErrNoResult
@@ -92,7 +150,9 @@ func (r *result) value() (any, error) {
 	case kind <= resultTrue && len(b) == 0:
 		return kind == resultTrue, nil
 	case kind == resultInt && len(b) == 8:
-		return int(binary.LittleEndian.Uint64(b)), nil
+		if n := int64(binary.LittleEndian.Uint64(b)); int64(int(n)) == n { // int may be smaller here
+			return int(n), nil
+		}
 	case kind == resultInt64 && len(b) == 8:
 		return int64(binary.LittleEndian.Uint64(b)), nil
 	case kind == resultUint64 && len(b) == 8:
@@ -101,6 +161,8 @@ func (r *result) value() (any, error) {
 		return string(b), nil
 	case kind == resultBytes:
 		return bytes.Clone(b), nil
+	case kind == resultNilBytes && len(b) == 0:
+		return []byte(nil), nil
 	case kind == resultError:
 		return errors.New(string(b)), nil
 	case kind == resultGob:

@@ -244,7 +244,7 @@ func TestResultsSurviveASnapshot(t *testing.T) {
 		l.reload()
 		require.Equal(t, first, l.apply(call(1, 1, "a"))[0], "%T", value)
 	}
-	for _, value := range []any{unregistered{5}, []byte(nil), func() {}} {
+	for _, value := range []any{unregistered{5}, func() {}} {
 		m := &tape{result: func(string) any { return value }}
 		l := newSessionLog(t, m)
 		l.apply(begin(1), call(1, 1, "a"))
