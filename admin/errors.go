@@ -36,6 +36,7 @@ var advice = []struct {
 	{raft.ErrTooLarge, http.StatusBadRequest, "make it smaller, or raise the limit on all members"},
 	{raft.ErrWrongCluster, http.StatusBadRequest, "use a backup of this cluster and group"},
 	{raft.ErrCorrupt, http.StatusBadRequest, "use another backup"},
+	{raft.ErrFormat, http.StatusBadRequest, "upgrade all members, or use an older backup"},
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
 
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "make room, then repeat the request"},

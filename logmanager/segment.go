@@ -113,7 +113,7 @@ type FS = vfs.FS
 //
 // An append that a crash has interrupted is removed if it is incomplete. A log that has lost more
 // of its end is an error, [raft.ErrCorrupt], and so is any other damage; the text names file and
-// offset. Other errors wrap [raft.ErrWrongCluster] or [raft.ErrDiskFull].
+// offset. Other errors wrap [raft.ErrWrongCluster], [raft.ErrFormat] or [raft.ErrDiskFull].
 func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err := o.complete(); err != nil {
 		return nil, err

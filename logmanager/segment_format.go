@@ -2,8 +2,10 @@ package logmanager
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -37,6 +39,20 @@ const (
 
 // isEntry reports whether a record of that kind is an entry's frame: with a time from 128 on.
 func isEntry(kind byte) bool { return kind < recordTruncate || kind >= 128 }
+
+// checkKind returns an error if a record, whose checksum is right, is of a kind that a later
+// release has added.
+func checkKind(kind byte, record []byte) error {
+	if !isEntry(kind) && kind > recordReset {
+		return format.Unknown("the kind of a record", kind)
+	}
+	if isEntry(kind) {
+		if _, _, err := raft.DecodeFrame(record); errors.Is(err, raft.ErrFormat) {
+			return err
+		}
+	}
+	return nil
+}
 
 // identity says whose log it is. Every segment's head contains it.
 type identity struct {
@@ -118,7 +134,7 @@ func checkHead(name string, b []byte) error {
 		return corrupt(name, 8, "checksum of magic and version is wrong")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
-		return newerVersion(name, v, segmentVersion)
+		return otherVersion(name, v, segmentVersion)
 	}
 	if raft.Checksum(b[20:segmentHead]) != binary.LittleEndian.Uint32(b[16:]) {
 		return corrupt(name, 16, "checksum of the segment's head is wrong")
@@ -126,9 +142,8 @@ func checkHead(name string, b []byte) error {
 	return nil
 }
 
-func newerVersion(name string, found, known uint32) error {
-	return fmt.Errorf("log store: %s has format version %d, this program reads version %d: "+
-		"run the newer program, or restore a backup from before it ran", name, found, known)
+func otherVersion(name string, found, known uint32) error {
+	return fmt.Errorf("log store: %w", format.Version(name, found, known))
 }
 
 // identityIn returns the owner of the log from a segment's head.

@@ -2,6 +2,7 @@ package logmanager_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -50,7 +51,7 @@ func FuzzOpenSegments(f *testing.F) {
 		}
 		s, err = logmanager.OpenSegments(files, "log", options())
 		if err != nil {
-			require.ErrorIs(t, err, raft.ErrCorrupt)
+			require.NotEqual(t, errors.Is(err, raft.ErrCorrupt), errors.Is(err, raft.ErrFormat), err)
 			return
 		}
 		for _, id := range []raft.GroupID{"orders", "users"} {

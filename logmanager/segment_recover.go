@@ -72,7 +72,10 @@ func (s *Segments) replayAll(numbers []uint64) (ending, error) {
 	for first := max(at, 1); first < len(numbers); first = max(at, first+1) {
 		s.undoReplay()
 		var err error
-		if last, at, err = s.replayFrom(numbers[first:]); err != nil {
+		if last, at, err = s.replayFrom(numbers[first:]); errors.Is(err, raft.ErrFormat) {
+			return last, err
+		}
+		if err != nil {
 			at += first
 			continue
 		}

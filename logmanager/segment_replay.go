@@ -32,6 +32,9 @@ func (s *Segments) replay(seg *segment, h *batch, payload []byte) error {
 			return bad(fmt.Sprintf("record %d has the wrong checksum", i))
 		}
 		if what := b.record(int(i), h, kind, payload[:n], body); what != "" {
+			if err := checkKind(kind, payload[:n]); err != nil {
+				return fmt.Errorf("log store: %s at offset %d: %w", seg.name, s.end, err)
+			}
 			return bad(fmt.Sprintf("record %d: %s", i, what))
 		}
 		if err := b.report(kind, payload[:n], body); err != nil {

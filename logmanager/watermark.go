@@ -58,7 +58,7 @@ func openMark(files vfs.FS, dir string) (m markFile, err error) {
 		}
 		w, version := decodeMark(b)
 		if version > markVersion {
-			return m, errors.Join(newerVersion(m.name, version, markVersion), m.file.Close())
+			return m, errors.Join(otherVersion(m.name, version, markVersion), m.file.Close())
 		}
 		if m.newest.before(w) {
 			m.newest, m.next = w, markStride-at

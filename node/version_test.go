@@ -57,6 +57,7 @@ func TestDirectoryOfANewerVersion(t *testing.T) {
 		_, err = node.Start(c.options("n1"))
 		require.ErrorContains(t, err, filepath.Base(names[0]))
 		require.Regexp(t, `version.* 2, this program reads .* 1: run the newer program`, err.Error())
+		require.ErrorIs(t, err, raft.ErrFormat)
 		require.NotErrorIs(t, err, raft.ErrCorrupt)
 		after := contents(t, c.dirs["n1"])
 		require.ElementsMatch(t, slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after)))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
@@ -119,7 +120,7 @@ func listLength(raw []byte) int {
 	case len(raw) > 2 && raw[0] == 0xdc:
 		return int(binary.BigEndian.Uint16(raw[1:]))
 	case len(raw) > 4 && raw[0] == 0xdd:
-		return int(binary.BigEndian.Uint32(raw[1:]))
+		return int(min(binary.BigEndian.Uint32(raw[1:]), math.MaxInt32))
 	}
 	return 0
 }

@@ -131,7 +131,7 @@ func (e *Entry) AppendFrame(dst []byte) []byte {
 
 // DecodeFrame decodes and verifies the frame at the start of b. It returns the entry, which shares
 // b's memory, and the size of the frame. If the frame is damaged or incomplete, the error wraps
-// [ErrCorrupt].
+// [ErrCorrupt]; if a later release has added its kind, [ErrFormat].
 func DecodeFrame(b []byte) (Entry, int, error) {
 	if len(b) < MinFrame {
 		return Entry{}, 0, fmt.Errorf("%w: entry frame cut off at %d bytes", ErrCorrupt, len(b))
@@ -161,7 +161,11 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 		head:  uint8(head),
 		sum:   binary.LittleEndian.Uint32(f[frameCRCAt:]),
 	}
-	if e.Kind < EntryCommand || e.Kind > EntrySession || e.Index == 0 {
+	if e.Kind > EntrySession {
+		return Entry{}, 0, fmt.Errorf("%w: the kind of entry %d is %d, which this program does not "+
+			"know: run the newer program that wrote it", ErrFormat, e.Index, e.Kind)
+	}
+	if e.Kind < EntryCommand || e.Index == 0 {
 		return Entry{}, 0, fmt.Errorf("%w: entry frame has invalid kind %d or index %d",
 			ErrCorrupt, e.Kind, e.Index)
 	}

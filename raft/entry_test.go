@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"math"
 	"testing"
 	"time"
@@ -141,8 +142,6 @@ func TestFrameHostile(t *testing.T) {
 		"size negative":  sealed(1<<31, 1, 1, 50),
 		"more than is":   sealed(17+51, 1, 1, 50),
 		"kind 0":         sealed(17, 0, 1, 0),
-		"kind 6":         sealed(17, 6, 1, 0),
-		"kind 255":       sealed(17+8, 255, 1, 8),
 		"kind 128":       sealed(17+8, 128, 1, 8),
 		"no room for it": sealed(17+7, 129, 1, 7),
 		"index 0":        sealed(17, 1, 0, 0),
@@ -159,6 +158,14 @@ func TestFrameHostile(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrCorrupt, "the time is zero")
 }
 
+func TestFrameOfALaterRelease(t *testing.T) {
+	for _, b := range [][]byte{sealed(17, 6, 1, 0), sealed(17+8, 255, 1, 8)} {
+		_, _, err := raft.DecodeFrame(b)
+		require.ErrorIs(t, err, raft.ErrFormat)
+		require.NotErrorIs(t, err, raft.ErrCorrupt)
+	}
+}
+
 func FuzzDecodeFrame(f *testing.F) {
 	e, _ := raft.MakeEntry(nil, 5, 77, raft.EntryCommand, []byte("some data"))
 	f.Add(e.AppendFrame(nil))
@@ -170,7 +177,7 @@ func FuzzDecodeFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, n, err := raft.DecodeFrame(b)
 		if err != nil {
-			require.ErrorIs(t, err, raft.ErrCorrupt)
+			require.NotEqual(t, errors.Is(err, raft.ErrCorrupt), errors.Is(err, raft.ErrFormat), err)
 			return
 		}
 		require.Equal(t, b[:n], e.AppendFrame(nil))

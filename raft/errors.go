@@ -71,6 +71,10 @@ var (
 	ErrCorrupt   = errors.New("corrupt data")
 	ErrLostLog   = errors.New("the log is lost")
 
+	// Stored data has a format that this program does not read, usually that of a newer release. Don't
+	// treat it as damage: keep the data, and run the program that wrote it.
+	ErrFormat = errors.New("unsupported format")
+
 	// Another member or a data directory belongs to another cluster or group, or a member may not do
 	// what it asks for.
 	ErrWrongCluster = errors.New("wrong cluster")

@@ -216,7 +216,8 @@ func TestNewerVersion(t *testing.T) {
 	require.NoError(t, put(files, manifest, newer))
 	names, top := list(t, files, dir), list(t, files, "s")
 	refused := func(err error, name string) {
-		require.ErrorContains(t, err, "format 2, this program reads format 1: run the newer program")
+		require.ErrorIs(t, err, raft.ErrFormat)
+		require.Regexp(t, " 2, this program reads .* 1: run the newer program", err.Error())
 		require.ErrorContains(t, err, name)
 		require.NotErrorIs(t, err, raft.ErrCorrupt)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -133,8 +134,7 @@ func manifestSize(head []byte) (int, error) {
 		return 0, fmt.Errorf("%w: not a snapshot manifest", raft.ErrCorrupt)
 	}
 	if v := binary.LittleEndian.Uint32(head[8:]); v != manifestVersion {
-		return 0, fmt.Errorf("%w: format %d, this program reads format %d: run the newer program",
-			errVersion, v, manifestVersion)
+		return 0, format.Version("the manifest", v, manifestVersion)
 	}
 	n := binary.LittleEndian.Uint32(head[12:])
 	if n > maxManifest-manifestHead-4 {
@@ -144,7 +144,7 @@ func manifestSize(head []byte) (int, error) {
 }
 
 // decodeManifest decodes what encode returned, and keeps raw. Errors wrap raft.ErrCorrupt or
-// errVersion.
+// raft.ErrFormat.
 func decodeManifest(raw []byte) (*manifest, error) {
 	if len(raw) < manifestHead+4 {
 		return nil, fmt.Errorf("%w: a manifest of %d bytes", raft.ErrCorrupt, len(raw))

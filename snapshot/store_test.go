@@ -611,7 +611,7 @@ func TestBitFlips(t *testing.T) {
 				}
 				require.NoError(t, s.Close())
 			} else {
-				require.ErrorContains(t, err, "format version", "%s bit %d", name, bit)
+				require.ErrorIs(t, err, raft.ErrFormat, "%s bit %d", name, bit)
 			}
 			require.NoError(t, files.FlipBit(name, bit/8, uint(bit%8)))
 		}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -283,6 +284,9 @@ func decodeAppendEntries(body, frames []byte, term raft.Term) (raft.Body, error)
 	last := a.Prev
 	for i := range a.Entries {
 		e, n, err := raft.DecodeFrame(frames)
+		if errors.Is(err, raft.ErrFormat) { // nobody may send what its receiver does not understand
+			return nil, corrupt("entry after %v is of an unknown kind", last)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("entry after %v: %w", last, err)
 		}

@@ -229,8 +229,8 @@ func TestStageRefuses(t *testing.T) {
 	w = &outcome{}
 	unknown := raft.Entry{Index: 2, Kind: raft.EntryRestore, Data: make([]byte, message.RestoreHead)}
 	unknown.Data[12] = 0x80
-	require.ErrorContains(t, newLog(t).a.Apply([]raft.Entry{{Index: 1, Kind: raft.EntryNoop}, unknown},
-		[]Waiter{nil, w}), "flags 0x80", "another member may know it")
+	require.ErrorIs(t, newLog(t).a.Apply([]raft.Entry{{Index: 1, Kind: raft.EntryNoop}, unknown},
+		[]Waiter{nil, w}), raft.ErrFormat, "another member may know it")
 	l.m.err = local
 	require.Nil(t, l.chunk(1, 0, "ab"))
 	err, _ := l.chunk(1, 1, "ab").(error)

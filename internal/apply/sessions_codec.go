@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -51,8 +52,7 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 		return t, nil
 	}
 	if b[0] != sessionsVersion {
-		return nil, fmt.Errorf("the sessions have format %d, this program reads format %d: run the "+
-			"newer program", b[0], sessionsVersion)
+		return nil, format.Version("the table of sessions", uint32(b[0]), sessionsVersion)
 	}
 	d := decoder{rest: b[1:]}
 	for len(d.rest) > 0 && !d.bad {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -76,8 +77,7 @@ func DecodeRestoreChunk(b []byte) (RestoreChunk, error) {
 	}
 	switch {
 	case flags > restoreLast|restoreAbandon:
-		return RestoreChunk{}, fmt.Errorf("chunk of a backup has flags %#x, this release knows %#x",
-			flags, restoreLast|restoreAbandon)
+		return RestoreChunk{}, format.Unknown("the set of flags in a chunk of a backup", flags)
 	case c.Last && (c.Abandon || c.Number == 0):
 		return RestoreChunk{}, fmt.Errorf("%w: chunk %d of a backup has flags %d", raft.ErrCorrupt,
 			c.Number, flags)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -80,8 +81,7 @@ func DecodeSession(b []byte) (Session, error) {
 				raft.ErrCorrupt, s.Number, s.Answered)
 		}
 	default:
-		return Session{}, fmt.Errorf("session command has operation %d, which this release does not know",
-			s.Op)
+		return Session{}, format.Unknown("the operation of a session command", byte(s.Op))
 	}
 	return s, nil
 }

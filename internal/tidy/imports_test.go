@@ -26,7 +26,8 @@ var mayImport = map[string][]string{
 	"transport":               {"raft"},
 	"transport/transporttest": {"raft", "transport"},
 	"logmanager":              {"raft", "internal/vfs", "internal/invariant"},
-	"logmanager/boltlog":      {"raft", "logmanager"},
+	"logmanager/boltlog":      {"raft", "logmanager", "internal/vfs"},
+	"internal/format":         {"raft"},
 	"snapshot":                {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":      {"raft", "internal/vfs", "logmanager", "snapshot"},
 	"internal/core": {
@@ -149,6 +150,9 @@ func forbidden(f *goFile, p string) string {
 	}
 	if ours == "internal/message" && slices.Contains(mayImport[f.dir], "raft") {
 		return "" // the messages that members exchange
+	}
+	if ours == "internal/format" && slices.Contains(mayImport[f.dir], "raft") {
+		return "" // the errors of everybody who decodes stored data
 	}
 	if f.test && (f.dir == "node" || path.Dir(ours) == f.dir ||
 		slices.Contains(testsMayImport, ours)) {

@@ -1,6 +1,7 @@
 package boltlog
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -28,7 +29,7 @@ func FuzzDecode(f *testing.F) {
 		for _, v := range [][]byte{v, made, append(made, 0)} {
 			e, err := decode("g", raft.Index(want), k, v)
 			if err != nil {
-				require.ErrorIs(t, err, raft.ErrCorrupt)
+				require.NotEqual(t, errors.Is(err, raft.ErrCorrupt), errors.Is(err, raft.ErrFormat), err)
 				continue
 			}
 			require.Equal(t, raft.Index(want), e.Index)

@@ -1,0 +1,30 @@
+// Package format makes the errors about stored data that is intact, but was written by a release
+// with another format. They wrap [raft.ErrFormat] and never [raft.ErrCorrupt], because the cure for
+// damage is to give the data up.
+package format
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const upgrade = "run the newer program that wrote it, or restore a backup from before that ran"
+
+// Version returns the error for something whose version this program does not read.
+func Version(what string, found, known uint32) error {
+	next := upgrade
+	if found < known {
+		next = "it is older than any release; take a backup with the program that wrote it, and " +
+			"restore that into a new group"
+	}
+	return fmt.Errorf("%w: %s has format version %d, this program reads version %d: %s",
+		raft.ErrFormat, what, found, known, next)
+}
+
+// Unknown returns the error for a kind, a flag or an operation that a later release has added. The
+// caller has verified the checksum over it.
+func Unknown(what string, value byte) error {
+	return fmt.Errorf("%w: %s is %d, which this program does not know: %s", raft.ErrFormat, what,
+		value, upgrade)
+}
