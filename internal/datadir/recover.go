@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
@@ -134,6 +134,8 @@ func appendNext(
 	return store.Write([]logmanager.Write{w})
 }
 
+var segmentFile = regexp.MustCompile(`^log-\d{8,}\.seg$`)
+
 // copyLog copies the segments of the log. Only the newest one will change, so the others are
 // hard-linked if possible.
 func copyLog(from, to string) error {
@@ -146,14 +148,14 @@ func copyLog(from, to string) error {
 	}
 	newest := ""
 	for _, e := range list {
-		if strings.HasSuffix(e.Name(), ".seg") {
+		if segmentFile.MatchString(e.Name()) {
 			newest = e.Name()
 		}
 	}
 	for _, e := range list {
 		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
-		if !strings.HasSuffix(e.Name(), ".seg") {
-			continue // the lock, or a spare segment
+		if !segmentFile.MatchString(e.Name()) {
+			continue // the lock, a spare segment, or another program's file
 		}
 		if e.Name() != newest && os.Link(source, target) == nil {
 			continue
