@@ -15,10 +15,12 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -26,7 +28,7 @@ import (
 const (
 	version = 2
 
-	// deleteAtOnce is how many compacted entries a write deletes at most.
+	// deleteAtOnce is how many compacted entries a write deletes at most, unless room is short.
 	deleteAtOnce = 10_000
 
 	// newFile is the number of bbolt's last transaction in a new file.
@@ -50,73 +52,21 @@ type Options struct {
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
 	file
-	failed error // belongs to the goroutine that writes
+	files   vfs.FS       // for the file's directory
+	largest atomic.Int64 // size of the largest frame that was loaded or written
+
+	// The fields below belong to the goroutine that writes.
+
+	failed   error
+	full     bool  // the last transaction found no space
+	used     int64 // where bbolt's pages end
+	reserved int64 // up to where the file is known to have its disk space
 }
 
-var _ logmanager.Store = (*Store)(nil)
-
-// Open opens the file, which it creates if necessary, and locks it. If another process keeps the
-// lock for more than a second, the error says so. Other errors wrap [raft.ErrWrongCluster] or
-// [raft.ErrCorrupt].
-func Open(path string, o Options) (*Store, error) {
-	if err := errors.Join(o.Peer.Validate(), raft.ValidateCluster(o.Cluster)); err != nil {
-		return nil, fmt.Errorf("bolt log: %w", err)
-	}
-	transaction, err := check(path)
-	if err != nil {
-		return nil, failure("open "+path, err)
-	}
-	s := &Store{}
-	if err := s.open(path, false); err != nil {
-		return nil, failure("open "+path, err)
-	}
-	// This transaction is needed even if it writes nothing new: it syncs what the last one may have
-	// left in the page cache only, because the process was killed or its sync failed.
-	err = s.guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) error {
-			return claim(tx, path, o, transaction <= newFile)
-		})
-	})
-	if err != nil {
-		return nil, errors.Join(failure("open", err), s.close())
-	}
-	return s, nil
-}
-
-// claim writes version and owner into a new file, and checks them in an existing one.
-func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
-	owner := []byte(o.Cluster + "/" + string(o.Peer))
-	meta := tx.Bucket(metaBucket)
-	if meta == nil && fresh {
-		meta, err := tx.CreateBucket(metaBucket)
-		if err != nil {
-			return err
-		}
-		if _, err = tx.CreateBucket(groupsBucket); err != nil {
-			return err
-		}
-		return errors.Join(meta.Put(versionKey, []byte{version}), meta.Put(ownerKey, owner),
-			putSum(meta, 0))
-	}
-	if meta == nil {
-		return damage("%s is not a log", path)
-	}
-	switch v := meta.Get(versionKey); {
-	case len(v) != 1:
-		return damage("%s is not a log", path)
-	case v[0] > version:
-		return fmt.Errorf("%s has format version %d, this program reads version %d: "+
-			"run the newer program", path, v[0], version)
-	case v[0] < version || tx.Bucket(groupsBucket) == nil:
-		return damage("%s has format version %d, or is not a log; this program reads version %d",
-			path, v[0], version)
-	}
-	if found := meta.Get(ownerKey); !bytes.Equal(found, owner) {
-		return fmt.Errorf("%w: %s belongs to cluster/peer %q, but this is %q",
-			raft.ErrWrongCluster, path, found, owner)
-	}
-	return checkRecords(tx)
-}
+var (
+	_ logmanager.BoundedStore = (*Store)(nil)
+	_ logmanager.CheckedStore = (*Store)(nil)
+)
 
 // Check implements [logmanager.CheckedStore].
 func (s *Store) Check() error {
@@ -143,36 +93,45 @@ func (s *Store) view(what string, read func(*bbolt.Tx) error) error {
 // that it is complete.
 func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 	var st logmanager.Stored
-	err := s.view("load", func(tx *bbolt.Tx) error {
-		r, err := readRecord(tx, group)
-		if err != nil {
-			return err
-		}
-		st = logmanager.Stored{HardState: r.hard, Base: r.base, Last: r.base}
-		next, sum := r.first, uint64(0)
-		if b := tx.Bucket(logBucket(group)); b != nil {
-			for c, k, v := cursor(b); k != nil; k, v = c.Next() {
-				if next <= r.base.Index {
-					if !bytes.Equal(k, key(next)) || len(v) < raft.MinFrame {
-						return damage("group %s lacks the compacted entry %d", group, next)
-					}
-				} else if err := load(&st, group, next, k, v); err != nil {
-					return err
-				}
-				sum += frameSum(v)
-				next++
-			}
-		}
-		if st.Last != r.last || next != r.last.Index+1 || sum != r.sum {
-			return damage("the log of group %s ends at %v and should end at %v, or some of its "+
-				"entries are not the last ones written", group, st.Last, r.last)
-		}
-		return nil
+	var largest int
+	err := s.view("load", func(tx *bbolt.Tx) (err error) {
+		st, largest, err = loadGroup(tx, group)
+		return err
 	})
 	if err != nil {
 		return logmanager.Stored{}, err
 	}
+	s.noteFrame(largest)
 	return st, nil
+}
+
+// loadGroup also returns the size of the largest frame.
+func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest int, err error) {
+	r, err := readRecord(tx, group)
+	if err != nil {
+		return st, 0, err
+	}
+	st = logmanager.Stored{HardState: r.hard, Base: r.base, Last: r.base}
+	next, sum := r.first, uint64(0)
+	if b := tx.Bucket(logBucket(group)); b != nil {
+		for c, k, v := cursor(b); k != nil; k, v = c.Next() {
+			if next <= r.base.Index {
+				if !bytes.Equal(k, key(next)) || len(v) < raft.MinFrame {
+					return st, 0, damage("group %s lacks the compacted entry %d", group, next)
+				}
+			} else if err := load(&st, group, next, k, v); err != nil {
+				return st, 0, err
+			}
+			sum += frameSum(v)
+			largest = max(largest, len(v))
+			next++
+		}
+	}
+	if st.Last != r.last || next != r.last.Index+1 || sum != r.sum {
+		return st, 0, damage("the log of group %s ends at %v and should end at %v, or some of its "+
+			"entries are not the last ones written", group, st.Last, r.last)
+	}
+	return st, largest, nil
 }
 
 func cursor(b *bbolt.Bucket) (c *bbolt.Cursor, k, v []byte) {
@@ -216,10 +175,19 @@ func frameSum(frame []byte) uint64 { return uint64(binary.LittleEndian.Uint32(fr
 
 // Write carries out the writes in one transaction. See [logmanager.Store].
 func (s *Store) Write(batch []logmanager.Write) error {
+	err := s.commit(batch)
+	if errors.Is(err, logmanager.ErrAgain) {
+		s.compactWithin(batch)
+	}
+	return err
+}
+
+// commit runs the transaction. Every error but [logmanager.ErrAgain] is final.
+func (s *Store) commit(batch []logmanager.Write) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	s.failed = failure("write", s.guard(func() error {
+	err := failure("write", s.guard(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			changed := map[raft.GroupID]*record{}
 			for i := range batch {
@@ -235,18 +203,25 @@ func (s *Store) Write(batch []logmanager.Write) error {
 					}
 					changed[w.Group] = r
 				}
-				if err := write(tx, w, r); err != nil {
+				if err := s.write(tx, w, r); err != nil {
 					return err
 				}
 			}
 			return writeRecords(tx, changed)
 		})
 	}))
-	return s.failed
+	if s.full = repeatable(err); s.full {
+		return fmt.Errorf("%w: %w", logmanager.ErrAgain, err)
+	}
+	if err == nil {
+		err = s.refill()
+	}
+	s.failed = err
+	return err
 }
 
 // write carries out one write, and updates the group's record.
-func write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
+func (s *Store) write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if w.HardState != nil {
 		r.hard = *w.HardState
 	}
@@ -279,12 +254,13 @@ func write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 				r.last.Index+1)
 		}
 		frame := e.AppendFrame(nil)
+		s.noteFrame(len(frame))
 		if err := b.Put(key(e.Index), frame); err != nil {
 			return err
 		}
 		r.last, r.sum = e.ID(), r.sum+frameSum(frame)
 	}
-	return compact(b, w, r)
+	return s.compact(b, w, r)
 }
 
 // remove deletes an entry.
@@ -325,7 +301,7 @@ func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 
 // compact sets the new base, if the write has a compaction. It deletes some of the entries up to
 // the base: a bounded number, so that no write takes long. The rest is invisible.
-func compact(b *bbolt.Bucket, w *logmanager.Write, r *record) (err error) {
+func (s *Store) compact(b *bbolt.Bucket, w *logmanager.Write, r *record) (err error) {
 	if w.Compact > r.base.Index {
 		if w.Compact > r.last.Index {
 			return fmt.Errorf("group %s: can't compact up to %d: the log ends at %d", w.Group, w.Compact,
@@ -335,7 +311,10 @@ func compact(b *bbolt.Bucket, w *logmanager.Write, r *record) (err error) {
 			return err
 		}
 	}
-	for n := 0; n < deleteAtOnce && r.first <= r.base.Index; n++ {
+	if r.first > r.base.Index {
+		return nil
+	}
+	for n := s.deletions(); n > 0 && r.first <= r.base.Index; n-- {
 		if err := remove(b, w.Group, r.first, r); err != nil {
 			return err
 		}
@@ -394,6 +373,9 @@ func (s *Store) Close() error {
 func failure(what string, err error) error {
 	if err == nil {
 		return nil
+	}
+	if vfs.IsFull(err) {
+		err = fmt.Errorf("%w: %w", raft.ErrDiskFull, err)
 	}
 	return fmt.Errorf("bolt log: %s: %w", what, err)
 }

@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"io"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -90,9 +91,12 @@ func (c *checker) newestMeta(size int64) ([]byte, error) {
 		sum := fnv.New64a()
 		_, _ = sum.Write(m[:metaBytes-8]) // a hash never fails
 		if order.Uint64(page) != uint64(i) || order.Uint16(page[8:]) != metaPage ||
-			order.Uint32(m) != metaMagic || order.Uint32(m[4:]) != metaVersion ||
+			order.Uint32(m) != metaMagic ||
 			order.Uint64(m[56:]) != sum.Sum64() || order.Uint64(m[48:])%2 != uint64(i) {
 			return nil, damage("meta page %d has the wrong checksum", i)
+		}
+		if v := order.Uint32(m[4:]); v != metaVersion {
+			return nil, format.Version("bbolt's own layout", v, metaVersion)
 		}
 		c.pageSize = int64(order.Uint32(m[8:]))
 		metas[i] = m

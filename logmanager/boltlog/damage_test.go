@@ -56,6 +56,7 @@ func newDamaged(t *testing.T) *damaged {
 		require.NoError(t, err)
 	}
 	require.NoError(t, s.Close())
+	require.NoError(t, os.Truncate(d.path, s.used)) // the reserve is never read
 	d.whole, err = os.ReadFile(d.path)
 	require.NoError(t, err)
 	return d
@@ -154,7 +155,7 @@ func TestEveryBit(t *testing.T) {
 			}
 			content++
 			known := errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrWrongCluster)
-			require.True(t, known || bytes.Contains([]byte(err.Error()), []byte("format version")),
+			require.True(t, known || errors.Is(err, raft.ErrFormat),
 				"byte %d, bit %d: %v", at, i%8, err)
 		}
 		d.whole[at] ^= 1 << (i % 8)
@@ -238,7 +239,8 @@ func FuzzCheckFile(f *testing.F) {
 	f.Add([]byte{}, uint16(0), byte(0))
 	f.Fuzz(func(t *testing.T, b []byte, at uint16, value byte) {
 		if _, err := checkFile(bytes.NewReader(b), int64(len(b))); err != nil {
-			require.True(t, errors.Is(err, raft.ErrCorrupt) || errors.Is(err, io.EOF))
+			require.True(t, errors.Is(err, raft.ErrCorrupt) || errors.Is(err, io.EOF) ||
+				errors.Is(err, raft.ErrFormat))
 		}
 	})
 }

@@ -1,0 +1,90 @@
+package boltlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Open opens the file, which it creates if necessary, and locks it. It migrates a file of format
+// version 1, which the program that wrote it can't read afterwards.
+//
+// If another process keeps the lock for more than a second, the error says so. Other errors wrap
+// [raft.ErrWrongCluster], [raft.ErrFormat], [raft.ErrCorrupt] or [raft.ErrDiskFull].
+func Open(path string, o Options) (*Store, error) { return openOn(vfs.OS(), path, o) }
+
+func openOn(files vfs.FS, path string, o Options) (*Store, error) {
+	if err := errors.Join(o.Peer.Validate(), raft.ValidateCluster(o.Cluster)); err != nil {
+		return nil, fmt.Errorf("bolt log: %w", err)
+	}
+	transaction, err := check(path)
+	if err != nil {
+		return nil, failure("open "+path, err)
+	}
+	s := &Store{files: files}
+	if err := s.open(path, false); err != nil {
+		if transaction == 0 && repeatable(err) { // half a new file would look damaged next time
+			err = errors.Join(err, os.Truncate(path, 0))
+		}
+		return nil, failure("open "+path, err)
+	}
+	// Both steps are needed even if nothing is new: they sync what the last process may have left in
+	// the page cache only, because it was killed or its sync failed.
+	err = s.guard(func() error {
+		return s.db.Update(func(tx *bbolt.Tx) error {
+			return claim(tx, path, o, transaction <= newFile)
+		})
+	})
+	if err == nil {
+		err = files.SyncDir(filepath.Dir(path))
+	}
+	if err != nil {
+		return nil, errors.Join(failure("open", err), s.close())
+	}
+	return s, nil
+}
+
+// claim writes version and owner into a new file, and checks them in an existing one.
+func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
+	owner := []byte(o.Cluster + "/" + string(o.Peer))
+	meta := tx.Bucket(metaBucket)
+	if meta == nil && fresh {
+		meta, err := tx.CreateBucket(metaBucket)
+		if err != nil {
+			return err
+		}
+		return errors.Join(meta.Put(ownerKey, owner), addRecordBucket(tx))
+	}
+	if meta == nil || len(meta.Get(versionKey)) != 1 {
+		return damage("%s is not a log", path)
+	}
+	switch v := meta.Get(versionKey)[0]; {
+	case v == 0 || v > version:
+		return format.Version(path, uint32(v), version)
+	case !bytes.Equal(meta.Get(ownerKey), owner):
+		return fmt.Errorf("%w: %s belongs to cluster/peer %q, but this is %q",
+			raft.ErrWrongCluster, path, meta.Get(ownerKey), owner)
+	case v == 1:
+		if err := migrate(tx); err != nil {
+			return fmt.Errorf("migrate %s, which stays as it is: %w", path, err)
+		}
+	case tx.Bucket(groupsBucket) == nil:
+		return damage("%s lacks the records of its groups", path)
+	}
+	return checkRecords(tx)
+}
+
+// addRecordBucket adds what a file of this version has before its first group.
+func addRecordBucket(tx *bbolt.Tx) error {
+	meta := tx.Bucket(metaBucket)
+	_, err := tx.CreateBucket(groupsBucket)
+	return errors.Join(err, meta.Put(versionKey, []byte{version}), putSum(meta, 0))
+}
