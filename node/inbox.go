@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
@@ -25,8 +26,8 @@ type work struct {
 	proposals []*waiter
 	reads     []*readCall
 	messages  []raft.Message
-	bulkBytes int            // see bulkBytes, of all messages
-	broken    []brokenStream // between messages
+	bulkBytes int           // see bulkBytes, of all messages
+	streams   []streamEvent // between messages
 	admin     []*adminCall
 	resets    []*resetCall
 	fetched   []fetched
@@ -49,11 +50,15 @@ type installEnd struct {
 	reader snapshot.Reader // keeps the snapshot from being removed; nil: not available
 }
 
-// brokenStream says that a peer's stream ended after some of the messages.
-type brokenStream struct {
+// streamEvent is what the transport has said of a peer's stream, after some of the messages.
+type streamEvent struct {
 	after int // messages
-	from  raft.PeerID
+	input streamInput
+	peer  raft.PeerID
 }
+
+// streamInput is the method that tells the core.
+type streamInput func(*core.Core, time.Duration, raft.PeerID)
 
 // fetched is the answer to a core.Fetch.
 type fetched struct {
@@ -64,7 +69,7 @@ type fetched struct {
 
 const (
 	maxInboxMessages = 8192
-	maxInboxBroken   = 1024
+	maxInboxStreams  = 1024
 	// maxInboxBulkBytes bounds the sum of bulkBytes. A single larger message is accepted if there is
 	// no other.
 	maxInboxBulkBytes = 64 << 20
@@ -111,12 +116,12 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	return dropped
 }
 
-// streamBroken notes that a peer's stream ended, after the messages that came over it. If there is
-// no room for the note, it only takes longer until a crashed leader is replaced.
-func (in *inbox) streamBroken(from raft.PeerID) {
+// addStreamEvent notes an event after the messages that came before it. If there is no room for
+// it, the core goes by its timeouts.
+func (in *inbox) addStreamEvent(input streamInput, peer raft.PeerID) {
 	in.mu.Lock()
-	if w := &in.work; in.closed == nil && len(w.broken) < maxInboxBroken {
-		w.broken = append(w.broken, brokenStream{len(w.messages), from})
+	if w := &in.work; in.closed == nil && len(w.streams) < maxInboxStreams {
+		w.streams = append(w.streams, streamEvent{len(w.messages), input, peer})
 	}
 	in.unlockAndWake()
 }
@@ -193,7 +198,7 @@ func (in *inbox) take(w *work) {
 	clear(w.proposals)
 	clear(w.reads)
 	clear(w.messages)
-	clear(w.broken)
+	clear(w.streams)
 	clear(w.admin)
 	clear(w.resets)
 	clear(w.fetched)
@@ -201,7 +206,7 @@ func (in *inbox) take(w *work) {
 	in.mu.Lock()
 	in.work, *w = work{
 		proposals: w.proposals[:0], reads: w.reads[:0], messages: w.messages[:0],
-		broken: w.broken[:0], admin: w.admin[:0], resets: w.resets[:0],
+		streams: w.streams[:0], admin: w.admin[:0], resets: w.resets[:0],
 		fetched: w.fetched[:0], installed: w.installed[:0],
 	}, in.work
 	in.awake = false

@@ -166,16 +166,16 @@ func (l *loop) feedFetched(now time.Duration, f *fetched) {
 	}
 }
 
-// feedMessages gives the core the messages that arrived, and the ends of streams where they
+// feedMessages gives the core the messages that arrived, and the events of streams where they
 // occurred between them.
 func (l *loop) feedMessages(now time.Duration) {
 	l.noteHeard(now)
 	next := 0
-	for _, b := range l.work.broken {
+	for _, b := range l.work.streams {
 		for ; next < b.after; next++ {
 			l.core.Receive(now, l.work.messages[next])
 		}
-		l.core.StreamBroken(now, b.from)
+		b.input(l.core, now, b.peer)
 	}
 	for ; next < len(l.work.messages); next++ {
 		l.core.Receive(now, l.work.messages[next])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/snapshotter"
 	"github.com/jraft-go/jraft/logmanager"
@@ -88,7 +89,19 @@ func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(
 }
 
 // StreamBroken implements transport.BreakWatcher.
-func (h handler) StreamBroken(from raft.PeerID) { h.node.inbox.streamBroken(from) }
+func (h handler) StreamBroken(from raft.PeerID) {
+	h.node.inbox.addStreamEvent((*core.Core).StreamBroken, from)
+}
+
+// StreamReset implements transport.ResetWatcher.
+func (h handler) StreamReset(from raft.PeerID) {
+	h.node.inbox.addStreamEvent((*core.Core).StreamReset, from)
+}
+
+// Delivering implements transport.ProgressWatcher.
+func (h handler) Delivering(to raft.PeerID) {
+	h.node.inbox.addStreamEvent((*core.Core).Delivering, to)
+}
 
 // wrap makes the error that a call returns. It names the leader only if that is another member,
 // whom the caller could ask instead.

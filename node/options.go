@@ -52,12 +52,17 @@ type Options struct {
 	// it.
 	Transport transport.Transport
 
-	// ElectionTimeout is how long a follower waits for a leader that is silent before it starts an
-	// election: a random time between one and two of these (§5.2). Default 1s.
+	// ElectionTimeout is how long a follower waits for a leader that is silent before it gives it
+	// up: a random time between one and two of these (§5.2). Default 1s.
 	ElectionTimeout time.Duration
 	// HeartbeatInterval is how often a leader contacts its followers at least. At most a third of
 	// ElectionTimeout, default a tenth.
 	HeartbeatInterval time.Duration
+	// SuspicionTimeout is how long a leader may be silent before a follower asks the other voters
+	// whether they miss it, too. If a majority does, they replace it. The time grows by itself on slow
+	// links, and for some minutes after heartbeats were late. At least three heartbeat intervals;
+	// default that, and at least 300ms. Set it to ElectionTimeout to sit out all shorter pauses.
+	SuspicionTimeout time.Duration
 	// LeaseReads makes reads with Mode([Lease]) free on the leader. While this member leads, the
 	// voters then promise to elect nobody else for one ElectionTimeout, whatever happens to it. So a
 	// crash of the leader costs up to that time, instead of milliseconds. A transfer costs no more
@@ -101,6 +106,9 @@ type Options struct {
 const (
 	minElectionTimeout = 10 * time.Millisecond
 	defaultGroup       = raft.GroupID("default")
+	// usualPause is how long schedulers and garbage collectors may stop a healthy process. It does
+	// not shrink with the heartbeat interval.
+	usualPause = 300 * time.Millisecond
 )
 
 // withDefaults fills the fields that are zero. It also sorts copies of the peer lists by id, so
@@ -114,6 +122,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.HeartbeatInterval == 0 {
 		o.HeartbeatInterval = max(o.ElectionTimeout, minElectionTimeout) / 10
+	}
+	if o.SuspicionTimeout == 0 {
+		o.SuspicionTimeout = max(3*o.HeartbeatInterval, usualPause)
 	}
 	if o.ClockDrift == 0 {
 		o.ClockDrift = 0.1
@@ -171,6 +182,10 @@ func (o Options) Validate() error {
 		o.HeartbeatInterval > most {
 		bad("HeartbeatInterval", o.HeartbeatInterval,
 			fmt.Sprintf("more than 0 and at most a third of ElectionTimeout, %v", most))
+	}
+	if least := 3 * o.HeartbeatInterval; o.SuspicionTimeout < least {
+		bad("SuspicionTimeout", o.SuspicionTimeout,
+			fmt.Sprintf("at least three times HeartbeatInterval, %v", least))
 	}
 	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // NaN is out, too
 		bad("ClockDrift", o.ClockDrift, "0.001 to 0.5")

@@ -156,7 +156,8 @@ func (n *Node) newCore(stored logmanager.Stored, state member.Recovered) (*core.
 	c, err := core.New(core.Options{
 		Cluster: n.opts.Cluster, Group: n.opts.Group, ID: n.opts.ID, Addr: n.opts.Transport.Addr(),
 		ElectionTimeout: n.opts.ElectionTimeout, HeartbeatInterval: n.opts.HeartbeatInterval,
-		Foreign: n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
+		SuspicionTimeout: n.opts.SuspicionTimeout,
+		Foreign:          n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
 		LeaseReads: n.opts.LeaseReads, ClockDrift: n.opts.ClockDrift,
 		Seed: random(), Sender: random(),
 		Replication:     n.opts.Replication,

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -36,6 +37,15 @@ func envelopeFields(f *fields, e *envelope.Envelope) {
 
 // bodyFields lists the fields that binary bodies have gained.
 func bodyFields(f *fields, body raft.Body) {
+	switch b := body.(type) {
+	case *message.Heartbeat:
+		field(f, &b.Pace.Interval)
+		field(f, &b.Pace.RoundTrip)
+		field(f, &b.Pace.Lateness)
+	case *message.HeartbeatReply:
+		field(f, &b.Applied)
+		f.flag(&b.Replaying)
+	}
 }
 
 // fields writes a list of numbers, or reads one, so that each list is spelled out once.

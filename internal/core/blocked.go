@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // A quorum may hear a leader that makes no progress. Heartbeats need no disk, and have a connection
@@ -17,12 +18,9 @@ import (
 // it takes over. If not, the old leader continues to lead, and still serves reads. Docs:
 // docs/decisions/0009-a-blocked-leader-makes-way.md.
 
-const (
-	// slowestLink is the bandwidth in bytes a second that a link is assumed to have at least. A leader
-	// is given the time that its entries in flight need on such a link, so that one large entry does
-	// not depose one leader after the other.
-	slowestLink = 1 << 20
-)
+// unobservedLink is the speed in bytes a second that entries in flight are credited with while
+// nothing reports how they move: a user's transport need not, and peers of revision 0 can't.
+const unobservedLink = 1 << 20
 
 // blockage is what a member remembers of a leadership that it lost because it was blocked.
 type blockage struct {
@@ -58,15 +56,34 @@ func (c *Core) blockedBy() error {
 	case c.box.Commit() == c.tail.Last().Index || c.now-l.waitingSince < patience:
 		return nil
 	}
-	most := 0
 	for _, p := range l.peers {
-		_, bytes := p.Inflight()
-		most = max(most, bytes)
-	}
-	if c.now-l.waitingSince < patience+time.Duration(most)*time.Second/slowestLink {
-		return nil
+		if c.awaits(p) && c.advances(p, patience) {
+			return nil
+		}
 	}
 	return errCommitStalled
+}
+
+// awaits reports whether a peer is a voter that lacks the next entry to commit.
+func (c *Core) awaits(p *replicator.Progress) bool {
+	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
+}
+
+// advances reports whether a peer is catching up, or may be receiving entries unobserved.
+func (c *Core) advances(p *replicator.Progress, patience time.Duration) bool {
+	_, bytes := p.Inflight()
+	credit := time.Duration(bytes) * time.Second / unobservedLink
+	return p.State == replicator.Replicate && !p.Stuck(c.now, patience) ||
+		!c.leading.seesDelivery && c.now-c.leading.waitingSince < patience+credit
+}
+
+// Delivering reports that a peer has received more of a large message. Bytes that move are
+// progress, however thin the link: another leader would have to send them all over again.
+func (c *Core) Delivering(now time.Duration, to raft.PeerID) {
+	c.advance(now)
+	if p := c.peer(to); p != nil && c.awaits(p) {
+		c.leading.waitingSince, c.leading.seesDelivery = now, true
+	}
 }
 
 func (c *Core) blocked() bool { return c.blockedBy() != nil }

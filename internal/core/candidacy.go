@@ -83,6 +83,7 @@ func (c *Core) electAfter(wait time.Duration) {
 func (c *Core) replanFor(former raft.PeerID) {
 	switch {
 	case c.leader != "":
+		c.detector.watch(c.leader)
 		c.dropCandidacy()
 	case former == c.o.ID:
 		c.awaitElection()
@@ -109,6 +110,15 @@ func (c *Core) hearLeader(entries bool) {
 	c.detector.hear(c.now, c.drawTimeout())
 	if !c.candidacy.wantedByLeader() {
 		c.dropCandidacy()
+	}
+}
+
+// StreamReset reports that the connection over which a peer's messages came has ended, and that the
+// transport tries a new one. If that fails, [Core.StreamBroken] follows.
+func (c *Core) StreamReset(now time.Duration, from raft.PeerID) {
+	c.advance(now)
+	if c.follows() && from == c.leader {
+		c.detector.excuse()
 	}
 }
 
@@ -147,12 +157,15 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	if from != c.leader || c.fitness() >= stalled {
 		return
 	}
-	c.detector.acquit()
+	c.detector.trust(c.now)
 	k := &c.candidacy
 	if k.reason != leaderBlocked {
 		c.plan(leaderInvites, c.now+c.o.ElectionTimeout)
 	}
 	k.confirmed, k.released = false, max(k.released, b.Round)
+	if c.hasBacklog() && c.now-k.since < c.times.secondThoughts {
+		return // the leader may not know yet; the reply to its next heartbeat tells it
+	}
 	c.requestPreVotes() // at once: it is nobody else's turn
 }
 
@@ -166,10 +179,15 @@ func (c *Core) electionDeadline() time.Duration {
 
 // tickElection is the Tick of a member that does not lead.
 func (c *Core) tickElection() {
-	if c.follows() && c.detector.tick(c.now) {
+	switch changed := c.follows() && c.detector.tick(c.now); {
+	case !changed:
+	case c.detector.verdict == lost:
 		// Deference counts from a moment that is the same for all followers.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
+	case c.candidacy.reason != leaderBlocked: // else it asks already
+		// The other detectors get a turn to agree, or the first member in line would be refused.
+		c.plan(leaderSuspected, c.now+c.times.turn+c.turn())
 	}
 	if c.now >= c.candidacy.at {
 		c.candidacyDue()
@@ -234,12 +252,12 @@ func (c *Core) openElection() bool {
 }
 
 // deferElectionTo lets a voter that precedes this one campaign first: two that challenge the leader
-// at the same time must not split the vote.
+// at the same time must not split the vote. Its election takes two round trips.
 func (c *Core) deferElectionTo(to raft.PeerID) {
 	k := &c.candidacy
 	if (k.reason == leaderSuspected || k.reason == leaderBlocked) && c.precedes(to) {
 		k.asking = false
-		c.plan(k.reason, c.now+c.allTurns())
+		c.plan(k.reason, c.now+c.allTurns()+2*c.detector.pace.RoundTrip)
 	}
 }
 
@@ -253,7 +271,7 @@ func (c *Core) outdoCandidate() {
 // retrySplitVote brings this candidate's next election forward because it has met a rival.
 func (c *Core) retrySplitVote() {
 	if c.role == Candidate {
-		c.hurry(2 * (c.allTurns() + c.turn()))
+		c.hurry(2 * (c.allTurns() + c.turn() + c.detector.pace.RoundTrip))
 	}
 }
 

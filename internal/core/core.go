@@ -36,6 +36,9 @@ type Options struct {
 
 	ElectionTimeout   time.Duration // a follower that loses its leader campaigns after [1, 2) of these
 	HeartbeatInterval time.Duration
+	// SuspicionTimeout is the least silence after which a leader is suspected, see detector.go. With
+	// 0, or the election timeout, silence raises no suspicion.
+	SuspicionTimeout time.Duration
 
 	// Foreign: members of another Raft library take part, see foreign.go.
 	Foreign   bool
@@ -213,6 +216,7 @@ func New(
 		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
 	c.times, c.horizon = newTimes(&o), horizon{next: tail.Last().Index}
+	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())
 	c.seen = c.situation()
 	return c, nil

@@ -263,7 +263,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
-		c.detector.acquit() // the leader itself says that it still leads
+		c.detector.trust(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
 	default:
 		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted

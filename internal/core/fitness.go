@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // fitness is the answer to "could this member lead now?", from the best to the worst.
@@ -45,6 +46,19 @@ func (c *Core) applyStalled(d time.Duration) bool {
 func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.horizon.overdue, c.box.Commit())
 }
+
+// hasBacklog reports whether this member replays, or will once it learns what is committed. The
+// first entry is never a command.
+func (c *Core) hasBacklog() bool { return max(c.applied, 1) < c.horizon.overdue }
+
+// peerReplays is replays for a follower. Only it knows what it was started with, and only the
+// leader what it has yet to receive. One that reports nothing counts as ready.
+func (c *Core) peerReplays(p *replicator.Progress) bool {
+	return c.leading.replies[p.ID].replaying || p.Applied != 0 && c.replays(p.Applied)
+}
+
+// mustMakeWay reports whether even a member that replays is a better leader than this one.
+func (c *Core) mustMakeWay() bool { return !c.electable() || c.takesNoCommands() }
 
 // horizon trails the commit index by one to two election timeouts. It begins at the end of the log
 // that a member starts with, because the age of those entries is not known.

@@ -27,6 +27,7 @@ func (c *Core) sendHeartbeat(p *replicator.Progress) {
 		Round: c.leading.round, Commit: min(c.box.Commit(), p.Match), Blocked: c.blocked(),
 		Lease: c.leaseWanted(), Fresh: message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex},
 	}
+	beat.Pace = c.pace(p)
 	if beat.Blocked {
 		c.releaseLease()
 	}
@@ -117,6 +118,7 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	}
 	lacks := c.lacks(b.Acked)
 	c.forgot = c.forgot || lacks
+	c.detector.expect(b.Pace)
 	c.noteLeaderBlocked(b.Blocked, b.Round)
 	c.learnFreshness(b.Fresh)
 	c.askForState()
@@ -124,7 +126,7 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 		Round: b.Round, Received: c.verified, Match: min(c.verified, c.durableInTerm()),
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
-		Applied: max(c.applied, 1),
+		Applied: max(c.applied, 1), Replaying: c.hasBacklog(),
 	})
 }
 
@@ -151,6 +153,7 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 		}
 		return
 	}
+	c.measureReply(p, b)
 	p.AnsweredRound = b.Round
 	if b.Leased {
 		p.LeasedRound = b.Round

@@ -11,7 +11,8 @@ import (
 // Priorities order who leads (after com.alipay.sofa.jraft's priority election). In the steady state
 // the voter with the highest priority leads. The others campaign later, by one election timeout for
 // each priority above their own, so that the group has a leader whichever members are down. And a
-// leader hands over to a healthy voter of higher priority. Without priorities none of this happens.
+// leader hands over to a voter of higher priority once that is ready. Whatever the priorities, it
+// also hands over if it can't serve and another voter can.
 
 // yieldEntries is how many entries the target may lack: commands wait while it receives them.
 const yieldEntries = 4096
@@ -68,25 +69,36 @@ func (c *Core) askForStandIn() {
 	})
 }
 
-// yield hands leadership to a voter that can take it at once and is the better leader: its priority
-// is higher, or this member is unfit.
+// yield hands leadership to a voter that can take it at once and is the better leader.
 func (c *Core) yield() {
-	l, conf := c.leading, c.configuration()
-	self, _ := conf.Peer(c.o.ID)
-	unfit := c.takesNoCommands()
-	if l.transfer.until != 0 || l.change != nil || conf.Joint() ||
-		c.now < c.yielding.notUntil || c.now-l.since < c.o.ElectionTimeout ||
-		c.rank(self.Priority) == 0 && !unfit {
+	l := c.leading
+	if l.transfer.until != 0 || l.change != nil || c.configuration().Joint() ||
+		c.now < c.yielding.notUntil || c.now-l.since < c.o.ElectionTimeout {
 		return
 	}
-	to := c.successor()
-	p, _ := conf.Peer(to)
-	if to == "" || c.peer(to).DiskFull || p.Priority <= self.Priority && !unfit ||
-		c.peer(to).Match+yieldEntries < c.tail.Last().Index {
-		return
+	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
+		c.yielding.to, c.yielding.ledAt = p.ID, 0
+		c.startTransfer(p.ID)
 	}
-	c.yielding.to, c.yielding.ledAt = to, 0
-	c.startTransfer(to)
+}
+
+// leadsBetter reports whether a voter should lead rather than this member. A state machine that is
+// behind counts against a leader only while it replays earlier terms: if it falls behind under
+// load, the next leader's would, too.
+func (c *Core) leadsBetter(p *replicator.Progress) bool {
+	self, _ := c.configuration().Peer(c.o.ID)
+	other, _ := c.configuration().Peer(p.ID)
+	switch inherited := c.leading.inherited; {
+	case p.DiskFull || p.Match+yieldEntries < c.tail.Last().Index:
+		return false
+	case c.mustMakeWay():
+		return c.takesNoCommands() || other.Priority > self.Priority
+	case c.peerReplays(p):
+		return false
+	case c.replays(c.applied) && c.applied < inherited && p.Applied > inherited:
+		return true
+	}
+	return other.Priority > self.Priority
 }
 
 // noteSuccessor learns from each new leader whether handing over has worked: the target must have

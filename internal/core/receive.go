@@ -19,6 +19,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		return
 	}
 	c.noteRevision(&m)
+	c.detector.notice(now, m.From)
 	if !c.checkOrigin(&m) {
 		return
 	}

@@ -37,10 +37,14 @@ type leadership struct {
 	round       uint64                 // the last heartbeat round sent
 	inquiry     inquiry
 
+	inherited    raft.Index              // the last entry of earlier terms
+	replies      map[raft.PeerID]replies // see pace.go
+	seesDelivery bool                    // the transport has reported bytes that move, see Delivering
+
 	released uint64 // up to this round no promise counts, see lease.go
 
 	committedAt       time.Duration // when the commit index last rose
-	waitingSince      time.Duration // when it last rose, or entries began to wait to be committed
+	waitingSince      time.Duration // when it last rose, or entries began to wait, or last moved
 	commitUnannounced bool          // idle followers don't know the commit index yet
 
 	pending []span // commands appended and not yet durable and applied, oldest first
@@ -95,7 +99,10 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	old := c.roleState
 	c.roleState = roleState{role: role, leader: leader}
 	if role == Leader {
-		c.leading = &leadership{since: c.now, waitingSince: c.now}
+		c.leading = &leadership{
+			since: c.now, waitingSince: c.now, inherited: c.tail.Last().Index,
+			replies: map[raft.PeerID]replies{},
+		}
 	}
 	c.replanFor(old.leader)
 	c.failForwards(&old.forwards)
@@ -181,6 +188,7 @@ func (c *Core) tickLeader() {
 		c.yield()
 	}
 	if c.now >= l.heartbeatAt {
+		c.detector.learn(c.now, l.heartbeatAt)
 		c.broadcast()
 	}
 }

@@ -19,6 +19,12 @@ type times struct {
 	// campaigns itself. Every other voter has had an election by then.
 	standIn time.Duration
 
+	// lateness is the half-life of a late heartbeat in the detector's memory. Pauses recur with
+	// garbage collections and snapshots, which may be a minute apart.
+	lateness time.Duration
+	// roundTrip is the half-life of a slow reply. It is short, because every heartbeat measures anew.
+	roundTrip time.Duration
+
 	// diskStall is the age of a write that keeps a member from challenging a leader. It is short,
 	// because a candidacy begins with a write, and the group has no leader until that is durable.
 	diskStall time.Duration
@@ -34,6 +40,9 @@ type times struct {
 
 	// responsive is how lately a successor must have answered. It tolerates one lost heartbeat.
 	responsive time.Duration
+	// secondThoughts is how long a member that replays lets an invitation wait. By then it has
+	// answered a heartbeat, so the leader knows.
+	secondThoughts time.Duration
 	// endOfWork is how long a transfer waits for work that rests on the lease. The other half of the
 	// transfer's time is for the election.
 	endOfWork time.Duration
@@ -63,16 +72,20 @@ func newTimes(o *Options) times {
 		removedPause: 10 * election,
 		standIn:      3 * election,
 
+		lateness:  60 * election,
+		roundTrip: election,
+
 		diskStall:  heartbeat,
 		applyStall: election,
 
 		blocked:        5 * election,
 		blockedInvited: 2 * election,
 
-		responsive: 3 * heartbeat,
-		endOfWork:  election / 2,
-		handover:   2 * election,
-		yieldPause: 10 * election,
+		responsive:     3 * heartbeat,
+		secondThoughts: 2 * heartbeat,
+		endOfWork:      election / 2,
+		handover:       2 * election,
+		yieldPause:     10 * election,
 
 		repeat:     2 * heartbeat,
 		catchUp:    10 * election,

@@ -30,8 +30,10 @@ type Transferred struct {
 // com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
 type transfer struct {
 	to      raft.PeerID   // empty: the best voter, of which none has answered yet
+	anyone  bool          // any voter will do, so the target may change
 	ids     []uint64      // of the callers that wait; none if this leader began it by itself
 	until   time.Duration // when it is aborted; 0: none is in progress
+	polled  bool          // the target was asked whether it still replays
 	askedAt time.Duration // when the target was last asked to campaign; 0: not yet
 	agreed  bool          // the target has this leader's pre-vote, and may win from now on
 
@@ -71,6 +73,7 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	} else if to == "" {
 		if l.transfer.until == 0 { // else wait for the one in progress, whatever its target
 			c.startTransfer(c.successor())
+			l.transfer.anyone = true
 		}
 		l.transfer.ids = append(l.transfer.ids, id)
 		return "", nil
@@ -87,6 +90,7 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 		return to, fmt.Errorf("%w: %s has lost its log, and has no vote until it has caught up",
 			raft.ErrNotElectable, to)
 	case l.transfer.to == to:
+		l.transfer.anyone = false
 		l.transfer.ids = append(l.transfer.ids, id)
 		return to, nil
 	case l.transfer.to != "":
@@ -132,11 +136,7 @@ func (c *Core) advanceTransfer() {
 		return
 	}
 	t := &c.leading.transfer
-	if t.to == "" {
-		if t.to = c.successor(); t.to != "" {
-			t.until = c.now + c.o.ElectionTimeout
-		}
-	}
+	c.chooseTarget(t)
 	p := c.peer(t.to)
 	if c.now >= t.until || p == nil && t.to != "" {
 		c.abortTransfer(p)
@@ -148,6 +148,13 @@ func (c *Core) advanceTransfer() {
 	if last := c.tail.Last().Index; p.LostLog() || p.Match < last || c.box.Commit() < last {
 		return // accepted commands are committed first, so that every caller learns the outcome
 	}
+	if c.awaitsReplay(t, p) {
+		if !t.polled { // its last report may be a heartbeat interval old
+			t.polled = true
+			c.sendHeartbeat(p)
+		}
+		return
+	}
 	if c.awaitEndOfWork(t) {
 		return
 	}
@@ -157,6 +164,24 @@ func (c *Core) advanceTransfer() {
 		t.askedAt = c.now
 		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease()})
 	}
+}
+
+// chooseTarget picks the best voter if the transfer has no target yet, or if any will do and the
+// target turns out to replay its log.
+func (c *Core) chooseTarget(t *transfer) {
+	if t.to == "" {
+		if t.to = c.successor(); t.to != "" {
+			t.until = c.now + c.o.ElectionTimeout
+		}
+	} else if p := c.peer(t.to); t.anyone && !t.agreed && p != nil && c.peerReplays(p) {
+		t.to = cmp.Or(c.successor(), t.to)
+	}
+}
+
+// awaitsReplay reports whether a transfer has to wait for the state machine of its target, because
+// this member serves better until then.
+func (c *Core) awaitsReplay(t *transfer, p *replicator.Progress) bool {
+	return c.peerReplays(p) && !t.anyone && !c.mustMakeWay() && !c.replays(c.applied)
 }
 
 // abortTransfer ends a transfer that has failed. This member continues to lead, unless it was
@@ -175,6 +200,9 @@ func (c *Core) abortTransfer(p *replicator.Progress) {
 			raft.ErrNotElectable, c.o.ElectionTimeout)
 	case p == nil:
 		err = fmt.Errorf("%w: %s is no longer a member", raft.ErrNotElectable, t.to)
+	case c.responsive(p) && c.awaitsReplay(&t, p):
+		err = fmt.Errorf("%w: %s still replays its log: it has applied %d of %d entries; this member "+
+			"still leads; try again when it has caught up", raft.ErrCatchUp, t.to, p.Applied, c.box.Commit())
 	default:
 		err = fmt.Errorf("%w: %s did not take over within %v: it has %d of %d entries, and was last "+
 			"heard %v ago; this member still leads", raft.ErrCatchUp, t.to, c.o.ElectionTimeout, p.Match,
@@ -233,9 +261,9 @@ func (c *Core) settleHandovers() {
 }
 
 // successor returns the best voter to hand leadership to, of those that answered lately; empty:
-// there is none. Voters that keep up and have room on their disk come first, then the highest
-// priority, then the longest log. A leader that can't serve prefers those that it has asked less
-// often.
+// there is none. Voters that keep up and have room on their disk come first, then those that don't
+// replay, then the highest priority, then the longest log. A leader that can't serve prefers those
+// that it has asked less often.
 func (c *Core) successor() raft.PeerID {
 	var best *replicator.Progress
 	priority, able := 0, false
@@ -246,21 +274,23 @@ func (c *Core) successor() raft.PeerID {
 			continue
 		}
 		keepsUp := p.Match >= c.box.Commit() || !p.Stuck(c.now, c.times.responsive)
-		fit := keepsUp && !p.DiskFull
+		takes := keepsUp && !p.DiskFull
 		better := best == nil
 		switch {
 		case best == nil:
-		case fit != able:
-			better = fit
+		case takes != able:
+			better = takes
 		case unfit && p.Declined != best.Declined:
 			better = p.Declined < best.Declined
+		case c.peerReplays(p) != c.peerReplays(best):
+			better = c.peerReplays(best)
 		case v.Priority != priority:
 			better = v.Priority > priority
 		default:
 			better = p.Match > best.Match
 		}
 		if better {
-			best, priority, able = p, v.Priority, fit
+			best, priority, able = p, v.Priority, takes
 		}
 	}
 	if best == nil {

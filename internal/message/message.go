@@ -74,12 +74,21 @@ type Heartbeat struct {
 	Blocked bool
 	// Lease asks the follower to vote for nobody else for that time; 0: it need not.
 	Lease time.Duration
+	// Pace says when to expect the next heartbeat; zero: the leader does not say.
+	Pace Pace
 	// Fresh is what the leader knows of a moment that the follower has named with Clock.
 	Fresh Freshness
 	// Acked is what the follower has acknowledged to this leader. Renew: it lacks that, so it must
 	// give its directory a new incarnation.
 	Acked Acked
 	Renew bool
+}
+
+// Pace is what a follower needs to judge the silence of its leader.
+type Pace struct {
+	Interval  time.Duration // between heartbeats
+	RoundTrip time.Duration // the longest that this follower's replies have lately taken
+	Lateness  time.Duration // the worst of recent heartbeats, this leader's or its predecessors'
 }
 
 // Acked is the last entry that a member has acknowledged from the directory with that incarnation;
@@ -119,6 +128,8 @@ type HeartbeatReply struct {
 	// Applied is the last entry that the follower has applied, and at least 1, which is never a
 	// command. 0: it does not say.
 	Applied raft.Index
+	// Replaying: its state machine is far behind, so it should not lead yet.
+	Replaying bool
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }

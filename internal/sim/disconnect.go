@@ -25,8 +25,22 @@ func (l *link) disconnect() {
 			leader := to.Status.Leader == from.ID
 			to.note("broken", uint64(from.Index), record.Bit(leader))
 			l.c.report.Membership.Suspicions += int(record.Bit(leader))
+			to.Disconnected()
 			to.input(nil, func(now time.Duration) { to.core.StreamBroken(now, from.ID) })
 		})
+	})
+}
+
+// reset ends the connection of a link whose sender lives, as a proxy does. Nothing gets through
+// until the sender has connected again.
+func (l *link) reset(reconnect time.Duration) {
+	from, to := l.c.members[l.from], l.c.members[l.to]
+	l.c.after(reconnect, l.c.cut([]int{l.from}, []int{l.to}))
+	to.after(max(l.lastAt[control], l.lastAt[bulk], l.c.now)-l.c.now+1, func() {
+		if to.core != nil {
+			to.note("reset", uint64(from.Index))
+			to.input(nil, func(now time.Duration) { to.core.StreamReset(now, from.ID) })
+		}
 	})
 }
 
@@ -49,6 +63,8 @@ func (c *Cluster) breakSome(e *episode) {
 	for n, l := range c.links {
 		switch {
 		case l.from == l.to:
+		case e.more >= 0.7 && e.more < 0.8 && l.from == from:
+			l.reset(time.Duration(e.sides[l.to] * float64(c.swarm.Election)))
 		case e.more < 0.5 && l.from == from && e.sides[l.to] < 0.5,
 			e.more >= 0.5 && e.more < 0.8 && l.from == from, e.more >= 0.95,
 			e.more >= 0.8 && e.sides[n%len(e.sides)] < 0.3:

@@ -114,12 +114,12 @@ var memberScripted = []mutant{
 
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
-		snapshotMutants, commandMutants, sessionMutants, leaseMutants,
+		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
 		everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
 	return slices.Concat(scripted, memberScripted, lostScripted, claimScripted, requestScripted,
-		snapshotScripted, commandScripted, leaseScripted)
+		snapshotScripted, commandScripted, leaseScripted, electionScripted)
 }

@@ -48,6 +48,7 @@ func (m *member) hear(msg raft.Message) {
 	}
 	what, nums := record.Describe(&msg, m.c.member(msg.From).Index)
 	m.note("recv "+what, nums...)
+	m.c.history.Hears(m.Member, &msg)
 	m.input(&msg, func(now time.Duration) { m.core.Receive(now, msg) })
 }
 

@@ -249,6 +249,7 @@ func TestScenarioFalseAlarm(t *testing.T) {
 		l := c.elect()
 		c.elapse(c.swarm.Election)
 		f := c.but(l)[0]
+		f.Disconnected()
 		f.input(nil, func(now time.Duration) { f.core.StreamBroken(now, l.ID) })
 		o := c.writeOne(f)
 		c.check(f.Status.Leader == l.ID, "I34 stable leadership",

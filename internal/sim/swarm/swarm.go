@@ -238,6 +238,7 @@ func (w *Swarm) drawLimits(r *Stream) {
 		Group:             Group,
 		ElectionTimeout:   w.Election,
 		HeartbeatInterval: w.Heartbeat,
+		SuspicionTimeout:  3 * w.Heartbeat,
 		Replication: replicator.Limits{
 			WindowMessages: limit(8, 64),
 			WindowBytes:    limit(4096, 1<<20),

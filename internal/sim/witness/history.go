@@ -26,6 +26,7 @@ type Member struct {
 
 	ballot         ballots
 	proved         proof
+	heartbeat      heartbeat
 	newestSnapshot raft.Index   // on its disk
 	snapshots      []raft.LogID // on its disk, by their last entries
 
@@ -182,6 +183,7 @@ func (h *History) Observe(
 	h.logMatching(s)
 	h.electionSafety(s)
 	h.leases(s)
+	h.loyalty(s)
 	h.effectiveConfiguration(s)
 	h.configurations(s)
 	h.elected(s)

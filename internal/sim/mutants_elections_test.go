@@ -1,0 +1,25 @@
+package sim
+
+// electionMutants are defects of the failure detector.
+var electionMutants = []mutant{
+	{"a leader is suspected between two heartbeats", "internal/core/detector.go", [][2]string{
+		{"max(d.least, silentHeartbeats*d.pace.Interval)", "d.pace.Interval/2"}}},
+}
+
+// electionScripted are found by a scenario: they cost time or elections, which faults excuse.
+var electionScripted = []mutant{
+	{"silence raises no suspicion", "internal/core/heartbeat.go", [][2]string{
+		{"beat.Pace = c.pace(p)", ""}}},
+	{"a suspicion ends the promise of a lease", "internal/core/lease.go", [][2]string{
+		{"if c.now >= p.until {", "if c.now >= p.until || c.detector.verdict == suspected {"}}},
+	{"a new leader keeps a false alarm to itself", "internal/core/pace.go", [][2]string{
+		{"c.detector.lateness.at(c.now)", "0"}}},
+	{"a late heartbeat teaches nothing", "internal/core/detector.go", [][2]string{
+		{"latenessMargin*max(", "0*max("}}},
+	{"a reset is taken for a death", "internal/core/candidacy.go", [][2]string{
+		{"c.detector.excuse()", ""}}},
+	{"bytes that move are no progress", "internal/core/blocked.go", [][2]string{
+		{"p != nil && c.awaits(p) {", "p != nil && false {"}}},
+	{"leadership is handed to a member that replays", "internal/core/fitness.go", [][2]string{
+		{"return c.leading.replies[p.ID].replaying ||", "return false &&"}}},
+}
