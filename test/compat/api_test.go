@@ -1,0 +1,78 @@
+package compat
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestLongAPI compares every package that a program could import from a release with this checkout.
+func TestLongAPI(t *testing.T) {
+	long(t)
+	eachRelease(t, func(t *testing.T, r release) {
+		old := r.source(t)
+		for _, dir := range modules(t, old) {
+			for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
+				t.Errorf("%s: %s", path.Join(module, dir), change)
+			}
+		}
+	})
+}
+
+// modules returns the directories of the modules that are meant for users.
+func modules(t *testing.T, s source) []string {
+	dirs := []string{"."}
+	for _, pattern := range []string{"contrib/*/go.mod", "examples/*/go.mod"} {
+		files, err := fs.Glob(os.DirFS(string(s)), pattern)
+		require.NoError(t, err)
+		for _, f := range files {
+			dirs = append(dirs, path.Dir(f))
+		}
+	}
+	return dirs
+}
+
+// incompatible returns the changes between two versions of a module that can break an importer.
+func incompatible(t *testing.T, oldDir, newDir string) []string {
+	names := strings.Fields(output(t, oldDir, "go", "list", "-f", "{{.Name}}", "./..."))
+	if !slices.ContainsFunc(names, func(name string) bool { return name != "main" }) {
+		return nil
+	}
+	apidiff := strings.TrimSpace(output(t, checkout(t).path("tools"), "go", "tool", "-n", "apidiff"))
+	name := strings.TrimSpace(output(t, oldDir, "go", "list", "-m"))
+	oldAPI := filepath.Join(t.TempDir(), "api")
+	output(t, oldDir, apidiff, "-m", "-w", oldAPI, name)
+	return lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
+}
+
+func lines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
+}
+
+func TestLongAPIFindsBreaks(t *testing.T) {
+	long(t)
+	version := func(public, internal string) string {
+		dir := t.TempDir()
+		require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+			"go.mod":          {Data: []byte("module example.org/m\ngo 1.26.0\n")},
+			"p/p.go":          {Data: []byte("package p\n" + public)},
+			"internal/q/q.go": {Data: []byte("package q\n" + internal)},
+		}))
+		return dir
+	}
+	require.ElementsMatch(t, []string{
+		"- ./p.C: value changed from 1 to 2",
+		"- ./p.F: removed",
+		"- ./p.I.N: added",
+		"- ./p.S: old is comparable, new is not",
+	}, incompatible(t,
+		version("const C = 1; func F() {}; type I interface{ M() }; type S struct{}", "var V int"),
+		version("const C = 2; func G() {}; type I interface{ M(); N() }; type S struct{ b []int }", "")))
+}

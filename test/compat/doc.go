@@ -1,0 +1,9 @@
+// Package compat tests that what was released keeps working: exported names, commands, flags,
+// routes, JSON and metrics, and groups that are upgraded one member at a time.
+//
+//	JRAFT_LONG=1 go test ./test/compat
+//
+// Each directory testdata/VERSION-COMMIT stands for one release; docs/RELEASING.md says how to add
+// one. The source of a release comes from git. In a checkout without that history, the tests that
+// need it are skipped.
+package compat

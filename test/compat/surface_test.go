@@ -1,0 +1,125 @@
+package compat
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var record = flag.String("record", "", "add the release `VERSION-COMMIT` to testdata")
+
+// A surface is what scripts, clients and dashboards depend on, and the compiler knows nothing of.
+// Each line is "subject: item item ...", such as a command and its flags.
+type surface []string
+
+func (s *surface) add(subject string, items ...string) {
+	items = slices.Compact(slices.Sorted(slices.Values(items)))
+	*s = append(*s, strings.TrimSpace(subject+": "+strings.Join(items, " ")))
+}
+
+// lost returns what s no longer has of old. A line is kept if one with the same subject has all of
+// its items, so additions are free.
+func (s surface) lost(old surface) (found []string) {
+	for _, line := range old {
+		subject, items, _ := strings.Cut(line, ":")
+		var gaps [][]string
+		for _, candidate := range s {
+			if has, ok := strings.CutPrefix(candidate, subject+":"); ok {
+				gaps = append(gaps, slices.DeleteFunc(strings.Fields(items), func(item string) bool {
+					return slices.Contains(strings.Fields(has), item)
+				}))
+			}
+		}
+		slices.SortStableFunc(gaps, func(a, b []string) int { return len(a) - len(b) })
+		if len(gaps) == 0 {
+			found = append(found, subject+" is gone")
+		} else if len(gaps[0]) > 0 {
+			found = append(found, fmt.Sprintf("%s has lost %v of%s", subject, gaps[0], items))
+		}
+	}
+	return found
+}
+
+func TestAdditionsAreFreeAndRemovalsAreFound(t *testing.T) {
+	old := surface{"command a: --x --y", "json p: id term", "route p GET /:"}
+	require.Empty(t,
+		surface{"command a: --x --y --z", "json p: id", "json p: id term", "route p GET /:"}.lost(old))
+	require.Equal(t, []string{
+		"command a has lost [--y] of --x --y",
+		"json p has lost [term] of id term",
+		"route p GET / is gone",
+	}, surface{"command a: --x", "command a b: --y", "json p: id", "json p: term"}.lost(old))
+}
+
+// TestLongSurface holds this checkout to the golden list of each release.
+func TestLongSurface(t *testing.T) {
+	long(t)
+	if *record != "" {
+		text := strings.Join(surfaceOf(t, release(*record).source(t)), "\n") + "\n"
+		dir := filepath.Join("testdata", *record)
+		require.NoError(t, os.Mkdir(dir, 0o755), "the list of a release is never changed")
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "surface.txt"), []byte(text), 0o644))
+	}
+	current := surfaceOf(t, checkout(t))
+	eachRelease(t, func(t *testing.T, r release) {
+		golden, err := os.ReadFile(filepath.Join("testdata", string(r), "surface.txt"))
+		require.NoError(t, err)
+		for _, finding := range current.lost(lines(string(golden))) {
+			t.Error(finding)
+		}
+	})
+}
+
+func surfaceOf(t *testing.T, src source) surface {
+	s := surface(lines(output(t, ".", src.buildTestdata(t, "contrib/prometheus", "metrics"))))
+	s.addCommand(t, src.build(t, "cmd/raftctl"), "raftctl")
+	s.addCommand(t, src.build(t, "examples/counter"), "counter")
+	s.addCommand(t, src.build(t, "examples/kv"), "kv", "member")
+	for _, dir := range []string{
+		"admin", "cmd/raftctl", "examples/counter/demo", "examples/counter/service", "examples/kv",
+		"internal/datadir", // the audit log
+	} {
+		s.addPackage(dir, typeCheck(t, src.path(dir)))
+	}
+	slices.Sort(s)
+	return slices.Compact(s)
+}
+
+var (
+	flagLine   = regexp.MustCompile(`(?m)^ {2,6}(?:(-\w), )?--?(\w[\w-]*)`)
+	cobraLine  = regexp.MustCompile(`(?m)^([a-z][\w-]*)\t`)
+	manualLine = regexp.MustCompile(`(?m)^  counter ([a-z][\w-]*)`)
+)
+
+// addCommand adds a command with the flags that its help lists, and likewise its subcommands.
+func (s *surface) addCommand(t *testing.T, program string, words ...string) {
+	args := slices.Clip(words[1:])
+	out, err := exec.CommandContext(t.Context(), program, append(args, "--help")...).CombinedOutput()
+	require.NoError(t, err, "%v --help: %s", words, out)
+	var flags []string
+	for _, m := range flagLine.FindAllStringSubmatch(string(out), -1) {
+		flags = append(flags, strings.Fields(m[1]+" --"+m[2])...)
+	}
+	s.add("command "+strings.Join(words, " "), flags...)
+
+	var subcommands [][]string
+	if strings.Contains(string(out), " [command]") {
+		complete := slices.Concat([]string{"__complete"}, args, []string{""})
+		subcommands = cobraLine.FindAllStringSubmatch(output(t, ".", program, complete...), -1)
+	} else if len(args) == 0 {
+		subcommands = manualLine.FindAllStringSubmatch(string(out), -1)
+	}
+	for _, m := range subcommands {
+		if m[1] != "help" {
+			s.addCommand(t, program, append(slices.Clip(words), m[1])...)
+		}
+	}
+}

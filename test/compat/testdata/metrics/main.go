@@ -1,0 +1,73 @@
+// Metrics prints the name, type and labels of each metric that the members of a group export.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	raftprom "github.com/jraft-go/jraft/contrib/prometheus"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+type stateless struct{}
+
+func (stateless) Apply(raft.Entry) any             { return nil }
+func (stateless) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
+func (stateless) Restore(fsm.SnapshotReader) error { return nil }
+
+func main() {
+	if err := run(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", "metrics")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	network, registry := transport.NewNetwork(1), prometheus.NewRegistry()
+	peers := []raft.Peer{{ID: "learner", Addr: "learner:1"}, {ID: "voter", Addr: "voter:1"}}
+	var n *node.Node
+	for _, p := range peers {
+		n, err = node.Start(node.Options{
+			ID: p.ID, Dir: filepath.Join(dir, string(p.ID)), Learners: peers[:1], Peers: peers[1:],
+			StateMachine: stateless{}, Transport: network.Transport(p.Addr),
+		})
+		if err != nil {
+			return err
+		}
+		defer n.Stop(ctx)
+		registry.MustRegister(raftprom.NewCollector(n))
+	}
+	if _, err := n.Apply(ctx, []byte("x")); err != nil {
+		return err
+	}
+
+	families, err := registry.Gather()
+	for _, f := range families {
+		for _, m := range f.Metric {
+			items := []string{f.GetType().String()}
+			for _, l := range m.Label {
+				if name := l.GetName(); name == "peer" || name == "group" || name == "follower" {
+					items = append(items, name)
+				} else { // alerts select by such values
+					items = append(items, name+"="+strings.ReplaceAll(l.GetValue(), " ", "_"))
+				}
+			}
+			fmt.Printf("metric %s: %s\n", f.GetName(), strings.Join(items, " "))
+		}
+	}
+	return err
+}

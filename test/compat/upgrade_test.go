@@ -1,0 +1,226 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestLongUpgrade takes a group of real processes from a release to this checkout, under load and
+// one member at a time. Half way it goes back, and begins again.
+func TestLongUpgrade(t *testing.T) {
+	long(t)
+	eachRelease(t, func(t *testing.T, r release) {
+		old, current := buildVersion(t, "old", r.source(t)), buildVersion(t, "new", checkout(t))
+		for _, store := range []string{"segments", "bbolt"} {
+			t.Run(store, func(t *testing.T) {
+				(&upgrade{t: t, old: old, new: current, members: newMembers(t, 5, store)}).run()
+			})
+		}
+	})
+}
+
+type upgrade struct {
+	t        *testing.T
+	old, new version
+	members  []*member
+	digests  sync.Map
+	plain    *client
+	once     *client // its session lasts through all versions, snapshots and backups
+}
+
+func (u *upgrade) run() {
+	defer func() {
+		if u.t.Failed() {
+			u.t.Logf("to run it again: JRAFT_LONG=1 go test ./test/compat -run %s", u.t.Name())
+		}
+	}()
+	voters := u.members[:3]
+	a, b, c := voters[0], voters[1], voters[2]
+	for _, m := range voters {
+		m.start(u.old)
+	}
+	u.plain, u.once = u.client("plain"), u.client("once")
+	u.once.beginSession(a)
+	u.must("a write", u.once.write, a)
+	endLoad := u.load("first", voters)
+
+	u.restart(a, u.new)
+	u.catchUpBySnapshot(a, b)
+	u.catchUpBySnapshot(b, a)
+	u.crashLeader(a)
+
+	u.restart(b, u.new)
+	u.crashLeader(c)
+	u.crashLeader(a) // the two versions need each other's votes
+	u.joinAndLeave(u.members[3], u.old, a)
+	u.joinAndLeave(u.members[4], u.new, c)
+	endLoad()
+	u.restoreBackup(c, a)
+	u.restoreBackup(a, c)
+	endLoad = u.load("second", voters)
+	u.catchUpBySnapshot(c, b) // for a while only new members run
+
+	u.restart(b, u.old)
+	a.kill()
+	a.start(u.old)
+	u.lead(a)
+
+	for _, m := range voters {
+		u.restart(m, u.new)
+	}
+	u.catchUpBySnapshot(a, c)
+	for _, m := range voters {
+		m.kill()
+	}
+	for _, m := range voters {
+		m.start(u.new)
+	}
+	u.verify()
+	endLoad()
+}
+
+func (u *upgrade) client(counter string) *client {
+	return &client{t: u.t, counter: counter, digests: &u.digests}
+}
+
+// load runs clients with and without a session, until end is called. That checks their counters on
+// every member.
+func (u *upgrade) load(name string, members []*member) (end func()) {
+	ctx, cancel := context.WithCancel(u.t.Context())
+	var running sync.WaitGroup
+	u.t.Cleanup(running.Wait)
+	var clients []*client
+	for i := range 2 * len(members) {
+		c := u.client(fmt.Sprint(name, i))
+		if i < len(members) {
+			c.beginSession(members[i])
+		}
+		clients = append(clients, c)
+		running.Go(func() { c.run(ctx, members) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+		var writes uint64
+		for _, c := range clients {
+			for _, m := range members {
+				u.must("a read", c.read, m)
+			}
+			require.NotZero(u.t, c.least, "writes of client %s", c.counter)
+			writes += c.least
+		}
+		u.t.Logf("every member has the %d writes of the load", writes)
+	}
+}
+
+func (u *upgrade) must(what string, request func(*member) error, m *member) {
+	u.t.Helper()
+	eventually(u.t, fmt.Sprint(what, " succeeds on ", m), func() error { return request(m) })
+}
+
+// verify requires every running member to serve reads and writes, which all but the leader forward.
+func (u *upgrade) verify() {
+	for _, m := range u.members {
+		if m.process != nil {
+			u.must("a read", u.plain.read, m)
+			u.must("a write", u.plain.write, m)
+			u.must("a repeated write", u.once.repeat, m)
+			u.must("a write of a session", u.once.write, m)
+		}
+	}
+}
+
+// other returns the version that m does not run. Its raftctl must be able to operate m.
+func (u *upgrade) other(m *member) version {
+	if m.version == u.old {
+		return u.new
+	}
+	return u.old
+}
+
+// under runs the step, again if need be, until m has led from its beginning to its end.
+func (u *upgrade) under(m *member, step func()) {
+	eventually(u.t, fmt.Sprint(m, " keeps the lead"), func() error {
+		m.operate(u.other(m), "transfer", m.id)
+		before := m.status()
+		step()
+		if after := m.status(); after.Role != "leader" || after.Term != before.Term {
+			return fmt.Errorf("it was %+v, and is %+v", before, after)
+		}
+		return nil
+	})
+}
+
+func (u *upgrade) lead(m *member) { u.under(m, u.verify) }
+
+func (u *upgrade) restart(m *member, v version) {
+	u.t.Logf("%v restarts as %s", m, v.name)
+	m.shutDown()
+	m.start(v)
+	u.verify()
+}
+
+func (u *upgrade) crashLeader(m *member) {
+	u.t.Logf("%v leads, and is killed", m)
+	u.lead(m)
+	m.kill()
+	u.verify()
+	m.start(m.version)
+	u.verify()
+}
+
+func (u *upgrade) catchUpBySnapshot(m, leader *member) {
+	u.t.Logf("%v installs a snapshot of %v", m, leader)
+	u.under(leader, func() {
+		m.kill()
+		needed := leader.status().Log.Last + 1
+		eventually(u.t, "the leader compacts its log", func() error {
+			u.verify()
+			leader.operate(u.other(leader), "snapshot")
+			if leader.status().Log.First <= needed {
+				return errors.New("it still has the entries that the follower needs")
+			}
+			return nil
+		})
+		m.start(m.version)
+		u.must("a repeated write", u.once.repeat, m) // the result comes from the snapshot
+		u.verify()
+	})
+	require.Equal(u.t, leader.status().Snapshot, m.status().Snapshot)
+}
+
+func (u *upgrade) joinAndLeave(m *member, v version, leader *member) {
+	u.lead(leader)
+	m.start(v)
+	u.t.Logf("%v joins under %v, and leaves", m, leader)
+	leader.operate(v, "add", "--learner", m.id+"="+m.addr)
+	u.verify()
+	leader.operate(v, "promote", m.id)
+	u.lead(m)
+	u.lead(leader)
+	leader.operate(v, "remove", "--yes", m.id)
+	m.shutDown()
+	u.verify()
+}
+
+func (u *upgrade) restoreBackup(from, leader *member) {
+	u.t.Logf("%v restores a backup of %v", leader, from)
+	u.lead(leader)
+	file := filepath.Join(u.t.TempDir(), "backup")
+	from.operate(u.other(from), "backup", file)
+	undone := u.client("undone")
+	undone.beginSession(leader)
+	u.must("a write", undone.write, leader)
+
+	leader.operate(u.other(leader), "restore", "--yes", file)
+	for _, m := range u.members[:3] {
+		u.must("a read", u.client("undone").read, m) // a new client expects 0
+	}
+	u.verify()
+}
