@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"flag"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +16,7 @@ import (
 )
 
 var mutantsFlag = flag.String("mutants", "first",
-	"which mutants TestMutants runs: first (the first seven), all, or the name of one")
+	"which mutants TestMutants runs: first, all, or the name of one")
 
 // mutant is a planted defect: in file, each old text, which must occur once, is replaced by the new
 // one. Its name says what is broken.
@@ -24,8 +26,7 @@ type mutant struct {
 	edit [][2]string
 }
 
-// mutants are defects of the protocol core and the stores that random seeds must find. By default
-// TestMutants runs only the first seven.
+// mutants are defects of the protocol core and the stores that random seeds must find.
 var mutants = []mutant{
 	{"a promise is sent before its write is durable", "internal/core/promise.go", [][2]string{
 		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
@@ -145,16 +146,13 @@ var scripted = []mutant{
 const (
 	mutantSeeds = "500"
 	mutantGuard = "SIM_RUNS_A_MUTANT" // set for the inner run, which must not start others
-	firstOnes   = 7
+	perCommit   = 8
 )
 
 // TestMutants proves that the simulator can fail: each defect is compiled in with an overlay,
 // without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	if os.Getenv(mutantGuard) != "" || raceFactor > 1 {
-		return // the inner run, or one with -race, which would only repeat the other
-	}
-	list := mutants[:firstOnes]
+	list := mutants[:1]
 	switch *mutantsFlag {
 	case "first":
 	case "all":
@@ -168,12 +166,40 @@ func TestMutants(t *testing.T) {
 		}
 		require.NotEmpty(t, list, "no mutant has this name")
 	}
+	findAll(t, list)
+}
+
+// TestLongMutants runs a sample of the defects. The newest commit that changed Go code selects it,
+// so that the samples cover all defects over time, and one commit always gets the same answer.
+func TestLongMutants(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("compiles the simulator once for each defect: set JRAFT_LONG=1")
+	}
+	commit, err := exec.Command("git", "log", "-1", "--format=%H", "--", ":/*.go").Output()
+	if err != nil {
+		t.Logf("no commit is known, so the sample is always the same: %v", err)
+	}
+	list := everyMutant()
+	rand.New(rand.NewChaCha8(sha256.Sum256(commit))).Shuffle(len(list), func(i, j int) {
+		list[i], list[j] = list[j], list[i]
+	})
+	findAll(t, list[:perCommit])
+}
+
+func findAll(t *testing.T, list []mutant) {
+	if os.Getenv(mutantGuard) != "" {
+		t.Skip("this is the run of a mutant, which must not start others")
+	}
+	if raceFactor > 1 {
+		t.Skip("mutants are built without -race, so this would repeat the ordinary run")
+	}
 	turns := make(chan struct{}, 2)
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			turns <- struct{}{}
 			defer func() { <-turns }()
+			t.Logf("go test ./internal/sim -run 'TestMutants$' -mutants %q", m.name)
 			m.mustBeFound(t)
 		})
 	}
@@ -191,8 +217,8 @@ func (m *mutant) mustBeFound(t *testing.T) {
 			tests = "TestScenario"
 		}
 	}
-	cmd := exec.Command("go", "test", "-overlay", m.overlay(t), "-run", tests, "-count=1", ".",
-		"-seeds", mutantSeeds, "-stop-at-first", "-shrink", "0")
+	cmd := exec.Command("go", "test", "-overlay", m.overlay(t), "-run", tests, "-count=1",
+		"-vet=off", "-ldflags=-s", ".", "-seeds", mutantSeeds, "-stop-at-first", "-shrink", "0")
 	cmd.Env = append(os.Environ(), mutantGuard+"=1")
 	out, err := cmd.CombinedOutput()
 	require.Errorf(t, err, "no invariant was violated in %[2]s seeds with the defect %[1]q: "+
