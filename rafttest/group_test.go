@@ -148,9 +148,12 @@ func TestSeedRepeatsARun(t *testing.T) {
 	}
 	first := run(1)
 	require.NotEqual(t, first, run(2))
-	// On a busy machine, and always with the race detector, a goroutine may be interrupted.
+	if rafttest.RaceDetector {
+		t.Skip("the race detector schedules goroutines at random, so no run repeats")
+	}
+	// On a busy machine a goroutine may be preempted.
 	for range 20 {
-		if rafttest.RaceDetector || run(1) == first {
+		if run(1) == first {
 			return
 		}
 	}

@@ -9,12 +9,10 @@ import (
 	"github.com/jraft-go/jraft/contrib/sofajraft/sofatest"
 )
 
-// TestRun runs the example, or finds that it says what is missing.
 func TestRun(t *testing.T) {
-	if err := run(); !errors.Is(err, sofatest.ErrUnavailable) {
-		require.NoError(t, err)
-	} else {
-		require.ErrorContains(t, err, "can't run here")
-		t.Log(err)
+	err := run()
+	if errors.Is(err, sofatest.ErrUnavailable) {
+		t.Skip(err)
 	}
+	require.NoError(t, err)
 }

@@ -473,7 +473,7 @@ func TestPrivate(t *testing.T) {
 	require.NoError(t, os.WriteFile(victim, []byte("precious"), 0o600))
 	link := filepath.Join(dir, "LINK")
 	if err := os.Symlink(victim, link); err != nil {
-		return // Windows may not allow it
+		t.Skipf("can't make a symbolic link here: %v", err)
 	}
 	_, err = files.Lock(link, "me")
 	require.ErrorContains(t, err, link+": it is a symbolic link")

@@ -27,8 +27,7 @@ var pictures = flag.String("pictures", "", "write the pictures of the README to 
 func TestKillTheLeader(t *testing.T) {
 	browser := findBrowser()
 	if browser == "" {
-		t.Log("LEFT OUT: there is no Chromium or Chrome on this machine")
-		return
+		t.Skip("needs Chromium or Chrome")
 	}
 	ctx := open(t, browser, startCounter(t))
 	first := await(t, ctx, "a leader", `document.querySelector(".member.leader h3")?.firstChild.data`)
