@@ -1,13 +1,18 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
 // outbox sorts the messages of one turn by receiver, so that each address is sent to once.
-type outbox struct{ slots []slot }
+type outbox struct {
+	slots     []slot
+	connected []raft.Peer // what the transport was last asked to stay connected to
+}
 
 type slot struct {
 	to   raft.PeerID
@@ -47,4 +52,23 @@ func (b *outbox) slot(to raft.PeerID) *slot {
 	}
 	b.slots = append(b.slots, slot{to: to})
 	return &b.slots[len(b.slots)-1]
+}
+
+// connectVoters asks the transport of a voter to stay connected to the other voters.
+func (l *loop) connectVoters(c *raft.Configuration) {
+	o := &l.node.opts
+	t, ok := o.Transport.(transport.Connector)
+	if !ok {
+		return
+	}
+	var others []raft.Peer
+	for _, p := range slices.Concat(c.Voters, c.Outgoing) {
+		if p.ID != o.ID && c.IsVoter(o.ID) {
+			others = append(others, l.peer(c, p.ID))
+		}
+	}
+	if !slices.Equal(others, l.outbox.connected) {
+		l.outbox.connected = others
+		t.KeepConnected(o.Group, others)
+	}
 }

@@ -16,6 +16,7 @@ func (l *loop) publish(now time.Duration) {
 	l.reportForgot(c.Forgot)
 	l.reportHindrances(now, c.Peers)
 	l.node.setStatus(s)
+	l.connectVoters(&c.Configuration)
 	l.published, l.stale = now, false
 }
 

@@ -97,6 +97,14 @@ type Diagnoser interface {
 	CertificateExpires() time.Time
 }
 
+// Connector is an optional interface of a [Transport] that connects on demand. Followers say
+// nothing to each other until the leader fails, and then the election should not wait to connect.
+type Connector interface {
+	// KeepConnected makes the transport stay connected to the peers, until the next call for the group
+	// or until the group is unregistered. It must not block, nor keep the slice.
+	KeepConnected(group raft.GroupID, peers []raft.Peer)
+}
+
 // Foreign is an optional interface of a [Transport] that speaks the protocol of another Raft
 // library, so that members of both can form one group. Members then refuse at once what that
 // protocol can't express: commands on a follower, sessions, backups restored into the group, and

@@ -96,15 +96,15 @@ func TestBothStreamsBreak(t *testing.T) {
 // control stream.
 func TestWhichStreamEndsAreReported(t *testing.T) {
 	in := func(tr *Transport, lane string) *inbound {
-		return &inbound{t: tr, lane: lane, senders: make(map[raft.PeerID]bool)}
+		return &inbound{t: tr, lane: lane, senders: make(map[raft.PeerID]raft.GroupID)}
 	}
 	tr := open(t, local)
 	h := &breaks{from: make(chan raft.PeerID, 10)}
 	require.NoError(t, tr.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, h))
 	control, bulk := in(tr, laneControl), in(tr, laneBulk)
-	control.addSender("A")
-	control.addSender("A")
-	bulk.addSender("A")
+	control.addSender("g", "A")
+	control.addSender("g", "A")
+	bulk.addSender("g", "A")
 	bulk.onEnd(false)
 	require.Empty(t, h.from)
 	control.onEnd(false)
@@ -115,8 +115,8 @@ func TestWhichStreamEndsAreReported(t *testing.T) {
 
 	// A peer that has another stream, or ended this one itself, is not gone.
 	first, second := in(tr, laneControl), in(tr, laneControl)
-	first.addSender("A")
-	second.addSender("A")
+	first.addSender("g", "A")
+	second.addSender("g", "A")
 	first.onEnd(false)
 	second.onEnd(true)
 	require.Len(t, h.from, 2)

@@ -17,20 +17,24 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Only this file imports the packages encoding and mem, which gRPC calls experimental.
+// Only this file and pieces.go import the packages encoding and mem, which gRPC calls
+// experimental.
 
 // A frame is one gRPC message of a stream, little endian; a message's own checksum guards it:
 //
 //	0  version  uint8, 1
-//	1  flags    uint8; 1: answer this with a pong; 2: this is the pong. Others are ignored
+//	1  flags    uint8, see below. Others are ignored
 //	2  messages, up to the end: each a uint32 length and that many bytes, see package transport
 const (
 	frameVersion   = 1
 	frameHeadBytes = 2
 	lengthBytes    = 4
 
-	flagPing = 1
-	flagPong = 2
+	flagPing      = 1 // answer this with a pong
+	flagPong      = 2
+	flagPartial   = 4  // with flagPong: only a part of a frame has arrived so far
+	flagPiece     = 8  // instead of messages, this has a piece of a larger frame
+	flagLastPiece = 16 // with flagPiece
 )
 
 // outgoing is a frame to be sent.
@@ -123,6 +127,8 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch v := v.(type) {
 	case *request:
 		return mem.BufferSlice{mem.SliceBuffer(v.wire)}, nil
+	case *piece:
+		return v.encode(), nil
 	case *replyOut:
 		return mem.BufferSlice{mem.NewBuffer(&v.reply, v)}, nil
 	}
@@ -130,6 +136,10 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if !ok {
 		return encoding.GetCodecV2(proto.Name).Marshal(v)
 	}
+	return mem.BufferSlice{f.encode()}, nil
+}
+
+func (f *outgoing) encode() mem.Buffer {
 	pool := f.pool
 	if pool == nil {
 		pool = mem.DefaultBufferPool()
@@ -142,7 +152,7 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 		binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-lengthBytes))
 	}
 	*buf = b
-	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
+	return mem.NewBuffer(buf, pool)
 }
 
 // framePool keeps the buffers of sent frames for the next ones. gRPC's own pool has no size between
@@ -175,6 +185,8 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch v := v.(type) {
 	case *request:
 		return v.read(data)
+	case *assembly:
+		return v.read(data)
 	case *replyIn:
 		v.reply = slices.Grow(v.buffer[:0], data.Len())[:data.Len()]
 		data.CopyTo(v.reply)
@@ -184,6 +196,10 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return encoding.GetCodecV2(proto.Name).Unmarshal(data, v)
 	}
+	return f.read(data)
+}
+
+func (f *incoming) read(data mem.BufferSlice) error {
 	r := data.Reader()
 	defer r.Close()
 	var head [lengthBytes]byte

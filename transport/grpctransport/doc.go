@@ -16,7 +16,10 @@
 // A process has two connections to each peer, each with one stream: one for control messages, and
 // one for entries. So a heartbeat never waits behind entries, neither in a queue nor in a TCP
 // buffer. A third one carries snapshots while they are installed. Streams carry messages in one
-// direction only.
+// direction only. Voters stay connected to each other; other connections close when they are idle.
+//
+// A stream that moves no bytes for three seconds is replaced. When a peer's stream ends, members
+// suspect that peer only if it does not answer a new connection.
 //
 // Before a stream carries anything, its two ends compare certificates, wire version and cluster.
 // What a client can use up before that, and a peer after it, is bounded: connections, memory and

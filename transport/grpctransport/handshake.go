@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -18,11 +19,12 @@ import (
 // cluster, and the one that dialed also sends its own address. A refusal has its reason in a
 // trailer, which tells it from an error of gRPC.
 const (
-	keyVersion = "jraft-wire"
-	keyCluster = "jraft-cluster"
-	keyAddr    = "jraft-addr"
-	keyExpires = "jraft-expires" // milliseconds until the dialing side's certificate expires
-	keyRefused = "jraft-refused"
+	keyVersion  = "jraft-wire"
+	keyCluster  = "jraft-cluster"
+	keyAddr     = "jraft-addr"
+	keyExpires  = "jraft-expires"  // milliseconds until the dialing side's certificate expires
+	keyRevision = "jraft-revision" // the newest that the receiving side of a stream understands
+	keyRefused  = "jraft-refused"
 
 	refusedVersion  = "version"
 	refusedCluster  = "cluster"
@@ -56,6 +58,12 @@ func verifyHello(md metadata.MD, cluster string) error {
 			theirs, cluster)
 	}
 	return nil
+}
+
+// revisionOf returns the newest revision that both the peer and this release understand.
+func revisionOf(header metadata.MD) envelope.Revision {
+	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8) // 0 if there is none
+	return min(envelope.Revision(r), envelope.Newest)
 }
 
 // single returns the value of a header that must come once, or "".

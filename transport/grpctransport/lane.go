@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -18,23 +19,26 @@ var (
 	errNoMember    = errors.New("no member is registered yet, so the cluster is unknown")
 )
 
-// lane is one of the two ways to a peer: control or bulk. It has a queue and, while there is
-// something to send, a goroutine with a connection and a stream of its own.
+// lane is one of the two ways to a peer: control or bulk. It has a queue and, while it is
+// needed, a goroutine with a connection and a stream of its own.
 //
 // When the peer falls silent the lane closes the whole connection, because a new stream over a
 // half-open connection would be dead, too. gRPC's keepalive needs ten seconds or more to notice.
 // Each attempt makes a new connection, so that the lane decides about the pauses between them, and
 // not gRPC.
 type lane struct {
-	t       *Transport
-	peer    *peer
-	name    string
-	queue   *queue
-	silence time.Duration
-	retry   chan struct{} // capacity 1: ends the pause before the next attempt
+	t     *Transport
+	peer  *peer
+	name  string
+	queue *queue
+	retry chan struct{} // capacity 1: ends the pause before the next attempt
+
+	unconfirmed atomic.Bool               // a stream has ended with a large frame in flight
+	lateAt      atomic.Pointer[time.Time] // when a stream with large frames was last overdue
 
 	mu      sync.Mutex
 	running bool
+	failure error                   // why the running lane has no stream, if it has tried
 	abort   context.CancelCauseFunc // ends the current session; nil if there is none
 
 	// Only the running goroutine uses these.
@@ -77,15 +81,36 @@ func (l *lane) start() {
 	}
 }
 
-// stopIfIdle marks the goroutine as stopped if there is nothing to send, and returns whether it
-// did. A message that is queued later starts a new one.
+// stopIfIdle marks the goroutine as stopped if the lane is not needed, and returns whether it
+// did. A message that is queued later starts a new one. A lane that has failed while the other one
+// works keeps trying, so that [Transport.PeerError] is up to date.
 func (l *lane) stopIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.t.ctx.Err() != nil || l.queue.empty() {
-		l.running = false
+	needed := !l.queue.empty() || l.peer.isKept() ||
+		l.failure != nil && l.peer.counters.open.Load() > 0
+	if l.t.ctx.Err() != nil || !needed {
+		l.running, l.failure = false, nil
 	}
 	return !l.running
+}
+
+func (l *lane) isRunning() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.running
+}
+
+func (l *lane) setFailure(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failure = err
+}
+
+func (l *lane) lastFailure() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failure
 }
 
 func (l *lane) run() {
@@ -96,6 +121,7 @@ func (l *lane) run() {
 			continue
 		}
 		l.peer.counters.fail(err)
+		l.setFailure(err)
 		l.report(err)
 		if !connected {
 			// The queued messages would be stale by the next attempt. Members repeat what matters.
@@ -108,9 +134,13 @@ func (l *lane) run() {
 		default:
 			l.backoff = min(max(2*l.backoff, times.backoffMin), times.backoffMax)
 		}
+		retry := l.retry
+		if errors.Is(err, errIdentity) {
+			retry = nil // two peers that reject each other would wake each other without end
+		}
 		select {
 		case <-time.After(l.backoff):
-		case <-l.retry:
+		case <-retry:
 			l.backoff = 0
 		case <-l.t.ctx.Done():
 		}
@@ -128,6 +158,7 @@ func (l *lane) session() (connected bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	l.setFailure(nil)
 	if l.problem != "" {
 		l.t.o.logger.Info("grpctransport: connected to peer", "addr", l.peer.addr, "stream",
 			l.name)
@@ -176,7 +207,7 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 		select {
 		case <-wake:
 		case <-tick.C:
-			if time.Since(last) > l.t.o.times.idle {
+			if time.Since(last) > l.t.o.times.idle && !l.peer.isKept() && !s.watchdog.isBusy() {
 				return nil, nil
 			}
 			ping = flagPing
@@ -202,7 +233,7 @@ func (l *lane) sendFrame(s *outbound, f *outgoing) error {
 		f.msgs = namedReceivers(f.msgs, &s.peer)
 		c.dropped.Add(uint64(len(l.scratch) - len(f.msgs)))
 	}
-	err := s.stream.SendMsg(f)
+	err := s.send(f)
 	if err != nil {
 		// The stream has ended. The receiving goroutine is about to learn why.
 		<-s.ctx.Done()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -30,6 +31,8 @@ type options struct {
 	openHealth      bool
 	maxConnections  int // 0: derived from the descriptor limit
 	dialer          func(ctx context.Context, addr string) (net.Conn, error)
+	lookup          func(ctx context.Context, host string) ([]net.IPAddr, error)
+	revision        envelope.Revision
 	listen          func(network, addr string) (net.Listener, error)
 	server          *grpc.Server
 	serverOptions   []grpc.ServerOption
@@ -54,10 +57,9 @@ type times struct {
 	backoffMin  time.Duration // before the second attempt in a row; doubles
 	backoffMax  time.Duration
 	ping        time.Duration // between two pings of a stream
-	silence     time.Duration // without an answer to a ping, until a control stream is closed
-	bulkSilence time.Duration // the same for a bulk stream, where large messages delay answers
-	idle        time.Duration // without a message, until a stream is closed
-	orphan      time.Duration // without a ping, until the receiving side closes a stream
+	silence     time.Duration // without a pong, until a stream is closed
+	idle        time.Duration // without a message, until a stream that nobody keeps is closed
+	orphan      time.Duration // without a frame, until the receiving side closes a stream
 	call        time.Duration // for one call, until its reply has been read
 	request     time.Duration // from the headers of a request to its end
 	write       time.Duration // for one write to a connection, if the peer does not read
@@ -71,17 +73,14 @@ func defaults() options {
 		queueBytes:      DefaultQueueBytes,
 		listen:          net.Listen,
 		logger:          logs.Default(),
-		dialer: func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", addr)
-		},
+		lookup:          lookupIP,
+		revision:        envelope.Newest,
 		times: times{
 			connect:     2 * time.Second,
 			backoffMin:  50 * time.Millisecond,
 			backoffMax:  500 * time.Millisecond,
 			ping:        time.Second,
 			silence:     3 * time.Second,
-			bulkSilence: 15 * time.Second,
 			idle:        time.Minute,
 			orphan:      20 * time.Second,
 			call:        transport.MaxCallTime,
@@ -217,7 +216,8 @@ func WithMaxConnections(n int) Option {
 }
 
 // WithDialer sets the function that connects to peers, instead of TCP. Its context ends when the
-// time to connect is over.
+// time to connect is over, after two seconds. It gets host names as they are; without this option
+// the transport looks them up in the background, and uses the last good addresses meanwhile.
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
 	return func(o *options) {
 		o.require(dial != nil, "WithDialer needs a function; leave the option out to dial TCP")

@@ -3,11 +3,13 @@ package grpctransport
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -20,22 +22,34 @@ type outbound struct {
 	expires  time.Time       // when the first of the two certificates does
 	ctx      context.Context // ends with the stream, with the cause
 	cancel   context.CancelCauseFunc
-	silence  *time.Timer   // ends the session when no answer arrives
-	received chan struct{} // closed when the receiving goroutine has ended
+	revision envelope.Revision // the newest that both ends understand
+	watchdog watchdog
+	wg       sync.WaitGroup // receive and watch
 }
 
 // connect makes a connection and starts the stream.
 func (l *lane) connect(ctx context.Context) (*outbound, error) {
-	s := &outbound{l: l, received: make(chan struct{})}
+	s, err := l.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l.peer.counters.open.Add(1)
+	s.watchdog.heard = time.Now()
+	s.wg.Go(s.receive)
+	s.wg.Go(s.watch)
+	return s, nil
+}
+
+// dial makes a connection and completes the handshake of its stream.
+func (l *lane) dial(ctx context.Context) (*outbound, error) {
+	cc, err := l.peer.dial()
+	if err != nil {
+		return nil, err
+	}
+	s := &outbound{l: l, cc: cc}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(l.t.o.times.connect, func() { s.cancel(errConnectTime) })
 	defer timeout.Stop()
-	cc, err := l.peer.dial()
-	if err != nil {
-		s.cancel(nil)
-		return nil, err
-	}
-	s.cc = cc
 	if err = s.open(); err == nil && !timeout.Stop() {
 		err = errConnectTime
 	}
@@ -45,42 +59,53 @@ func (l *lane) connect(ctx context.Context) (*outbound, error) {
 		_ = cc.Close()
 		return nil, err
 	}
-	l.peer.counters.open.Add(1)
-	s.silence = time.AfterFunc(l.silence, func() { l.peer.onSilence(l) })
-	go s.receive()
 	return s, nil
 }
 
-// receive reads the answers to pings until the stream ends.
+// send sends a frame in a form that the peer understands. Its process may have been replaced by an
+// older release, which the members here learn only from its next message.
+func (s *outbound) send(f *outgoing) error {
+	for i := range f.msgs {
+		e := &f.msgs[i].Envelope
+		e.Revision = min(e.Revision, s.revision)
+	}
+	large := f.bytes > pieceBytes
+	if large {
+		s.watchdog.addReceivers(f.msgs)
+	}
+	switch {
+	case s.revision == envelope.Revision0:
+		s.watchdog.sendWhole(f)
+	case large:
+		return sendPieces(s.stream, f)
+	}
+	return s.stream.SendMsg(f)
+}
+
+// receive reads pongs until the stream ends.
 func (s *outbound) receive() {
-	defer close(s.received)
 	for {
 		f := incoming{maxMessageBytes: s.l.t.o.maxMessageBytes}
 		if err := s.stream.RecvMsg(&f); err != nil {
 			s.cancel(decodeRefusal(err, s.stream.Trailer()))
 			return
 		}
-		s.silence.Reset(s.l.silence)
+		s.onPong(f.flags&flagPartial != 0)
 	}
 }
 
 // close closes the connection. Messages in flight may be lost.
 func (s *outbound) close() {
 	s.cancel(nil)
-	<-s.received
-	s.silence.Stop()
+	s.wg.Wait()
 	s.l.peer.counters.open.Add(-1)
 	_ = s.cc.Close()
 }
 
-// drain closes the connection once the peer has received everything.
+// drain closes the connection once the peer has received everything, or has fallen silent.
 func (s *outbound) drain() {
-	s.silence.Stop()
-	timeout := time.AfterFunc(s.l.silence, func() { s.cancel(errSilent) })
-	defer timeout.Stop()
-	defer context.AfterFunc(s.l.t.ctx, func() { s.cancel(nil) })()
 	if s.stream.CloseSend() == nil {
-		<-s.received
+		<-s.ctx.Done()
 	}
 	s.close()
 }
@@ -117,6 +142,7 @@ func (s *outbound) open() error {
 		return err
 	}
 	s.peer, err = t.o.identify(stream.Context(), cluster)
+	s.revision = min(revisionOf(header), t.o.revision)
 	s.expires = firstExpiry(header, &s.peer)
 	return err
 }

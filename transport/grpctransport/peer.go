@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -19,6 +20,9 @@ type peer struct {
 	control  *lane
 	bulk     *lane
 	calls    *calls
+	resolver resolver
+	suspects suspects
+	keepers  atomic.Int32 // see Transport.KeepConnected
 	counters counters
 	warned   sync.Once // about a message that is too large
 }
@@ -26,9 +30,9 @@ type peer struct {
 func newPeer(t *Transport, addr string) *peer {
 	p := &peer{t: t, addr: addr}
 	o := &t.o
-	p.control = &lane{t: t, peer: p, name: laneControl, silence: o.times.silence,
+	p.control = &lane{t: t, peer: p, name: laneControl,
 		queue: newQueue(controlQueueBytes), retry: make(chan struct{}, 1)}
-	p.bulk = &lane{t: t, peer: p, name: laneBulk, silence: o.times.bulkSilence,
+	p.bulk = &lane{t: t, peer: p, name: laneBulk,
 		queue: newQueue(o.queueBytes), retry: make(chan struct{}, 1)}
 	p.calls = &calls{peer: p}
 	return p
@@ -40,6 +44,9 @@ func (p *peer) dial(more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
 		grpc.WithTransportCredentials(p.t.clientCredentials),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			if o.dialer == nil {
+				return p.dialTCP(ctx)
+			}
 			return o.dialer(ctx, p.addr)
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -63,8 +70,8 @@ func (p *peer) send(msgs []raft.Message) {
 	p.bulk.send(msgs, true)
 }
 
-// onSilence ends a session that gets no answers. On the control stream nothing large is in the way,
-// so its silence also ends the bulk stream and the calls, which would notice much later.
+// onSilence ends a session that gets no answers. Silence of the control stream also ends the bulk
+// stream and the calls, which may be waiting for something large, and would notice much later.
 func (p *peer) onSilence(l *lane) {
 	l.end(errSilent)
 	if l == p.control {
@@ -92,15 +99,7 @@ func (p *peer) dropTooLarge(m *raft.Message, bytes int) {
 
 // isIdle reports whether nothing but counters is lost when the peer is forgotten.
 func (p *peer) isIdle() bool {
-	for _, l := range []*lane{p.control, p.bulk} {
-		l.mu.Lock()
-		running := l.running
-		l.mu.Unlock()
-		if running {
-			return false
-		}
-	}
-	return !p.calls.isOpen()
+	return !p.control.isRunning() && !p.bulk.isRunning() && !p.calls.isOpen()
 }
 
 // peer returns the peer for an address, and creates it if needed. It returns nil if there are too

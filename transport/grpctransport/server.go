@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -47,9 +49,10 @@ type inbound struct {
 	remote
 	lane     string
 	counters *counters
-	pingTime *time.Timer // ends the stream when no ping arrives
+	pingTime *time.Timer // ends the stream when nothing arrives
+	pongedAt time.Time
 	warned   bool
-	senders  map[raft.PeerID]bool // members that sent over it; only the receiving goroutine uses it
+	senders  map[raft.PeerID]raft.GroupID // who sent over it; only for the receiving goroutine
 }
 
 // serve receives messages until the stream ends or falls silent, or the transport is closed.
@@ -90,11 +93,13 @@ func (t *Transport) accept(stream grpc.ServerStream) (*inbound, error) {
 		return nil, err
 	}
 	in := &inbound{t: t, stream: stream, remote: r, lane: single(r.md, keyLane),
-		counters: new(counters), senders: make(map[raft.PeerID]bool)}
+		counters: new(counters), senders: make(map[raft.PeerID]raft.GroupID)}
 	if r.peer != nil { // otherwise there is no address to count the messages under
 		in.counters = &r.peer.counters
 	}
-	return in, stream.SendHeader(setExpiry(newHello(r.cluster, ""), &r.identity))
+	header := setExpiry(newHello(r.cluster, ""), &r.identity)
+	header.Set(keyRevision, strconv.Itoa(int(t.o.revision)))
+	return in, stream.SendHeader(header)
 }
 
 // remote is the authenticated process at the other end of a stream or call.
@@ -155,7 +160,8 @@ func (t *Transport) countRefusal(err error) {
 }
 
 func (in *inbound) receive() error {
-	f := incoming{maxMessageBytes: in.t.o.maxMessageBytes}
+	f := assembly{incoming: incoming{maxMessageBytes: in.t.o.maxMessageBytes}}
+	defer f.free()
 	finished := false
 	defer func() { in.onEnd(finished) }()
 	for {
@@ -169,15 +175,32 @@ func (in *inbound) receive() error {
 		if err != nil {
 			return fmt.Errorf("grpctransport: receive: %w", err)
 		}
-		in.conn.consumed(f.bytes)
-		in.deliver(&f)
-		if f.flags&flagPing != 0 {
-			in.pingTime.Reset(in.t.o.times.orphan)
-			if err := in.stream.SendMsg(&outgoing{flags: flagPong}); err != nil {
-				return err
-			}
+		if !f.isPartial() {
+			in.conn.consumed(f.bytes)
+			in.deliver(&f.incoming)
+		}
+		if err := in.confirm(&f); err != nil {
+			return err
 		}
 	}
+}
+
+// confirm answers a ping. On a slow link pings wait behind data, so data gets a pong, too, a few
+// times between two pings.
+func (in *inbound) confirm(f *assembly) error {
+	o := &in.t.o
+	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&
+		time.Since(in.pongedAt) >= o.times.ping/4
+	if f.flags&flagPing == 0 && !unasked {
+		return nil
+	}
+	in.pongedAt = time.Now()
+	in.pingTime.Reset(o.times.orphan)
+	pong := outgoing{flags: flagPong}
+	if f.isPartial() {
+		pong.flags |= flagPartial
+	}
+	return in.stream.SendMsg(&pong)
 }
 
 // deliver hands the messages of a frame to the members here, except those whose sender the peer's
@@ -197,7 +220,7 @@ func (in *inbound) deliver(f *incoming) {
 		}
 	}
 	for i := range msgs {
-		in.addSender(msgs[i].From)
+		in.addSender(msgs[i].Group, msgs[i].From)
 	}
 	misaddressed := in.t.registry.Deliver(msgs)
 	in.counters.received.Add(uint64(len(msgs) - misaddressed))

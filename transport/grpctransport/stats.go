@@ -1,6 +1,7 @@
 package grpctransport
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/transport"
@@ -76,7 +77,8 @@ func (c *counters) copy() PeerStats {
 	return s
 }
 
-// PeerError implements [transport.Diagnoser].
+// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
+// other one works.
 func (t *Transport) PeerError(addr string) error {
 	p, ok := t.peers.Load(addr)
 	if !ok {
@@ -84,6 +86,12 @@ func (t *Transport) PeerError(addr string) error {
 	}
 	if s := p.(*peer).counters.copy(); !s.Connected {
 		return s.LastError
+	}
+	if err := p.(*peer).bulk.lastFailure(); err != nil {
+		return fmt.Errorf("the stream for entries is down: %w", err)
+	}
+	if err := p.(*peer).control.lastFailure(); err != nil {
+		return fmt.Errorf("the stream for heartbeats and votes is down: %w", err)
 	}
 	return nil
 }

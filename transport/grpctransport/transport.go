@@ -31,6 +31,7 @@ type Transport struct {
 	registry          transport.Registry
 	peers             sync.Map // address to *peer
 	controlStreams    controlStreams
+	kept              keptPeers
 	refused, dropped  atomic.Uint64
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
@@ -215,6 +216,7 @@ func (t *Transport) Register(m transport.Member, h transport.Handler) error {
 // Unregister implements [transport.Transport].
 func (t *Transport) Unregister(group raft.GroupID) {
 	t.registry.Unregister(group)
+	t.KeepConnected(group, nil)
 	t.retryNow()
 }
 

@@ -373,7 +373,6 @@ func TestHalfOpenConnectionsAreClosed(t *testing.T) {
 	var off atomic.Bool
 	shorter := func(o *options) {
 		o.times.ping, o.times.silence = 20*time.Millisecond, 200*time.Millisecond
-		o.times.bulkSilence = time.Hour
 		o.times.orphan = 400 * time.Millisecond
 	}
 	dial := WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {

@@ -1,0 +1,82 @@
+package grpctransport
+
+import (
+	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// gRPC shows nothing of a message until all of it has arrived, so a large one on a slow link looks
+// like a dead connection. A large frame therefore travels in pieces, which the receiver confirms.
+// Unlike a count of bytes at the socket, that holds from end to end, through any proxy.
+
+// pieceBytes is the size of each piece but the last. With its heads it fits two frames of HTTP/2.
+const pieceBytes = 32<<10 - 16
+
+// piece is a part of an encoded frame, to be sent.
+type piece struct {
+	frame mem.Buffer
+	start int
+}
+
+func sendPieces(stream grpc.ClientStream, f *outgoing) error {
+	frame := f.encode()
+	defer frame.Free()
+	for start := 0; start < frame.Len(); start += pieceBytes {
+		if err := stream.SendMsg(&piece{frame, start}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *piece) encode() mem.BufferSlice {
+	end, flags := min(p.start+pieceBytes, p.frame.Len()), byte(flagPiece)
+	if end == p.frame.Len() {
+		flags |= flagLastPiece
+	}
+	return mem.BufferSlice{mem.SliceBuffer{frameVersion, flags}, p.frame.Slice(p.start, end)}
+}
+
+// assembly receives the frames of a stream, whole or in pieces.
+type assembly struct {
+	incoming
+	pieces mem.BufferSlice // of a frame that is not complete yet
+}
+
+func (a *assembly) isPartial() bool { return len(a.pieces) > 0 }
+
+func (a *assembly) read(data mem.BufferSlice) error {
+	var head [frameHeadBytes]byte
+	data.CopyTo(head[:])
+	isPiece, isLast := head[0] == frameVersion && head[1]&flagPiece != 0, head[1]&flagLastPiece != 0
+	size := data.Len() - frameHeadBytes
+	switch {
+	case !isPiece && !a.isPartial():
+		return a.incoming.read(data)
+	case !isPiece:
+		return fmt.Errorf("%w: frame ends before its last piece", raft.ErrCorrupt)
+	case size == 0 || size > pieceBytes || size < pieceBytes && !isLast:
+		return fmt.Errorf("%w: piece of %d bytes", raft.ErrCorrupt, size)
+	case len(a.pieces)*pieceBytes+size > maxFrameBytes(a.maxMessageBytes):
+		return fmt.Errorf("%w: frame of more than %d bytes; use the same WithMaxMessageBytes on all "+
+			"members", raft.ErrTooLarge, maxFrameBytes(a.maxMessageBytes))
+	}
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer whole.Free()
+	a.pieces, a.flags = append(a.pieces, whole.Slice(frameHeadBytes, whole.Len())), 0
+	if !isLast {
+		return nil
+	}
+	defer a.free()
+	return a.incoming.read(a.pieces)
+}
+
+func (a *assembly) free() {
+	a.pieces.Free()
+	clear(a.pieces)
+	a.pieces = a.pieces[:0]
+}
