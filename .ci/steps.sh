@@ -1,0 +1,130 @@
+# The steps of .ci/run, which says in which order they run. Each is a function that runs with set -e at the root of the
+# repository. $WORK is a directory for the whole run.
+. .ci/modules.sh
+
+# gotest is go test, and notes which tests were skipped.
+gotest() { go test -json -count=1 "$@" | "$WORK/testlog" "$WORK/results"; }
+
+# skip REASON ends a step that can't run here.
+skip() { echo "$*"; exit 77; }
+
+# packages_with PREFIX prints the packages of this module that have a test function whose name begins like that.
+packages_with() {
+    go list -f '{{.ImportPath}} {{.Dir}}' ./... | while read -r package dir; do
+        if grep -qs "^func $1" "$dir"/*_test.go; then echo "$package"; fi
+    done
+}
+
+# in_every_module COMMAND... goes on after a failure, and fails at the end.
+in_every_module() {
+    local m code=0
+    for m in . $(nested_modules); do
+        (cd "$m" && "$@") || { echo "--- failed in module $m"; code=1; }
+    done
+    return $code
+}
+
+need_history() {
+    [[ $(git rev-parse --is-shallow-repository 2>/dev/null) == false ]] &&
+        git cat-file -e dc34b9a 2>/dev/null || skip 'this is not a git clone with the whole history'
+}
+
+# The command that the README gives its readers.
+step_test() {
+    local args
+    args=$(awk '/^```/ { block = !block } block && sub(/^go test /, "") { sub(/ *#.*/, ""); print; exit }' README.md)
+    [[ -n $args ]] || { echo 'README.md has no line "go test ..." in a code block'; return 1; }
+    echo "README.md says: go test $args"
+    gotest $args
+}
+
+# Packages without goroutines gain nothing from the race detector.
+step_race() {
+    local cc
+    cc=$(go env CC)
+    [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
+    gotest -race -vet=off $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)')
+}
+
+step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
+
+step_long() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat); }
+
+step_386() {
+    [[ $(go env GOHOSTOS)/$(go env GOHOSTARCH) == linux/amd64 ]] || skip 'programs for 386 are only run on linux/amd64'
+    export GOARCH=386
+    go -C tools build -o "$WORK/probe386" ./testlog
+    "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
+    gotest -short -vet=off ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
+        ./internal/{vfs,core,apply,member,message} ./node
+}
+
+# The commands at the root don't see the nested modules.
+step_modules() {
+    if [[ -n ${CI:-} && $(id -u) == 0 ]] && command -v apt-get >/dev/null &&
+        ! command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null; then
+        timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends chromium' >/dev/null 2>&1 ||
+            echo 'Chromium could not be installed'
+    fi
+    local m code=0
+    for m in $(nested_modules); do
+        (cd "$m" && JRAFT_LONG=1 gotest ./...) || code=1
+    done
+    return $code
+}
+
+step_install() { need_history; .ci/install; }
+
+step_release() { need_history; .ci/try-release; }
+
+step_counter() {
+    go run ./examples/counter
+    go run ./examples/counter --reconfigure
+    go run ./examples/counter --kills 3 --duration 15s --tls --json
+    go run ./examples/counter --snapshot-every 1000 --kills 2
+}
+
+step_format() {
+    local files
+    files=$(gofmt -l .)
+    [[ -z $files ]] || { echo "not formatted (make fix):"; echo "$files"; return 1; }
+}
+
+step_vet() {
+    in_every_module go vet ./...
+    in_every_module go mod verify | uniq
+}
+
+step_staticcheck() {
+    go -C tools build -o "$WORK/staticcheck" honnef.co/go/tools/cmd/staticcheck
+    in_every_module "$WORK/staticcheck" ./...
+}
+
+step_cross() {
+    local target
+    for target in darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64; do
+        echo "$target"
+        GOOS=${target%/*} GOARCH=${target#*/} go build ./...
+        GOOS=${target%/*} GOARCH=${target#*/} go vet ./...
+    done
+}
+
+step_seeds() { go test -count=1 ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v; }
+
+step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
+
+step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
+
+step_fuzz() { in_every_module fuzz_module; }
+
+fuzz_module() {
+    local package names name code=0
+    for package in $(packages_with Fuzz); do
+        names=$(go test -list '^Fuzz' "$package" | grep '^Fuzz') || code=1
+        for name in $names; do
+            echo "$name"
+            go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "${FUZZTIME:-60s}" | grep -v '^fuzz: elapsed' || code=1
+        done
+    done
+    return $code
+}

@@ -1,0 +1,102 @@
+// Testlog lets .ci/run list the tests that were skipped, without printing the output of all others.
+//
+//	go test -json ./... | testlog RESULTS
+//
+// prints roughly what go test prints without -json, and appends the outcome of each test to the
+// file RESULTS. After any number of such runs,
+//
+//	testlog -skipped RESULTS
+//
+// prints the tests that were skipped in all of them, each with its reason.
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+func main() {
+	list := flag.Bool("skipped", false, "list the tests that never ran")
+	flag.Parse()
+	results, err := os.OpenFile(flag.Arg(0), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if *list {
+		err = listSkipped(results, os.Stdout)
+	} else {
+		err = filter(os.Stdin, os.Stdout, results)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// event is a line of go test -json.
+type event struct{ Action, Package, Test, Output string }
+
+func (e event) name() string { return e.Package + " " + e.Test }
+
+// message matches the first line of what a test logs.
+var message = regexp.MustCompile(`(?m)^ +\S+\.go:\d+: (.*)`)
+
+func filter(in io.Reader, out, results io.Writer) error {
+	held := map[string][]byte{} // the output of the tests that have not ended
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		var e event
+		switch {
+		case json.Unmarshal(lines.Bytes(), &e) != nil:
+			fmt.Fprintln(out, lines.Text())
+		case e.Output == "PASS\n" || strings.HasPrefix(e.Output, "=== "):
+		case e.Test == "":
+			fmt.Fprint(out, e.Output)
+		case e.Action == "output":
+			held[e.name()] = append(held[e.name()], e.Output...)
+		case e.Action == "pass" || e.Action == "fail" || e.Action == "skip":
+			text := string(held[e.name()])
+			delete(held, e.name())
+			if e.Action == "fail" {
+				fmt.Fprint(out, text)
+			}
+			if all := message.FindAllStringSubmatch(text, -1); e.Action == "skip" && len(all) > 0 {
+				e.Output = all[len(all)-1][1]
+			}
+			if err := json.NewEncoder(results).Encode(e); err != nil {
+				return err
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(held)) { // after a timeout or a crash
+		fmt.Fprintf(out, "--- UNFINISHED: %s\n%s", name, held[name])
+	}
+	return lines.Err()
+}
+
+func listSkipped(results io.Reader, out io.Writer) error {
+	reasons, ran := map[string]string{}, map[string]bool{}
+	for events := json.NewDecoder(results); events.More(); {
+		var e event
+		if err := events.Decode(&e); err != nil {
+			return err
+		}
+		reasons[e.name()] = e.Output
+		ran[e.name()] = ran[e.name()] || e.Action != "skip"
+	}
+	for _, name := range slices.Sorted(maps.Keys(reasons)) {
+		if !ran[name] {
+			fmt.Fprintf(out, "skipped: %s: %s\n", name, reasons[name])
+		}
+	}
+	return nil
+}
