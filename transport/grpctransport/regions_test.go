@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -88,6 +89,24 @@ func TestTenResetsOfTheLeader(t *testing.T) {
 			w.Reset(string(leader.id))
 		}
 		wg.Wait()
+	})
+}
+
+func TestLargestCommandOnAThinUplink(t *testing.T) {
+	test := func(t *testing.T, w *wan, revision Option) {
+		leader, _ := w.group("ABCDE", revision)
+		defer forbidElections(t, leader)()
+		w.SetUplink(string(leader.id), 10e6/8)
+		start := time.Now()
+		require.NoError(t, leader.write(4<<20))
+		t.Logf("committed after %v", time.Since(start))
+		require.Less(t, time.Since(start), 15*time.Second, "four copies need 13.4 s")
+	}
+	betweenRegions(t, func(t *testing.T, w *wan) { test(t, w, newest) })
+	t.Run("revision 0", func(t *testing.T) {
+		onWAN(t, 40*time.Millisecond, func(t *testing.T, w *wan) {
+			test(t, w, withRevision(envelope.Revision0))
+		})
 	})
 }
 
