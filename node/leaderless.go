@@ -101,6 +101,15 @@ func (n *Node) whyNoLeader(s *Status) string {
 	without, now := s.leaderless, n.now()
 	var b strings.Builder
 	fmt.Fprintf(&b, "no leader for %v", (now - without.since).Round(time.Second))
+	switch {
+	case s.superseded:
+		return b.String() + "; " + whySuperseded
+	case len(s.MismatchedPeers) > 0:
+		return fmt.Sprintf("%s; %v belong to another group of the same name, see the log", &b,
+			s.MismatchedPeers)
+	case s.Last == 0 && n.opts.Bootstrap == BootstrapNever:
+		return b.String() + "; this member has no data, and Options.Bootstrap is BootstrapNever"
+	}
 	voters := s.Configuration.Voters
 	if !slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == s.ID }) {
 		return b.String() + "; this member has no vote, look at one that has"

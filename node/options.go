@@ -37,13 +37,15 @@ type Options struct {
 
 	// Peers are the first voters of a new group and Learners its first learners. Give the same lists
 	// to all members, also to those that join later: a new member that is not in the lists waits until
-	// [Node.ChangePeers] adds it to the group. The lists are ignored if Dir already holds a log.
+	// [Node.ChangePeers] adds it to the group. The first election waits for all of Peers, for up to
+	// four election timeouts; see [Status].AwaitedVoters.
 	//
-	// The first election waits for all of Peers, for up to four election timeouts; see
-	// [Status].AwaitedVoters. When you restart a group of one member, leave Peers out: otherwise it
-	// would begin again from nothing if its directory was lost.
+	// Once Dir holds a log, that says who the members are. The lists then only say where else to look
+	// for a member that does not answer: if the addresses have changed, restart with the new ones.
 	Peers    []raft.Peer
 	Learners []raft.Peer
+	// Bootstrap says whether a member without data may found a group from Peers. Default: it may.
+	Bootstrap BootstrapMode
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine
@@ -198,6 +200,9 @@ func (o Options) Validate() error {
 			fmt.Sprintf("at least MaxCommandBytes, %d", least))
 	}
 	o.validateReplication(bad)
+	if o.Bootstrap > BootstrapNever {
+		bad("Bootstrap", o.Bootstrap, "BootstrapIfEmpty or BootstrapNever")
+	}
 	o.validateForeign(bad)
 	snapshotter.CheckPolicy(o.Snapshot, bad)
 	o.validateMessages(bad)

@@ -25,6 +25,10 @@ const maxSlots = 256
 // send gives the messages to the transport. Messages to a peer without a known address are dropped.
 func (b *outbox) send(msgs []raft.Message, c *core.Core, t transport.Transport) {
 	for i := range msgs {
+		if via := msgs[i].Envelope.Via; via != "" {
+			t.Send(via, msgs[i:i+1])
+			continue
+		}
 		s := b.slot(msgs[i].To)
 		s.msgs = append(s.msgs, msgs[i])
 	}

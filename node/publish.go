@@ -12,8 +12,9 @@ import (
 func (l *loop) publish(now time.Duration) {
 	c := l.core.Status()
 	s := l.statusOf(&c)
+	l.reportIdentity(&c)
 	l.report(l.node.status.Load(), s, c.Refused)
-	l.reportForgot(c.Forgot)
+	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
 	l.node.setStatus(s)
 	l.connectVoters(&c.Configuration)
@@ -34,7 +35,7 @@ func (l *loop) statusOf(c *core.Status) *Status {
 		RefusedRequests: c.Refusals,
 		Blocked:         c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
 		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited,
-		MismatchedPeers: c.MismatchedPeers,
+		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded,
 	}
 	if w := l.leaderless; w != nil {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}

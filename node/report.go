@@ -10,22 +10,18 @@ import (
 
 // logged is what the loop has already logged of the status, so that each thing is logged once.
 type logged struct {
-	mismatched int           // peers
+	mismatched []raft.PeerID
+	superseded bool
+	relocated  []raft.Peer
 	refused    int           // messages
 	noVote     []raft.PeerID // voters whose vote does not count
 	awaited    []raft.PeerID // voters that the first election waits for
-	forgot     bool          // that this member had forgotten something
+	rolledBack bool
 }
 
 // report logs what is new in the status s. Before is the previous one; nil: there is none.
 func (l *loop) report(before, s *Status, refused []core.Refused) {
 	log := l.node.log
-	if len(s.MismatchedPeers) > l.logged.mismatched {
-		l.logged.mismatched = len(s.MismatchedPeers)
-		log.Error("raft: members were started with other Options.Peers or Options.Learners than this "+
-			"one, and are ignored; find the wrong list, and start that member again with the right one "+
-			"and an empty directory", "members", s.MismatchedPeers)
-	}
 	for _, r := range refused[l.logged.refused:] {
 		log.Warn("raft: refused a message; others like it are only counted, in Status.RefusedRequests",
 			"member", string(r.From), "cause", r.Why)
@@ -57,14 +53,14 @@ func (l *loop) report(before, s *Status, refused []core.Refused) {
 	}
 }
 
-// reportForgot logs that this member has forgotten what it had acknowledged.
-func (l *loop) reportForgot(forgot bool) {
-	if forgot && !l.logged.forgot {
+// reportRollback logs that this member lacks what it had acknowledged.
+func (l *loop) reportRollback(rolledBack bool) {
+	if rolledBack && !l.logged.rolledBack {
 		l.node.log.Error("raft: the log lacks entries that this member had acknowledged: somebody has " +
 			"put back an older copy of its directory, or the disk has lost writes that it had confirmed. " +
 			"The leader sends them again; look at the disk")
 	}
-	l.logged.forgot = forgot
+	l.logged.rolledBack = rolledBack
 }
 
 // reportVotes logs which voters have no vote at present, and when they have it back.
@@ -72,7 +68,7 @@ func (l *loop) reportVotes(s *Status) {
 	log, hasLeader := l.node.log, s.Leader.ID != ""
 	for _, id := range s.NoVote {
 		switch {
-		case slices.Contains(l.logged.noVote, id):
+		case slices.Contains(l.logged.noVote, id), s.superseded, slices.Contains(s.MismatchedPeers, id):
 		case id == s.ID:
 			log.Warn("raft: this member has lost its log, or a part of it, so its vote does not count " +
 				"until the leader has brought it up to date; nothing needs to be done")

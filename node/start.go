@@ -25,7 +25,7 @@ const (
 )
 
 // Start runs a member. The same call creates a group, restarts a member and joins an existing
-// group: Options.Peers matter only if Options.Dir is empty. Start restores the state machine from
+// group: see Options.Peers and Options.Bootstrap. Start restores the state machine from
 // the newest snapshot, but does not wait for a leader, see [Node.WaitLeader].
 //
 // The error is that of [Options.Validate], or wraps [raft.ErrWrongCluster] if Dir belongs to
@@ -131,11 +131,6 @@ func (n *Node) start() error {
 	if err != nil {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
-	origin := c.Status().Configuration.Origin
-	if len(n.opts.Peers) > 0 && origin != 0 && origin != n.opts.firstConfiguration().Origin {
-		n.log.Warn("raft: Options.Peers and Options.Learners are not the group's first members; they " +
-			"are ignored, because the directory already holds the group's log")
-	}
 	n.applied.start(meta.Last.Index)
 	n.readables.Start(c.ClockTolerance())
 	n.snapshotter = snapshotter.New(n.life, snapshotter.Options{
@@ -159,6 +154,7 @@ func (n *Node) newCore(stored logmanager.Stored, state member.Recovered) (*core.
 		SuspicionTimeout: n.opts.SuspicionTimeout,
 		Foreign:          n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
 		LeaseReads: n.opts.LeaseReads, ClockDrift: n.opts.ClockDrift,
+		Peers: n.opts.firstConfiguration(), NeverFounds: n.opts.Bootstrap == BootstrapNever,
 		Seed: random(), Sender: random(),
 		Replication:     n.opts.Replication,
 		MaxCommandBytes: n.opts.MaxCommandBytes, MaxPendingBytes: n.maxPending,
@@ -236,16 +232,15 @@ func (n *Node) loadLog() (logmanager.Stored, error) {
 			raft.ErrLostLog, newest.Last)
 	}
 	var first raft.Configuration
-	if n.opts.founds() && !snapshotted {
+	if stored.Last.Index == 0 {
+		n.reportEmptyStart()
+	}
+	if n.opts.bootstraps() && !snapshotted {
 		first = n.opts.firstConfiguration()
 	}
 	w, needed := logmanager.InitialWrite(n.opts.Group, &stored, first, n.opts.newIncarnation())
 	if !needed {
 		return stored, n.opts.checkIncarnation(stored.HardState.Incarnation)
-	}
-	if len(n.opts.Peers) > 0 && !n.opts.founds() {
-		n.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
-			"to the group; if it is one of the first members, correct its ID")
 	}
 	if err = n.store.Write([]logmanager.Write{w}); err == nil {
 		stored, err = n.store.Load(n.opts.Group)

@@ -100,9 +100,9 @@ type Status struct {
 	// AwaitedVoters lists the voters that the first election of a new group is waiting for, see
 	// [Options].Peers.
 	AwaitedVoters []raft.PeerID
-	// MismatchedPeers lists the members that were started with other first peers than this one. They
-	// and this member ignore each other. Find out whose [Options].Peers is wrong, and start that
-	// member again with an empty directory.
+	// MismatchedPeers lists the peers that were heard lately, and belong to another group of the same
+	// name: one side was founded again, imported from a backup, or started with other first
+	// peers. They ignore each other, and keep their data. Start the wrong side with empty directories.
 	MismatchedPeers []raft.PeerID
 
 	// CertificateExpires is set if the certificate with which the transport identifies this member
@@ -113,6 +113,7 @@ type Status struct {
 	// Fault is why the member failed. It is nil while the member runs, and after Stop.
 	Fault error
 
+	superseded bool // see whySuperseded
 	leaderless *leaderless
 }
 

@@ -61,6 +61,10 @@ type Configuration struct {
 	Origin uint32
 	// Incarnations says with which data directory each voter has a vote, see [Incarnation].
 	Incarnations []Incarnation
+	// Life is a random number that the group gets when it is founded. A group that is founded again,
+	// or imported from a backup, gets another one, and the members of the two refuse each other. 0:
+	// the group has had no leader, or not all of its members have been upgraded to understand it.
+	Life uint64
 }
 
 // Joint reports whether the voters are being changed (§6): decisions need a majority of the old
@@ -104,7 +108,7 @@ func (c *Configuration) Members() []Peer {
 func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
-		slices.Clone(c.Incarnations),
+		slices.Clone(c.Incarnations), c.Life,
 	}
 }
 

@@ -18,6 +18,7 @@ type wireConfiguration struct {
 	Origin   uint32     `codec:"origin,omitempty"`
 
 	Incarnations []wireIncarnation `codec:"incarnations,omitempty"`
+	Life         uint64            `codec:"life,omitempty"`
 }
 
 type wireIncarnation struct {
@@ -42,7 +43,7 @@ func msgpack() *codec.MsgpackHandle {
 func EncodeConfiguration(c Configuration) []byte {
 	w := wireConfiguration{
 		Voters: toWire(c.Voters), Learners: toWire(c.Learners), Outgoing: toWire(c.Outgoing),
-		Origin: c.Origin,
+		Origin: c.Origin, Life: c.Life,
 	}
 	for _, i := range c.Incarnations {
 		w.Incarnations = append(w.Incarnations, wireIncarnation{string(i.ID), i.Number})
@@ -72,7 +73,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 	}
 	c := Configuration{
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
-		Outgoing: fromWire(w.Outgoing), Origin: w.Origin,
+		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life,
 	}
 	for _, n := range w.Incarnations {
 		c.Incarnations = append(c.Incarnations, Incarnation{PeerID(n.ID), n.Number})

@@ -66,6 +66,9 @@ const (
 
 	// Revision 1.
 	kindExtended = 16 // a binary body of another kind, after its extension
+	kindHello    = 17
+	kindLocated  = 18
+	lastKind     = kindLocated
 
 	// kindRequest is the first of the kinds of requests, which are not sent among messages.
 	kindRequest = 64
@@ -125,6 +128,8 @@ func EncodedBytes(m *raft.Message) int {
 	case *message.Heartbeat:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.AskMembers:
+		n += smallBodyBytes + len(b.Addr)
+	case *message.Locate:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.RequestVote:
 		n += smallBodyBytes + len(b.Addr)

@@ -75,10 +75,14 @@ func kindOf(body raft.Body) byte {
 		return kindInstallSnapshotReply
 	case *message.TimeoutNow:
 		return kindTimeoutNow
-	case *message.AskMembers:
+	case *message.AskMembers, *message.Locate:
 		return kindAskMembers
 	case *message.Members:
 		return kindMembers
+	case *message.Hello:
+		return kindHello
+	case *message.Located:
+		return kindLocated
 	}
 	return 0
 }
@@ -200,7 +204,7 @@ func decodeBody(kind byte, body, frames []byte, term raft.Term) (raft.Body, erro
 	if kind == kindAppendEntries {
 		return decodeAppendEntries(body, frames, term)
 	}
-	if kind == 0 || kind > kindMembers {
+	if kind == 0 || kind > lastKind {
 		return nil, fmt.Errorf("%w: %d", ErrUnknownKind, kind)
 	}
 	if len(frames) > 0 {

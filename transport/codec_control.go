@@ -46,6 +46,15 @@ type wireTimeoutNow struct {
 type wireAskMembers struct {
 	Newest uint64 `codec:"newest,omitempty"`
 	Addr   string `codec:"addr,omitempty"`
+	Locate uint64 `codec:"locate,omitempty"` // not 0: the message is a Locate with this ID
+}
+
+type wireHello struct {
+	Mismatched bool `codec:"mismatched,omitempty"`
+}
+
+type wireLocated struct {
+	ID uint64 `codec:"id,omitempty"`
 }
 
 type wireMembers struct {
@@ -104,7 +113,13 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.TimeoutNow:
 		w = &wireTimeoutNow{b.Round}
 	case *message.AskMembers:
-		w = &wireAskMembers{uint64(b.Newest), b.Addr}
+		w = &wireAskMembers{Newest: uint64(b.Newest), Addr: b.Addr}
+	case *message.Locate:
+		w = &wireAskMembers{Addr: b.Addr, Locate: b.ID}
+	case *message.Located:
+		w = &wireLocated{b.ID}
+	case *message.Hello:
+		w = &wireHello{b.Mismatched}
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index)}
 	case *message.ReadIndex:
@@ -149,7 +164,18 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	case kindAskMembers:
 		var w wireAskMembers
 		err := decodeMap(body, &w, &w.Newest)
+		if w.Locate != 0 {
+			return &message.Locate{ID: w.Locate, Addr: w.Addr}, err
+		}
 		return &message.AskMembers{Newest: raft.Index(w.Newest), Addr: w.Addr}, err
+	case kindLocated:
+		var w wireLocated
+		err := decodeMap(body, &w)
+		return &message.Located{ID: w.ID}, err
+	case kindHello:
+		var w wireHello
+		err := decodeMap(body, &w)
+		return &message.Hello{Mismatched: w.Mismatched}, err
 	case kindMembers:
 		var w wireMembers
 		if err := decodeMapUpTo(maxInstallBytes, body, &w, &w.Index); err != nil {

@@ -33,6 +33,7 @@ func envelopeFields(f *fields, e *envelope.Envelope) {
 	field(f, &e.Life)
 	field(f, &e.Incarnation)
 	f.flag(&e.Member)
+	f.flag(&e.Tentative)
 }
 
 // bodyFields lists the fields that binary bodies have gained.

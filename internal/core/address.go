@@ -20,11 +20,53 @@ type learnedAddr struct {
 // maxLearnedAddrs bounds the addresses that are remembered.
 const maxLearnedAddrs = 16
 
-// Address returns where a peer is reached: the address in the configuration in force, unless the
+// Address returns where a peer is reached.
+func (c *Core) Address(id raft.PeerID) (string, bool) {
+	addr, known := c.knownAddress(id)
+	if known && !slices.Contains(c.relocations, relocation{id, addr}) {
+		return addr, true
+	}
+	given, ok := c.o.Peers.Peer(id)
+	return given.Addr, ok
+}
+
+// Destination returns the address for a message of an [Output].
+func (c *Core) Destination(m *raft.Message) (string, bool) {
+	if m.Envelope.Via != "" {
+		return m.Envelope.Via, true
+	}
+	return c.Address(m.To)
+}
+
+// sendAt sends a message to an address that need not be the one that is known for the peer.
+func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
+	at := len(c.out.Messages)
+	if c.send(to, body); at < len(c.out.Messages) {
+		c.out.Messages[at].Envelope.Via = addr
+	}
+}
+
+// answerAt answers a peer that is not trusted, at its known address and at the one that it names.
+// That is not remembered: a member of this group may have the same id.
+func (c *Core) answerAt(m *raft.Message, body raft.Body) {
+	named := ""
+	switch b := m.Body.(type) {
+	case *message.Heartbeat:
+		named = b.Addr
+	case *message.RequestVote:
+		named = b.Addr
+	}
+	c.send(m.From, body)
+	if known, _ := c.Address(m.From); named != "" && named != known {
+		c.sendAt(m.From, named, body)
+	}
+}
+
+// knownAddress returns the address of a peer in the configuration in force, unless the
 // peer has given a newer one. A leader's own log is the newest, so it goes by the configuration.
 // Peers outside the configuration must be answered, too: joining and removed members, and a leader
 // that leads until its own removal is committed.
-func (c *Core) Address(id raft.PeerID) (string, bool) {
+func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	conf := c.configuration()
 	at := slices.IndexFunc(c.learnedAddrs, func(l learnedAddr) bool { return l.peer == id })
 	if c.role != Leader && at >= 0 && c.learnedAddrs[at].current != 0 &&

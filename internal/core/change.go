@@ -44,6 +44,7 @@ type change struct {
 	joiners  []joiner
 	appended bool // the log has a configuration that was made for it
 
+	move     move
 	askedIn  uint64        // the round in which the new voters were asked whether they are there
 	silentAt time.Duration // since when too few of the new voters answer; 0: enough do
 }
@@ -196,6 +197,9 @@ func (c *Core) advanceChange() {
 	if (l.change == nil || !l.change.appended) && l.transfer.until == 0 && c.relistVoters() {
 		return
 	}
+	if l.change == nil && l.transfer.until == 0 && c.votes() && c.adoptLife() {
+		return
+	}
 	if ch := l.change; ch != nil {
 		switch {
 		case conf.SameMembers(&ch.target):
@@ -203,10 +207,6 @@ func (c *Core) advanceChange() {
 		case ch.appended:
 			invariant.Check(false, "a change ends in the configuration that it was for")
 		case l.transfer.until != 0: // the next leader decides about the membership
-		case message.SameVoters(conf, &ch.target):
-			ch.appended = true
-			c.appendConfiguration(ch.target.Clone())
-			return
 		default:
 			ready, err := c.prepareVoters(ch)
 			if err != nil {
@@ -215,9 +215,11 @@ func (c *Core) advanceChange() {
 			}
 			if ready {
 				ch.appended = true
-				joint := ch.target.Clone()
-				joint.Outgoing = slices.Clone(conf.Voters)
-				c.appendConfiguration(joint)
+				next := ch.target.Clone()
+				if !message.SameVoters(conf, &next) {
+					next.Outgoing = slices.Clone(conf.Voters)
+				}
+				c.appendConfiguration(next)
 				return
 			}
 		}
@@ -230,10 +232,16 @@ func (c *Core) advanceChange() {
 // prepareVoters reports whether the new voters can take over their part. An error means that they
 // have made no progress for too long.
 func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
+	if message.SameVoters(c.configuration(), &ch.target) {
+		return c.awaitAddresses(ch)
+	}
 	if ready, err = c.awaitJoiners(ch); !ready {
 		return false, err
 	}
-	return c.awaitNewVoters(ch)
+	if ready, err = c.awaitNewVoters(ch); !ready {
+		return false, err
+	}
+	return c.awaitAddresses(ch)
 }
 
 // awaitJoiners follows the progress of the joiners, and reports whether all have caught up.
@@ -242,7 +250,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 		// A voter that has lost its log can't decide either. Its vote must count again before other
 		// voters are removed.
 		joins := func(j joiner) bool { return j.peer.ID == p.ID }
-		if c.lostLog(p.ID) && !slices.ContainsFunc(ch.joiners, joins) {
+		if c.standing(p.ID).suspended() && !slices.ContainsFunc(ch.joiners, joins) {
 			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
 		}
 	}
@@ -251,7 +259,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 		j := &ch.joiners[i]
 		p := c.peer(j.peer.ID)
 		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
-		if c.caughtUp(p) && !c.lostLog(p.ID) {
+		if c.caughtUp(p) && !c.standing(p.ID).suspended() {
 			continue
 		}
 		done = false

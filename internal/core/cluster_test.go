@@ -82,6 +82,7 @@ func newClusterWith(t *testing.T, adjust func(*Options), conf raft.Configuration
 // founded lists incarnations, as in a group that has had a leader: a majority elects the next one.
 func founded(conf raft.Configuration) raft.Configuration {
 	message.SetIncarnations(&conf, func(id raft.PeerID) uint64 { return 1000 + uint64(id[0]) })
+	conf.Life = 1<<10 | lifeAdopted
 	return conf
 }
 
@@ -126,7 +127,7 @@ func (c *cluster) breakFrom(id raft.PeerID) {
 // reaches reports whether the sender of a message knows where its receiver is.
 func (c *cluster) reaches(msg *raft.Message) bool {
 	from, to := c.member(msg.From), c.member(msg.To)
-	addr, known := from.Address(msg.To)
+	addr, known := from.Destination(msg)
 	return known && to != nil && addr == to.addr
 }
 

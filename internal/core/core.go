@@ -46,6 +46,12 @@ type Options struct {
 	// Revision0 makes the member speak as one of the oldest release does, to simulate upgrades.
 	Revision0 bool
 
+	// Peers are the members that this one was given at its start, with their origin. The list may be
+	// older than the log, or newer.
+	Peers raft.Configuration
+	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
+	NeverFounds bool
+
 	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
 
@@ -107,6 +113,7 @@ type Core struct {
 	ballot         ballotbox.Ballot // of the current round of votes or pre-votes
 	previousBallot ballotbox.Ballot // of the round of pre-votes before it
 	founding       founding
+	held           held
 	leaderless     leaderless
 
 	promised  leasePromise // to a leader
@@ -116,7 +123,7 @@ type Core struct {
 	fresh     Fresh
 
 	termSeq    uint64    // the write that makes the term durable
-	forgot     bool      // since its start, the log has lacked what this member had acknowledged
+	rolledBack bool      // since its start, the log has lacked what this member had acknowledged
 	renewedSeq uint64    // the write that makes a new incarnation durable, see renewIncarnation
 	promises   []promise // messages that rest on a write, in the order of their writes
 	writes     []writing // writes in flight, oldest first
@@ -142,8 +149,10 @@ type Core struct {
 	lastQuestion uint64        // id of the last ReadIndex; the first one is drawn anew at each start
 
 	wasMember      bool               // some configuration, now or earlier, contained this member
-	members        raft.Configuration // newer than the log's, sent by a voter; see authority.go
+	members        raft.Configuration // newer than the log's, sent by a voter; see askMembers
 	askedAt        time.Duration      // when the voters were last asked for it; 0: never
+	doubtedAt      time.Duration      // when first, since a leader was heard; 0: never
+	wasCurrent     bool               // since its start, it has once caught up with a leader
 	outsiderTermAt time.Duration      // when a peer without a vote may end a term of this leader again
 
 	handovers []handover
@@ -152,9 +161,11 @@ type Core struct {
 
 	speakers     []speaker
 	learnedAddrs []learnedAddr
-	foreignPeers []raft.PeerID // members of another group of the same name
-	refused      []Refused     // the first ones
-	refusals     uint64        // how many messages were refused in all
+	relocations  []relocation
+	searchAt     time.Duration // when to look for silent peers next, see locate.go
+	mismatches   []mismatch
+	refused      []Refused // the first ones
+	refusals     uint64    // how many messages were refused in all
 
 	out     Output
 	seen    Situation // as of the last Take
@@ -218,6 +229,7 @@ func New(
 	c.times, c.horizon = newTimes(&o), horizon{next: tail.Last().Index}
 	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())
+	c.searchAt = now + c.times.search
 	c.seen = c.situation()
 	return c, nil
 }
@@ -232,12 +244,6 @@ func (c *Core) advance(now time.Duration) {
 
 // configuration returns the one in force: the newest in the log, committed or not (§6).
 func (c *Core) configuration() *raft.Configuration { return c.tail.Configuration() }
-
-// votes reports whether this member has a vote by its own configuration. Others go by theirs.
-func (c *Core) votes() bool {
-	conf := c.configuration()
-	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation())
-}
 
 // alone reports whether this member is the only voter.
 func (c *Core) alone() bool {

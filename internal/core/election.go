@@ -156,7 +156,7 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	// A vote once given stands: the candidate may ask again because the answer was lost. It does not
 	// matter any longer if another candidate has won the term.
 	given := m.Term == hard.Term && hard.Vote == m.From && (c.leader == "" || c.leader == m.From)
-	if given && !c.configuration().Founded() {
+	if given && !c.founded() {
 		// The candidate may have led this term, and lost its log since. Nothing else would stop it here,
 		// because in a new group every log is as short as an empty one.
 		return
@@ -184,7 +184,7 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 	granted := m.Term > c.term() && !c.protectsLeader(m.From, b) && !c.outdated(b.Last) &&
 		!c.promisedVote(m.Term, b.Released)
 	if granted && c.stalled(c.o.ElectionTimeout) { // the disk would not take the vote in time
-		if !c.configuration().Founded() {
+		if !c.founded() {
 			return // to refuse would say that the group has begun already
 		}
 		granted = false

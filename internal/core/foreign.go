@@ -14,7 +14,7 @@ import (
 //   - The log has neither sessions nor backups: state machines of the other library would take them
 //     for commands. Its entries have no time.
 //   - Whoever has won the votes of a term leads, as in the Raft paper: a member can't ask for a
-//     newer configuration than its own (see authority.go).
+//     newer configuration than its own (see identity_authority.go).
 //   - A member that has no leader asks for no pre-vote before an election timeout has passed. A
 //     foreign leader may grant one against itself.
 //   - No member is added that the protocol can't describe, see transport.Foreign.

@@ -142,6 +142,9 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 // refused, the follower would send the next one at once, and most of what is sent would be in vain.
 // As it is, commands are refused where they come from.
 func (c *Core) roomForBatch(b *message.Propose) bool {
+	if c.holdsCommands() {
+		return false
+	}
 	bytes := int64(0)
 	for i := range b.Commands {
 		bytes += int64(raft.FrameHead + len(b.Commands[i].Data))

@@ -35,7 +35,8 @@ func (c *Core) sendHeartbeat(p *replicator.Progress) {
 	beat.Acked = message.Acked{
 		Incarnation: p.Incarnation, Last: raft.LogID{Term: term, Index: p.Match},
 	}
-	beat.Renew = c.distrusts(p)
+	c.waiveRenewal(p)
+	beat.Renew = c.standing(p.ID) == mustRenew
 	if !p.HasReplied || c.now-p.LastReply >= 2*c.o.HeartbeatInterval {
 		beat.Addr, _ = c.Address(c.o.ID) // it may not know where to send its answer
 	}
@@ -74,7 +75,7 @@ func (c *Core) quorumRound(of func(*replicator.Progress) uint64) uint64 {
 		if id == c.o.ID {
 			return c.leading.round
 		}
-		if p := c.peer(id); p != nil && conf.Counts(id, p.Incarnation) {
+		if p := c.peer(id); p != nil && c.standing(id) == counts {
 			return of(p)
 		}
 		return 0
@@ -101,6 +102,7 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
 		c.termSeq = c.tail.Seq()
 	}
+	c.doubtedAt = 0
 	c.hearLeader(entries)
 }
 
@@ -115,9 +117,10 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	// This member's votes may be lost even if its log has caught up since.
 	if b.Renew && b.Acked.Incarnation == c.incarnation() && !c.o.Foreign {
 		c.renewIncarnation()
+		c.rolledBack = true
 	}
 	lacks := c.lacks(b.Acked)
-	c.forgot = c.forgot || lacks
+	c.rolledBack = c.rolledBack || lacks
 	c.detector.expect(b.Pace)
 	c.noteLeaderBlocked(b.Blocked, b.Round)
 	c.learnFreshness(b.Fresh)
@@ -143,11 +146,11 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 		c.countCommit()
 	}
 	p.OnHeartbeatReply(c.now, b.Received)
-	news := b.Lacks && !p.LostLog()
+	news := b.Lacks && c.standing(from) != mustRenew
 	if b.Lacks {
 		p.Forgetful = p.Incarnation
 	}
-	if c.distrusts(p) {
+	if c.waiveRenewal(p); c.standing(from) == mustRenew {
 		if news {
 			c.sendHeartbeat(p) // tells it at once: this leader may not lead much longer
 		}

@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 
-	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -39,39 +38,30 @@ func (c *Core) lacks(acked message.Acked) bool {
 		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
 }
 
-// renewIncarnation makes this member's directory another one, because it has forgotten something:
-// it lacks entries that it had acknowledged. Somebody has put back an older copy of the directory,
-// or the disk has lost writes that it had confirmed. Votes may be lost as well.
+// renewIncarnation makes this member's directory another one, whose vote does not count yet. A
+// rolled-back member must do that: somebody has put back an older copy of its directory, or the
+// disk has lost writes that it had confirmed. Votes may be lost as well as entries.
 func (c *Core) renewIncarnation() {
 	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
 	c.renewedSeq = c.tail.Seq()
-	c.forgot = true
 	c.dropPromises()
 }
 
-// distrusts reports whether nothing counts that a follower says: it has forgotten something, and
-// must renew its incarnation. If it need not, it starts over with the old one.
-func (c *Core) distrusts(p *replicator.Progress) bool {
-	if p.LostLog() && !c.mustRenew(p) {
-		p.StartOver()
+// sign adds to an answer the directory on which it rests, and reports whether it is such an answer.
+func (c *Core) sign(body raft.Body) (answer bool) {
+	switch b := body.(type) {
+	case *message.RequestVoteReply:
+		b.Incarnation = c.incarnation()
+	case *message.AppendEntriesReply:
+		b.Incarnation = c.incarnation()
+	case *message.HeartbeatReply:
+		b.Incarnation = c.incarnation()
+	case *message.InstallSnapshotReply:
+		b.Incarnation = c.incarnation()
+	default:
+		return false
 	}
-	return p.LostLog()
-}
-
-// mustRenew reports whether a peer that has forgotten something must renew its incarnation. Until
-// it has, it does not count. If there is no quorum without it, nobody could list the new one, and
-// the group would be stuck. Then it keeps the old one: nothing is committed, and nobody is elected,
-// without a voter that remembers.
-func (c *Core) mustRenew(p *replicator.Progress) bool {
-	return !c.o.Foreign && ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
-		return id != p.ID && !c.lostLog(id)
-	})
-}
-
-// counts reports whether a quorum may rest on what a follower says: it answers from the directory
-// that is listed, and is not known to have forgotten anything.
-func (c *Core) counts(p *replicator.Progress) bool {
-	return p != nil && !p.LostLog() && c.configuration().Counts(p.ID, p.Incarnation)
+	return true
 }
 
 // incarnationDurable reports whether answers may leave that rest on this member's directory. If it
@@ -79,8 +69,8 @@ func (c *Core) counts(p *replicator.Progress) bool {
 func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
 // noteReply notes that a follower has answered a heartbeat. If it answers from another directory
-// than before, nothing that was known of it holds any longer, except that the other one had
-// forgotten something: somebody may put that back once more.
+// than before, nothing that was known of it holds any longer, except that the other one was
+// rolled back: somebody may put that back once more.
 func (c *Core) noteReply(p *replicator.Progress, incarnation uint64) {
 	if p.Incarnation != incarnation {
 		if p.Incarnation != 0 {
@@ -108,49 +98,6 @@ func (c *Core) answering(from raft.PeerID, incarnation uint64) *replicator.Progr
 	}
 	p.MarkActive(c.now)
 	return p
-}
-
-// lostLog reports whether the vote of a voter does not count because it came back without its log.
-// A leader sees that at once. Other members learn it when they ask the voter for a pre-vote, or
-// from the configuration.
-func (c *Core) lostLog(id raft.PeerID) bool {
-	conf := c.configuration()
-	if !conf.Founded() || !conf.IsVoter(id) {
-		return false
-	}
-	listed := conf.Incarnation(id)
-	if id == c.o.ID {
-		return listed != c.incarnation()
-	}
-	if p := c.peer(id); p != nil && p.Incarnation != 0 {
-		return listed != p.Incarnation || p.LostLog()
-	}
-	if c.role == PreCandidate {
-		for _, b := range [...]*ballotbox.Ballot{&c.ballot, &c.previousBallot} {
-			if n, _ := b.Answer(id); n != 0 && n != listed {
-				return true
-			}
-		}
-	}
-	return listed == 0
-}
-
-// missingConsents returns the voters that have not agreed to the group's first election in the last
-// complete round of pre-votes.
-func (c *Core) missingConsents() (list []raft.PeerID) {
-	conf := c.configuration()
-	if conf.Founded() || c.role != PreCandidate {
-		return nil
-	}
-	if _, asked := c.previousBallot.Answer(c.o.ID); !asked {
-		return nil
-	}
-	for _, p := range conf.Voters {
-		if _, granted := c.previousBallot.Answer(p.ID); !granted {
-			list = append(list, p.ID)
-		}
-	}
-	return list
 }
 
 // nextIncarnation returns the directory with which the next configuration lists a voter; 0: it does
@@ -214,7 +161,7 @@ func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 	for _, v := range ch.target.Voters {
 		p := c.peer(v.ID)
 		if v.ID == c.o.ID ||
-			p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.lostLog(v.ID) {
+			p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.standing(v.ID).suspended() {
 			there++
 		}
 	}

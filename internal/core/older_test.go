@@ -44,7 +44,7 @@ func TestOlderCopiesDontStopTheGroup(t *testing.T) {
 		a.propose("y")
 		c.pass(testElection)
 		for _, m := range c.members {
-			require.Equal(t, m != a, m.Status().Forgot)
+			require.Equal(t, m != a, m.Status().RolledBack)
 			require.Equal(t, []string{"x", "y"}, m.commands())
 		}
 		require.Empty(t, a.Status().NoVote)
@@ -174,5 +174,5 @@ func TestMemberThatMustRenewReportsThatItForgot(t *testing.T) {
 	a.peer("b").Forgetful = b.incarnation()
 	c.pass(testHeartbeat)
 	require.NotEqual(t, older.hard.Incarnation, b.incarnation())
-	require.True(t, b.Status().Forgot)
+	require.True(t, b.Status().RolledBack)
 }

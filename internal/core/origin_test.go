@@ -73,11 +73,11 @@ func TestOriginIsKept(t *testing.T) {
 	}
 	beat := raft.Message{Cluster: "test", Group: "g", From: "x", To: "b", Term: 9,
 		Body: &message.Heartbeat{Round: 1}}
-	require.True(t, c.member("b").checkOrigin(&beat), "a message without an origin is accepted")
+	require.True(t, c.member("b").checkIdentity(&beat), "a message without an origin is accepted")
 	beat.Body = &message.InstallSnapshot{Meta: raft.SnapshotMeta{
 		Configuration: raft.Configuration{Origin: first.Origin + 1},
 	}}
-	require.False(t, c.member("b").checkOrigin(&beat))
+	require.False(t, c.member("b").checkIdentity(&beat))
 }
 
 // The only voter that may lead comes back with an empty directory, and with the addresses of today

@@ -12,6 +12,9 @@ import (
 // unless this member stops. A follower forwards them to its leader.
 func (c *Core) Propose(now time.Duration, ps []Proposal) {
 	c.advance(now)
+	if c.hold(ps) {
+		return
+	}
 	if c.role != Leader {
 		for i := range ps {
 			if err := c.enqueue(&ps[i]); err != nil {
@@ -136,7 +139,7 @@ func (c *Core) settlePending() {
 		done++
 	}
 	l.pending = append(l.pending[:0], l.pending[done:]...)
-	if done > 0 {
+	if done > 0 || len(l.pending) == 0 { // batches also wait for a new group's first commit
 		c.takeWaiting()
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // Receive handles one message. Messages may come late, repeatedly and in any order. A message
 // changes nothing if it is not for this member, makes no sense, or may not be sent by its sender
-// (see authority.go). So no message can break an invariant: what a correct member never sends is
+// (see identity.go). So no message can break an invariant: what a correct member never sends is
 // refused.
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
@@ -19,16 +19,11 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		return
 	}
 	c.noteRevision(&m)
-	c.detector.notice(now, m.From)
-	if !c.checkOrigin(&m) {
+	if !c.checkIdentity(&m) {
 		return
 	}
-	switch b := m.Body.(type) { // these two don't depend on the term
-	case *message.AskMembers:
-		c.onAskMembers(m.From, b)
-		return
-	case *message.Members:
-		c.onMembers(m.From, b)
+	c.detector.notice(now, m.From)
+	if c.receiveInAnyTerm(&m) {
 		return
 	}
 	if _, reply := m.Body.(*message.RequestVoteReply); m.Term == 0 && !reply {
@@ -53,6 +48,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.answerOldTerm(&m)
 		return
 	}
+	c.dropTentativeLife(&m)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
 		c.onAppendEntries(m.From, b)
@@ -80,6 +76,26 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	case *message.ProposeReply:
 		c.onProposeReply(m.From, b)
 	}
+}
+
+// receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.
+func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
+	switch b := m.Body.(type) {
+	case *message.AskMembers:
+		c.onAskMembers(m.From, b)
+	case *message.Members:
+		c.confirmOldMove(m.From)
+		c.onMembers(m.From, b)
+	case *message.Hello:
+		c.onHello(m.From)
+	case *message.Locate:
+		c.onLocate(m.From, b)
+	case *message.Located:
+		c.onLocated(m, b)
+	default:
+		return false
+	}
+	return true
 }
 
 // answerOldTerm tells a leader of an earlier term that there is a later one (§5.1). All other

@@ -142,7 +142,7 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 	if b.Reject {
 		news := p.Rejected(b.Prev, b.Probe)
-		if c.distrusts(p) {
+		if c.waiveRenewal(p); c.standing(from) == mustRenew {
 			c.sendHeartbeat(p) // tells it
 			return
 		}
@@ -168,10 +168,10 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 func (c *Core) countCommit() {
 	conf := c.configuration()
 	rose := c.box.Count(conf, func(id raft.PeerID) raft.Index {
-		if id == c.o.ID && conf.Counts(id, c.incarnation()) {
+		if id == c.o.ID && c.votes() {
 			return c.tail.Durable()
 		}
-		if p := c.peer(id); c.counts(p) {
+		if p := c.peer(id); p != nil && c.standing(id) == counts {
 			return p.Match
 		}
 		return 0

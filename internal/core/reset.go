@@ -30,7 +30,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if c.heardLately() {
 		return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, c.leader)
 	}
-	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin}
+	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}

@@ -76,6 +76,9 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 
 // noteRevision remembers what the sender of a message understands.
 func (c *Core) noteRevision(m *raft.Message) {
+	if c.revision() == envelope.Revision0 {
+		m.Envelope = envelope.Envelope{} // it would not have read that
+	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply:
 		if m.Envelope.Revision == envelope.Revision0 {
@@ -96,5 +99,6 @@ func (c *Core) noteRevision(m *raft.Message) {
 // post puts a message into its envelope, and into the output.
 func (c *Core) post(m raft.Message) {
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
+	c.identify(&m)
 	c.out.Messages = append(c.out.Messages, m)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/invariant"
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
@@ -134,7 +133,7 @@ func (c *Core) becomeLeader() {
 	invariant.Check(c.electable() && c.won(), "a leader may lead, and has won", uint64(c.term()))
 	invited := c.invited
 	c.setRole(Leader, c.o.ID, nil)
-	c.invited = invited
+	c.invited, c.wasCurrent = invited, true
 	c.leaderless = leaderless{}
 	c.adjustPatience()
 	c.beginRound()
@@ -142,19 +141,8 @@ func (c *Core) becomeLeader() {
 	c.leading.checkAt = c.now + c.o.HeartbeatInterval
 	c.box.Lead(c.tail.Last().Index + 1)
 	// The first entry of a term repeats the configuration in force. It commits what earlier terms left
-	// (§5.4.2, §8), and tells every member the membership. The group's very first leader adds whose
-	// votes count from now on: those of the voters that agreed to its election, although some of the
-	// votes themselves may still be on their way. The others are added later.
-	first := c.configuration().Clone()
-	if !first.Founded() {
-		message.SetIncarnations(&first, func(id raft.PeerID) uint64 {
-			n, _ := c.ballot.Answer(id)
-			if n == 0 {
-				n, _ = c.previousBallot.Answer(id) // the pre-vote
-			}
-			return n
-		})
-	}
+	// (§5.4.2, §8), and tells every member the membership.
+	first := c.openingConfiguration()
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(first)})
 }
 

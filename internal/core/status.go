@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -10,9 +11,12 @@ import (
 type Status struct {
 	Situation
 	Vote            raft.PeerID
-	Incarnation     uint64     // of this member's directory
-	Forgot          bool       // since its start, the log has lacked what it had acknowledged
-	First           raft.Index // of the log
+	Incarnation     uint64      // of this member's directory
+	WasCurrent      bool        // since its start, the log has reached what a leader had committed
+	Superseded      bool        // it has founded its group a second time, and met the first one
+	Relocated       []raft.Peer // members that answer at these addresses, not at the listed ones
+	RolledBack      bool        // since its start, the log has lacked what it had acknowledged
+	First           raft.Index  // of the log
 	Last            raft.LogID
 	Durable         raft.Index // the log is on disk up to here
 	Committed       raft.Index
@@ -29,7 +33,7 @@ type Status struct {
 	Transferring    raft.PeerID         // while leading: who is to take over; empty: nobody
 	NoVote          []raft.PeerID       // voters whose votes don't count now, see incarnation.go
 	Awaited         []raft.PeerID       // voters that the group's first election waits for
-	MismatchedPeers []raft.PeerID       // members that were started with other first peers; shared
+	MismatchedPeers []raft.PeerID       // peers of another group of the same name, see identity.go
 	Refused         []Refused           // the first peers that asked for more than they may; shared
 	Refusals        uint64              // how many messages were refused for that reason
 	Removed         bool                // this member was removed from the group
@@ -61,19 +65,20 @@ type PeerStatus struct {
 func (c *Core) Status() Status {
 	s := Status{
 		Situation: c.situation(), Vote: c.tail.HardState().Vote, Incarnation: c.incarnation(),
-		Forgot: c.forgot,
-		First:  c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
+		WasCurrent: c.wasCurrent,
+		RolledBack: c.rolledBack, Superseded: c.superseded(), Relocated: c.relocatedPeers(),
+		First: c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
 		Committed: c.box.Commit(), Applied: c.applied, Configuration: *c.configuration(),
 		Snapshot: c.snapshot, Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
 		LacksState:   c.lacksState(),
 		PendingBytes: c.pendingBytes, PendingReads: c.pendingReads(), CachedBytes: c.tail.CachedBytes(),
 		Awaited: c.missingConsents(), Removed: c.removed(), Blocked: c.blockedBy(),
-		MismatchedPeers: c.foreignPeers[:len(c.foreignPeers):len(c.foreignPeers)],
+		MismatchedPeers: c.mismatchedPeers(),
 		Refused:         c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(),
 	}
 	for _, p := range s.Configuration.Members() {
-		if c.lostLog(p.ID) {
+		if s.Configuration.IsVoter(p.ID) && c.standing(p.ID).suspended() {
 			s.NoVote = append(s.NoVote, p.ID)
 		}
 	}
@@ -89,7 +94,8 @@ func (c *Core) Status() Status {
 		s.Peers = append(s.Peers, PeerStatus{
 			ID: p.ID, State: p.State.String(), Match: p.Match, Next: p.Next,
 			Inflight: messages, InflightBytes: bytes, LastHeard: c.now - p.LastReply,
-			DiskFull: p.DiskFull, Incarnation: p.Incarnation, NoVote: c.lostLog(p.ID), LostLog: p.LostLog(),
+			DiskFull: p.DiskFull, Incarnation: p.Incarnation,
+			NoVote: slices.Contains(s.NoVote, p.ID), LostLog: c.standing(p.ID) == mustRenew,
 			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.hindrance(p),
 		})
 	}

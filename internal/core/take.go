@@ -54,6 +54,8 @@ func (c *Core) flush() {
 	if c.leading != nil {
 		c.releaseLeavers() // this member may have been paused
 	}
+	c.releaseHeld()
+	c.search()
 	c.startReads()
 	c.trackCatchUps()
 	c.advanceChange()

@@ -53,6 +53,19 @@ type times struct {
 	// commands for an election timeout, so this keeps the group available nine tenths of the time.
 	yieldPause time.Duration
 
+	// mismatch is how long a peer of another group is reported after its last message. Without a
+	// leader it asks for votes at least twice in that time.
+	mismatch time.Duration
+	// doubt is how long a member that may be far behind waits for the voters that it knows to vouch
+	// for an unknown leader. If they were there, they would have answered, or elected one of them.
+	doubt time.Duration
+	// search is how long a peer is silent before it is looked for at another address, and the time
+	// between attempts. A healthy group never dials an outdated address.
+	search time.Duration
+	// move is how long voters have to answer at new addresses: enough for a look-up, a connection and
+	// a few repetitions, while the operator waits.
+	move time.Duration
+
 	// repeat is how long a message may go unanswered before its receiver is asked for it. Asking is
 	// cheap, so it may well be less than a round trip.
 	repeat time.Duration
@@ -86,6 +99,11 @@ func newTimes(o *Options) times {
 		endOfWork:      election / 2,
 		handover:       2 * election,
 		yieldPause:     10 * election,
+
+		mismatch: 5 * election,
+		doubt:    4 * election,
+		search:   election / 2,
+		move:     5 * election,
 
 		repeat:     2 * heartbeat,
 		catchUp:    10 * election,

@@ -86,7 +86,7 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 		return to, nil
 	case p.Priority == raft.NeverLeader:
 		return to, fmt.Errorf("%w: %s has priority NeverLeader", raft.ErrNotElectable, to)
-	case c.lostLog(to):
+	case c.standing(to).suspended():
 		return to, fmt.Errorf("%w: %s has lost its log, and has no vote until it has caught up",
 			raft.ErrNotElectable, to)
 	case l.transfer.to == to:
@@ -113,7 +113,7 @@ func (c *Core) startTransfer(to raft.PeerID) {
 
 // mayLead reports whether another voter may lead after this member.
 func (c *Core) mayLead(v raft.Peer) bool {
-	return v.ID != c.o.ID && v.Priority != raft.NeverLeader && !c.lostLog(v.ID)
+	return v.ID != c.o.ID && v.Priority != raft.NeverLeader && !c.standing(v.ID).suspended()
 }
 
 // handOver is the end of a leader that is no longer a voter: the best of the others is to take over

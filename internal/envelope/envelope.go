@@ -29,4 +29,8 @@ type Envelope struct {
 	Life        uint64 // of the sender's group; 0: it has none
 	Incarnation uint64 // of the sender's data directory
 	Member      bool   // the receiver is in the sender's configuration
+	Tentative   bool   // Life is not known to be committed
+
+	// Via is the address to send the message to; empty: that of its receiver. It is not encoded.
+	Via string
 }

@@ -20,10 +20,10 @@ func (c *Cluster) memberAt(addr string) *member {
 	return nil
 }
 
-// resolve returns the machine at the address that the member knows for a peer. It returns nil if
+// resolve returns the machine at the address that the member has for a message. It returns nil if
 // the address is not known, or if nobody listens there: then a message is lost.
-func (m *member) resolve(id raft.PeerID) *member {
-	if addr, ok := m.core.Address(id); ok {
+func (m *member) resolve(msg *raft.Message) *member {
+	if addr, ok := m.core.Destination(msg); ok {
 		if to := m.c.memberAt(addr); to != nil {
 			return to
 		}

@@ -106,6 +106,9 @@ func (h *hostile) mayForge(msg *raft.Message) bool {
 	if len(to.Status.Configuration.Voters) == 1 && slices.Contains(to.Status.NoVote, to.ID) {
 		return false
 	}
+	if to.Status.Role == core.Learner && !to.Status.WasCurrent {
+		return false // it may be replaying old history, whose voters are gone
+	}
 	p, ok := msg.Body.(*message.Propose)
 	return !ok || !h.isMember() || slices.ContainsFunc(p.Commands, func(c message.Command) bool {
 		return c.Kind != 0

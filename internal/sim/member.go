@@ -176,6 +176,7 @@ func (m *member) boot() {
 	o.KeepSnapshots, o.Kept, o.Damaged = m.c.swarm.KeepSnapshots, state.Kept, state.Damaged
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
+	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
 	var k *core.Core
 	if err == nil {
 		k, err = core.New(o, m.clock(), stored, newest)
@@ -349,7 +350,7 @@ func (m *member) carryOut() {
 
 // send encodes a message and puts it on its link.
 func (m *member) send(msg *raft.Message) {
-	to := m.resolve(msg.To)
+	to := m.resolve(msg)
 	m.c.check(m.c.member(msg.To) != nil && msg.To != m.ID, "I18 non-members", "m%d sends to %q",
 		m.Index, msg.To)
 	if to == m {

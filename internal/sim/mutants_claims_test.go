@@ -27,13 +27,14 @@ var claimMutants = []mutant{
 		{"if probe == 0 || probe < p.firstProbe || probe > p.lastProbe {", "if false {"}}},
 	{"repeated promises pile up", "internal/core/promise.go", [][2]string{
 		{"case old.msg.To != to:", "case true:"}}},
-	{"members of the group are reported as members of another", "internal/core/origin.go", [][2]string{
-		{"own == 0 || origin == own ||", "own == 0 ||"}}},
+	{"members of the group are reported as members of another", "internal/core/identity.go",
+		[][2]string{
+			{"own != 0 && theirs != own", "own != 0"}}},
 	{"a member whose log has no configuration reports that it was removed", "internal/core/removed.go",
 		[][2]string{{"&& i > 0 && i <=", "&& i <="}}},
-	{"a non-member is followed as leader", "internal/core/authority.go", [][2]string{
+	{"a non-member is followed as leader", "internal/core/identity_authority.go", [][2]string{
 		{"case !c.mayCommand(m.From):", "case false:"}}},
-	{"a non-member can raise the term", "internal/core/authority.go", [][2]string{
+	{"a non-member can raise the term", "internal/core/identity_authority.go", [][2]string{
 		{"if !c.mayRaiseTerm(m.From) {", "if false {"}}},
 	{"a non-member gets votes", "internal/core/election.go", [][2]string{
 		{"if !c.mayCommand(m.From) {", "if false {"}}},
@@ -41,7 +42,7 @@ var claimMutants = []mutant{
 
 // claimScripted are found by a scenario.
 var claimScripted = []mutant{
-	{"a second leader in a term is followed", "internal/core/authority.go", [][2]string{
+	{"a second leader in a term is followed", "internal/core/identity_authority.go", [][2]string{
 		{"case m.Term == c.term() && c.leader != \"\" && !leads:", "case false:"}}},
 	{"an unreadable chunk of a backup is appended", "internal/core/propose.go", [][2]string{
 		{"message.DecodeRestoreChunk(data); err != nil {",
@@ -49,13 +50,14 @@ var claimScripted = []mutant{
 	{"a member that receives the first configuration founds the group again",
 		"internal/core/fitness.go",
 		[][2]string{{"c.mustStandIn() || c.foundedElsewhere() {", "c.mustStandIn() {"}}},
-	{"an absurdly high term is adopted", "internal/core/authority.go", [][2]string{
+	{"an absurdly high term is adopted", "internal/core/identity_authority.go", [][2]string{
 		{"if m.Term > reach {", "if false {"}}},
 	{"a repeated change is made again although it was undone", "internal/core/change.go", [][2]string{
 		{"for now.Index > i && now.SameMembers(conf) {", "for now.Index > i {"}}},
-	{"a voter with a far higher term can never rejoin", "internal/core/authority.go", [][2]string{
-		{"reach := max(c.term(), enoughTerms) + maxTermStep", "reach := c.term() + maxTermStep"},
-		{"c.becomeFollower(reach, \"\", errHigherTerm)", ""}}},
+	{"a voter with a far higher term can never rejoin", "internal/core/identity_authority.go",
+		[][2]string{
+			{"reach := max(c.term(), enoughTerms) + maxTermStep", "reach := c.term() + maxTermStep"},
+			{"c.becomeFollower(reach, \"\", errHigherTerm)", ""}}},
 	{"the log is kept forever for a follower without progress", "replicator/progress.go", [][2]string{
 		{"return now-p.gainedAt >= d", "return false"}}},
 	{"the trailing log has no limit in bytes", "internal/core/snapshot.go", [][2]string{

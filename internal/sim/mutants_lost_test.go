@@ -3,7 +3,7 @@ package sim
 // lostMutants are defects that matter when a member restarts with an empty directory.
 var lostMutants = []mutant{
 	{"an acknowledgement from a lost log counts", "internal/core/replicate.go", [][2]string{
-		{"if p := c.peer(id); c.counts(p) {", "if p := c.peer(id); p != nil && !p.LostLog() {"}}},
+		{"c.standing(id) == counts {", "c.standing(id) != mustRenew {"}}},
 	{"a vote from a lost log counts", "ballotbox/ballot.go", [][2]string{
 		{"return granted && c.Counts(id, n)", "return granted && n != 0"}}},
 	{"a voter's directory is replaced in a single step", "internal/core/incarnation.go",
@@ -16,11 +16,11 @@ var lostMutants = []mutant{
 		{"conf.Counts(c.o.ID, c.incarnation()) &&", "c.incarnation() != 0 &&"}}},
 	{"a change begins although too many of its voters lost their logs",
 		"internal/core/change.go", [][2]string{
-			{"return c.awaitNewVoters(ch)", "return true, nil"},
-			{"if c.lostLog(p.ID) && !slices", "if false && !slices"}}},
+			{"c.awaitNewVoters(ch); !ready", "true, error(nil); !ready"},
+			{"if c.standing(p.ID).suspended() && !slices", "if false && !slices"}}},
 	{"a member with a new disk is rejected for its first peers",
-		"internal/core/origin.go", [][2]string{
-			{" || c.dropFirstPeers(m) {", " {"}}},
+		"internal/core/identity.go", [][2]string{
+			{" && !c.dropFirstPeers(m),", ","}}},
 }
 
 // lostScripted are found by a scenario.
@@ -28,11 +28,12 @@ var lostScripted = []mutant{
 	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
 		[][2]string{{"if b.Renew && b.Acked", "if false && b.Acked"}}},
 	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",
-		[][2]string{{"if c.distrusts(p) {", "if false {"}}},
+		[][2]string{{"c.standing(from) == mustRenew {", "false {"},
+			{"c.standing(id) == counts {", "c.standing(id) != unlisted {"}}},
 	{"a reply from a lost log confirms reads", "internal/core/heartbeat.go", [][2]string{
-		{"p != nil && conf.Counts(id, p.Incarnation) {", "p != nil {"}}},
+		{"p != nil && c.standing(id) == counts {", "p != nil {"}}},
 	{"a second group is founded while the voter with data restarts",
-		"internal/core/founding_election.go", [][2]string{
+		"internal/core/identity_founding.go", [][2]string{
 			{"if !b.Granted { // it has", "if false { // it has"},
 			{"c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())", ""}}},
 	{"a second group is founded although a voter has data",
@@ -40,5 +41,5 @@ var lostScripted = []mutant{
 			{"c.noteFoundingAnswer(from, b)",
 				""},
 			{"c.ballot.Record(voter, granted)",
-				"if granted || c.configuration().Founded() { c.ballot.Record(voter, granted) }"}}},
+				"if granted || c.founded() { c.ballot.Record(voter, granted) }"}}},
 }

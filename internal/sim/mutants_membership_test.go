@@ -5,7 +5,7 @@ import "slices"
 // memberMutants are defects of membership changes, leadership transfers and elections.
 var memberMutants = []mutant{
 	{"voters change without a joint configuration", "internal/core/change.go", [][2]string{
-		{"joint.Outgoing = slices.Clone(conf.Voters)", ""},
+		{"next.Outgoing = slices.Clone(conf.Voters)", ""},
 		{"invariant.Check(before.Joint() != next.Joint() || message.SameVoters(before, &next),",
 			"invariant.Check(true,"}}},
 	{"a configuration is appended before an entry of the term commits", "internal/core/change.go",

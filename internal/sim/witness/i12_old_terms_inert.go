@@ -21,6 +21,10 @@ func (h *History) oldTermInert(s *step) {
 	if v, ok := s.received[0].Body.(*message.RequestVoteReply); ok && v.Pre {
 		return
 	}
+	switch s.received[0].Body.(type) {
+	case *message.Located, *message.Members: // these say where a member is, in any term
+		return
+	}
 	a, b := &s.before, &s.after
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
 		a.Committed == b.Committed &&

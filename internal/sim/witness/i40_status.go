@@ -20,7 +20,7 @@ func (h *History) claims(s *step) {
 		h.Check(!p.LostLog || n.Hostile || n.Lost || n.LostBefore(), name,
 			"m%d reports that %s has lost its log", s.m.Index, p.ID)
 	}
-	h.Check(!s.after.Forgot || s.m.Hostile || s.m.Lost || s.m.LostBefore(), name,
+	h.Check(!s.after.RolledBack || s.m.Hostile || s.m.Lost || s.m.LostBefore(), name,
 		"m%d reports that it has forgotten what it had acknowledged", s.m.Index)
 	h.Check(!s.after.Removed || slices.Contains(h.absent, s.m.ID), name,
 		"m%d reports that it was removed, and never was", s.m.Index)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
@@ -24,6 +25,11 @@ import (
 // added, or its disk was replaced and its list of first peers is out of date. If it was the group's
 // only voter once, that remains so until the log names another: it has nobody to ask, and with its
 // new directory it has no vote yet.
+//
+// While such a member replays the log, its configuration names the voters of long ago, which may
+// all be gone. So until it has caught up once since its start, their silence ends its doubt after a
+// while. A member with a vote has more to lose: it believes only a peer that the operator has named
+// in a newer list of peers.
 
 const (
 	// learnerPatience is how many election timeouts must pass before a peer without a vote may end a
@@ -38,11 +44,11 @@ const (
 	maxTermStep = 1 << 24
 )
 
-// hasVote reports whether a peer is a voter as far as this member knows: by the newest
+// knownVoter reports whether a peer is a voter as far as this member knows: by the newest
 // configuration or, until that is known to be committed, by the one before it, which may come into
 // force again. After a restart the last configuration that is known to be committed may be much
 // older, and name voters that were removed since. Then it does not count.
-func (c *Core) hasVote(id raft.PeerID) bool {
+func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
 	if conf.IsVoter(id) || c.members.Index > conf.Index && c.members.IsVoter(id) {
 		return true
@@ -58,8 +64,23 @@ func (c *Core) hasVote(id raft.PeerID) bool {
 // may be behind: see askMembers.
 func (c *Core) mayCommand(id raft.PeerID) bool {
 	conf := c.configuration()
-	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.lostLog(c.o.ID)
-	return !conf.Founded() || nobodyToAsk || c.hasVote(id) || c.o.Foreign
+	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.standing(c.o.ID).suspended()
+	return !c.founded() || nobodyToAsk || c.knownVoter(id) || c.o.Foreign || c.outwaited(id)
+}
+
+// outwaited reports whether a peer is believed although no known voter has vouched for it.
+func (c *Core) outwaited(id raft.PeerID) bool {
+	if c.wasCurrent || c.doubtedAt == 0 || c.now-c.doubtedAt < c.times.doubt {
+		return false
+	}
+	given := &c.o.Peers
+	return !c.votes() ||
+		given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
+}
+
+// everVoter reports whether a configuration that this member holds has the peer as a voter.
+func (c *Core) everVoter(id raft.PeerID) bool {
+	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
 
 // askMembers asks the voters that this member knows for a newer configuration, at most once in a
@@ -69,9 +90,10 @@ func (c *Core) askMembers() {
 		return
 	}
 	c.askedAt = max(c.now, 1)
+	c.doubtedAt = cmp.Or(c.doubtedAt, c.askedAt)
 	addr := c.o.Addr
-	if p, member := c.configuration().Peer(c.o.ID); member {
-		addr = p.Addr
+	if c.isMember() {
+		addr, _ = c.Address(c.o.ID)
 	}
 	question := &message.AskMembers{Newest: c.configuration().Index, Addr: addr}
 	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
@@ -93,7 +115,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 
 func (c *Core) onMembers(from raft.PeerID, b *message.Members) {
 	switch {
-	case !c.hasVote(from):
+	case !c.knownVoter(from):
 		c.refuse(from, "it sends a configuration, but is not a voter of the group")
 	case b.Configuration.Index > max(c.configuration().Index, c.members.Index):
 		c.members = b.Configuration.Clone()
@@ -121,7 +143,7 @@ func (c *Core) authorize(m *raft.Message) bool {
 			return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
 		}
 	default:
-		if m.Term == c.term() || c.configuration().Index == 0 || c.hasVote(m.From) {
+		if m.Term == c.term() || c.configuration().Index == 0 || c.knownVoter(m.From) {
 			break
 		}
 		if !c.mayRaiseTerm(m.From) {

@@ -1,0 +1,287 @@
+package core
+
+import (
+	"errors"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// Log Matching (§5.3) holds only within one group: two groups have different entries under the same
+// terms and indexes. Names and addresses don't tell groups apart, because operators use them again.
+// So a group has an identity, which every configuration repeats:
+//
+//   - Its origin is a checksum of what its founders were given: the list of first peers and, after
+//     an import, the backup. It keeps apart members that were not meant for the same group.
+//   - Its life is a random number that the first leader draws. It keeps apart groups that were
+//     founded from the same origin, one after the other.
+//
+// A message with another identity changes nothing, and both sides report the mismatch.
+//
+// The first leader may fail before its entry is committed, and the next one draws another life. So
+// a life is tentative until it is known to be committed, and gives way like any uncommitted entry.
+// Members forget the commit index at a restart. But no leader appends a command while its life is
+// tentative, so a log with a command proves that the life is committed: whoever has data keeps it.
+//
+// identity_founding.go has the first election, and identity_authority.go what a peer of the same
+// group may ask for. docs/decisions/0015-a-group-knows-itself.md has the reasons.
+
+// The two lowest bits of a life say how it began.
+const (
+	lifeAdopted      = 1 // the group was older than lives are, and got it at an upgrade
+	lifeFounded      = 2
+	lifeFoundedAlone = 3
+	lifeBits         = 3
+)
+
+var errSuperseded = errors.New("this member has founded its group a second time")
+
+// life returns the life of this member's group; 0: it has none.
+func (c *Core) life() uint64 {
+	if c.revision() == envelope.Revision0 {
+		return 0
+	}
+	return c.configuration().Life
+}
+
+// newestConfiguration returns the newest configuration that this member holds and that has a
+// property; nil: none has.
+func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Configuration {
+	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
+		if has(k) {
+			return k
+		}
+	}
+	return nil
+}
+
+// formerLife returns the newest life in the log; 0: none. A leader of revision 0 drops the life
+// when it repeats a configuration.
+func (c *Core) formerLife() uint64 {
+	if k := c.newestConfiguration(func(k *raft.Configuration) bool { return k.Life != 0 }); k != nil {
+		return k.Life
+	}
+	return 0
+}
+
+// tentativeFrom returns the first entry of a life that may still give way to another; 0: none.
+func (c *Core) tentativeFrom() raft.Index {
+	life := c.life()
+	if life&lifeFounded == 0 {
+		return 0
+	}
+	for i := c.tail.Last().Index; ; i-- {
+		switch k := c.tail.ConfigurationAt(i); {
+		case k.Life != life:
+			return i + 1
+		case k.Index != i || i <= c.box.Commit():
+			return 0
+		}
+	}
+}
+
+// adoptLife gives a life to a group that has none, and reports whether it did. It waits until every
+// member has the configuration without one, so that none holds the life of an earlier attempt.
+func (c *Core) adoptLife() bool {
+	conf := c.configuration()
+	lags := func(p *replicator.Progress) bool { return p.Match < conf.Index }
+	if conf.Life != 0 || slices.ContainsFunc(c.peers(), lags) || !c.allUnderstand(envelope.Revision1) {
+		return false
+	}
+	next := conf.Clone()
+	if next.Life = c.formerLife(); next.Life == 0 {
+		sum := fnv.New64a() // of numbers that were drawn at random, so most attempts agree
+		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
+		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
+	}
+	c.appendConfiguration(next)
+	return true
+}
+
+// identify adds to a message who sends it. With a tentative life a member belongs to no group yet,
+// unless it asks others to join that life.
+func (c *Core) identify(m *raft.Message) {
+	conf, asks := c.configuration(), c.role == Leader
+	switch b := m.Body.(type) {
+	case *message.AppendEntries:
+		b.Origin = conf.Origin
+	case *message.Heartbeat:
+		b.Origin = conf.Origin
+	case *message.RequestVote:
+		b.Origin, asks = conf.Origin, true
+	}
+	if e := &m.Envelope; e.Understands > envelope.Revision0 {
+		e.Incarnation = c.incarnation()
+		_, e.Member = conf.Peer(m.To)
+		if e.Tentative = c.tentativeFrom() != 0; asks || !e.Tentative {
+			e.Life = conf.Life
+		}
+	}
+}
+
+// originOf returns the origin that a message names; 0: none.
+func originOf(body raft.Body) uint32 {
+	switch b := body.(type) {
+	case *message.AppendEntries:
+		return b.Origin
+	case *message.Heartbeat:
+		return b.Origin
+	case *message.RequestVote:
+		return b.Origin
+	case *message.Members:
+		return b.Configuration.Origin
+	case *message.InstallSnapshot:
+		return b.Meta.Configuration.Origin
+	}
+	return 0
+}
+
+// claimsToLead reports whether a message asks its receiver to follow.
+func claimsToLead(m *raft.Message) bool {
+	switch m.Body.(type) {
+	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
+		return true
+	}
+	return false
+}
+
+// checkIdentity reports whether a message comes from this member's group, or from one that this
+// member is free to join.
+func (c *Core) checkIdentity(m *raft.Message) bool {
+	hello, _ := m.Body.(*message.Hello)
+	switch {
+	case c.withholdsLife(m):
+		c.answerAt(m, &message.Hello{})
+	case hello != nil && hello.Mismatched:
+		c.noteMismatch(m.From)
+	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
+		c.onMismatch(m)
+	default:
+		if len(c.mismatches) > 0 && m.Envelope.Life != 0 && m.Envelope.Life == c.life() {
+			c.forgetMismatch(m.From)
+		}
+		return true
+	}
+	return false
+}
+
+// withholdsLife reports whether a leader could have named its life, but did not know that this
+// member would understand. A member that belongs to a group follows only once it is told.
+func (c *Core) withholdsLife(m *raft.Message) bool {
+	switch m.Body.(type) {
+	case *message.AppendEntries, *message.Heartbeat:
+		return m.Envelope.Revision == envelope.Revision0 && c.understands(m.From, envelope.Revision1) &&
+			(c.founded() || c.life() != 0)
+	}
+	return false
+}
+
+// onHello repeats what a follower did not take without this leader's life.
+func (c *Core) onHello(from raft.PeerID) {
+	if c.leading == nil {
+		return
+	}
+	c.releaseLeavers() // this member may have been paused
+	if p := c.peer(from); p != nil {
+		c.sendHeartbeat(p)
+		if p.State == replicator.Probe {
+			p.Retreat(p.Next)
+		}
+	}
+}
+
+func (c *Core) otherOrigin(m *raft.Message) bool {
+	theirs, own := originOf(m.Body), c.configuration().Origin
+	return theirs != 0 && own != 0 && theirs != own
+}
+
+// otherLife reports whether the sender is of another life than the one that this member is bound
+// to. If only one of them has a life, they are of one group in the middle of an upgrade, unless
+// that life was founded without the other one.
+func (c *Core) otherLife(m *raft.Message) bool {
+	theirs, own := m.Envelope.Life, c.life()
+	switch {
+	case theirs == own:
+		return false
+	case own == 0:
+		return theirs&lifeFounded != 0 && theirs != c.formerLife() && originOf(m.Body) != 0 &&
+			c.isMember() && c.standing(c.o.ID) != unlisted &&
+			!c.configuration().Counts(m.From, m.Envelope.Incarnation)
+	case theirs == 0:
+		return c.loneFounder() && claimsToLead(m) && originOf(m.Body) != 0 && !c.everVoter(m.From)
+	}
+	return c.tentativeFrom() == 0
+}
+
+// dropTentativeLife removes a life that the leader of the term does not have. Its entries may have
+// the very terms and indexes of the leader's.
+func (c *Core) dropTentativeLife(m *raft.Message) {
+	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
+		return
+	}
+	if from := c.tentativeFrom(); from != 0 {
+		c.becomeFollower(c.term(), "", nil)
+		c.dropPromises()
+		c.verified = c.box.Commit()
+		c.tail.Truncate(from)
+	}
+}
+
+// onMismatch tells a peer of another group so.
+func (c *Core) onMismatch(m *raft.Message) {
+	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
+		// With others like it, it would found a second group, unless somebody objects.
+		c.noteRefusedCandidate(m.From)
+		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
+		if b.Last == firstPeersOnly && c.leader != "" {
+			return // its disk was replaced, and its list has today's peers: it will follow the leader
+		}
+	}
+	if m.Envelope.Tentative && !c.otherOrigin(m) {
+		return // its attempt to found the group has failed, and it will follow the leader
+	}
+	c.noteMismatch(m.From)
+	if originOf(m.Body) != 0 && c.understands(m.From, envelope.Revision1) {
+		c.answerAt(m, &message.Hello{Mismatched: true})
+	}
+	if c.meetsOldGroup(m) {
+		// Without its vote it leads no more, also after a restart. Its log stays as it is.
+		c.becomeFollower(c.term(), "", errSuperseded)
+		c.renewIncarnation()
+	}
+}
+
+// mismatch is a peer of another group of the same name.
+type mismatch struct {
+	id      raft.PeerID
+	heardAt time.Duration
+}
+
+// maxMismatches bounds the mismatches that are remembered.
+const maxMismatches = 16
+
+func (c *Core) noteMismatch(id raft.PeerID) {
+	c.forgetMismatch(id)
+	newest := c.mismatches[max(len(c.mismatches)+1-maxMismatches, 0):]
+	c.mismatches = append(newest, mismatch{id, c.now})
+}
+
+func (c *Core) forgetMismatch(id raft.PeerID) {
+	c.mismatches = slices.DeleteFunc(c.mismatches, func(m mismatch) bool { return m.id == id })
+}
+
+// mismatchedPeers returns the peers of other groups that were heard lately, sorted.
+func (c *Core) mismatchedPeers() (list []raft.PeerID) {
+	for _, m := range c.mismatches {
+		if c.now-m.heardAt < c.times.mismatch {
+			list = append(list, m.id)
+		}
+	}
+	slices.Sort(list)
+	return list
+}

@@ -1,0 +1,214 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// founding is about the very first election of a group. All voters should agree to it: one that is
+// silent may have the log of an earlier life of the group, and be about to say so. A majority is
+// enough after a while, but not once a voter has refused. Then that voter, or another directory in
+// its place, must agree: it may only be restarting.
+type founding struct {
+	majorityAt time.Duration // when a majority may elect the leader
+	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
+}
+
+// foundingPatience is how many election timeouts the first election waits for every voter once a
+// majority agrees.
+const foundingPatience = 4
+
+func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
+
+// consentDue returns when a majority may elect the first leader if it agrees from now on.
+func (c *Core) consentDue() time.Duration { return c.now + foundingPatience*c.o.ElectionTimeout }
+
+// silenceConsents reports whether a majority may elect the first leader without the silent voters.
+func (c *Core) silenceConsents() bool {
+	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
+}
+
+// won reports whether the votes of the current round suffice. In a group's first election, a round
+// of pre-votes without an answer of every voter does not: endFoundingRound decides when that round
+// is over.
+func (c *Core) won() bool {
+	conf := c.configuration()
+	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
+		c.role != PreCandidate && c.silenceConsents())
+}
+
+// endFoundingRound ends a round of pre-votes of the first election, and reports whether it was won
+// without the silent voters.
+func (c *Core) endFoundingRound() bool {
+	if c.role != PreCandidate || c.founded() {
+		return false
+	}
+	if !c.ballot.Won(c.configuration()) { // the other voters get their time once a majority agrees
+		c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())
+		return false
+	}
+	return c.silenceConsents()
+}
+
+// noteFoundingAnswer remembers who objects to the first election.
+func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply) {
+	if c.role == PreCandidate && b.Pre && b.Asked == c.term()+1 && !c.founded() {
+		f := &c.founding
+		f.objectors = slices.DeleteFunc(f.objectors, func(id raft.PeerID) bool { return id == from })
+		if !b.Granted { // it has a longer log than a new group has, or hears a leader
+			f.objectors = append(f.objectors, from)
+		}
+	}
+}
+
+// loneFounderWait returns how long the only voter waits after its start. If it is to found the
+// group, it may have done so before, and then lost its disk. The group may have more members by
+// now, and their leader gets the time to say so.
+func (c *Core) loneFounderWait() time.Duration {
+	if c.founded() {
+		return 0
+	}
+	return min(c.o.ElectionTimeout, time.Second)
+}
+
+// foundedElsewhere reports whether a leader has sent this member a first configuration in which it
+// is the only voter. A member that begins a group alone votes for nobody else. So the group exists,
+// this member's disk was replaced, and later entries of the log name other members.
+func (c *Core) foundedElsewhere() bool {
+	hard := c.tail.HardState()
+	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
+}
+
+// missingConsents returns the voters that have not agreed to the group's first election in the last
+// complete round of pre-votes.
+func (c *Core) missingConsents() (list []raft.PeerID) {
+	conf := c.configuration()
+	if conf.Founded() || c.role != PreCandidate {
+		return nil
+	}
+	if _, asked := c.previousBallot.Answer(c.o.ID); !asked {
+		return nil
+	}
+	for _, p := range conf.Voters {
+		if _, granted := c.previousBallot.Answer(p.ID); !granted {
+			list = append(list, p.ID)
+		}
+	}
+	return list
+}
+
+// founded reports whether the configuration in force has had a leader. One that was given to the
+// member, as first peers, by an import or by a reset, has not.
+func (c *Core) founded() bool { return c.configuration().Founded() }
+
+// firstPeersOnly is the end of a log that has nothing but the list of first peers.
+var firstPeersOnly = raft.LogID{Index: 1}
+
+// dropFirstPeers removes the list of first peers with which this member was started, if it has
+// nothing else and a leader writes to it. Then the group exists already, with other members than it
+// began with, and this member's disk was replaced. The leader sends it the log.
+func (c *Core) dropFirstPeers(m *raft.Message) bool {
+	if c.founded() || c.tail.Last() != firstPeersOnly || !claimsToLead(m) || c.box.Commit() > 0 {
+		return false
+	}
+	if m.Term >= c.term() { // else the leader is told the later term
+		c.dropPromises()
+		c.verified = 0
+		c.tail.Truncate(1)
+	}
+	return true
+}
+
+// openingConfiguration returns the first entry of this leader's term. The first leader adds whose
+// votes count from now on: those of the voters that agreed to its election, although some of the
+// votes themselves may still be on their way. The others are added later. If there was no group
+// before, and these voters understand lives, it draws one.
+func (c *Core) openingConfiguration() raft.Configuration {
+	first := c.configuration().Clone()
+	first.Life = c.life()
+	if c.founded() {
+		return first
+	}
+	message.SetIncarnations(&first, func(id raft.PeerID) uint64 {
+		n, _ := c.ballot.Answer(id)
+		if n == 0 {
+			n, _ = c.previousBallot.Answer(id) // the pre-vote
+		}
+		return n
+	})
+	older := func(v raft.Incarnation) bool {
+		return (v.ID == c.o.ID || c.speaker(v.ID) != nil) && !c.understands(v.ID, envelope.Revision1)
+	}
+	if first.Life == 0 && !slices.ContainsFunc(first.Incarnations, older) &&
+		c.newestConfiguration((*raft.Configuration).Founded) == nil {
+		if first.Life = c.rand.Uint64()&^lifeBits | lifeFounded; len(first.Voters) == 1 {
+			first.Life |= lifeFoundedAlone
+		}
+	}
+	return first
+}
+
+// holdsCommands reports whether this member leads, and must not append commands yet: see
+// identity.go.
+func (c *Core) holdsCommands() bool { return c.role == Leader && c.tentativeFrom() != 0 }
+
+// hold keeps proposals until the group's life is committed, and reports whether it had to.
+func (c *Core) hold(ps []Proposal) bool {
+	h := &c.held
+	if len(h.proposals) == 0 && !c.holdsCommands() {
+		return false
+	}
+	for _, p := range ps {
+		bytes := int64(raft.FrameHead + len(p.Data))
+		switch {
+		case len(p.Data) > c.o.MaxCommandBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
+		case h.bytes+bytes > c.o.MaxPendingBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
+		default:
+			p.Data = slices.Clone(p.Data)
+			h.proposals, h.bytes = append(h.proposals, p), h.bytes+bytes
+		}
+	}
+	return true
+}
+
+// held is what waits for the group's life to be committed.
+type held struct {
+	proposals []Proposal
+	bytes     int64
+}
+
+// releaseHeld proposes what was held, once the life is committed or another member leads.
+func (c *Core) releaseHeld() {
+	if ps := c.held.proposals; len(ps) > 0 && !c.holdsCommands() {
+		c.held = held{}
+		c.Propose(c.now, ps)
+	}
+}
+
+// loneFounder reports whether this member has founded its group alone, and is still its only voter.
+// Nobody could object to that, so it may have been a mistake.
+func (c *Core) loneFounder() bool {
+	conf := c.configuration()
+	return c.life()&lifeBits == lifeFoundedAlone && len(conf.Voters) == 1 && !conf.Joint() &&
+		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
+}
+
+// meetsOldGroup reports whether a message of another group shows that this member should not have
+// founded its own: that group counts it as a member, and has a leader or the same origin. A leader
+// of revision 0 does not say whom it counts.
+func (c *Core) meetsOldGroup(m *raft.Message) bool {
+	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
+		return false
+	}
+	sameOrigin := originOf(m.Body) == c.configuration().Origin
+	return m.Envelope.Member && (sameOrigin || claimsToLead(m)) || sameOrigin && claimsToLead(m)
+}
+
+// superseded reports whether this member has met its old group, and has given up its own.
+func (c *Core) superseded() bool { return c.loneFounder() && !c.votes() }

@@ -1,0 +1,37 @@
+package node
+
+// BootstrapMode says whether a member without data may found a group from [Options].Peers.
+//
+// An empty directory does not show whether the group is new, or a volume is missing. If a majority
+// starts empty while the others are down, or a member that began alone does, they found a second
+// group. It never mixes with the first one, but clients may write to it. So in production, pass
+// [BootstrapIfEmpty] only for the group's very first start, and [BootstrapNever] from then on.
+type BootstrapMode uint8
+
+// The modes. None affects a member that has a log, or was made by [Import].
+const (
+	// BootstrapDefault is [BootstrapIfEmpty] for [Start].
+	BootstrapDefault BootstrapMode = iota
+	// BootstrapIfEmpty founds the group if the member has no log, and is one of Options.Peers or
+	// Options.Learners. It is enough that one voter has this mode.
+	BootstrapIfEmpty
+	// BootstrapNever lets a member without a log wait for a leader. Options.Peers only says whom to
+	// expect, and where.
+	BootstrapNever
+)
+
+// bootstraps reports whether this member founds the group if it has no log.
+func (o *Options) bootstraps() bool { return o.Bootstrap != BootstrapNever && o.founds() }
+
+// reportEmptyStart logs why a member without a log does not found the group of Options.Peers.
+func (n *Node) reportEmptyStart() {
+	switch o := &n.opts; {
+	case o.Bootstrap == BootstrapNever:
+		n.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
+			"if it should have data, check its volume; if the group is new, start it once with " +
+			"Options.Bootstrap set to BootstrapIfEmpty")
+	case len(o.Peers) > 0 && !o.founds():
+		n.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
+			"to the group; if it is one of the first members, correct its ID")
+	}
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reportIdentity logs what is new about peers of other groups, and about members at other addresses
+// than the listed ones.
+func (l *loop) reportIdentity(c *core.Status) {
+	log, logged := l.node.log, &l.logged
+	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }
+	if slices.ContainsFunc(c.MismatchedPeers, isNew) {
+		log.Error("raft: these members belong to another group of the same name, and are ignored: one "+
+			"side was founded again, imported from a backup, or started with other Options.Peers or "+
+			"Options.Learners. Both sides keep their data. Decide which data is right; stop the members "+
+			"of the other side, move their directories away, and start them empty with BootstrapNever",
+			"members", c.MismatchedPeers)
+	}
+	logged.mismatched = c.MismatchedPeers
+	if c.Superseded && !logged.superseded {
+		log.Error("raft: " + whySuperseded)
+	}
+	logged.superseded = c.Superseded
+	if len(c.Relocated) > 0 && c.Role == core.Leader && !slices.Equal(c.Relocated, logged.relocated) {
+		logged.relocated = c.Relocated
+		var list []string
+		for _, p := range c.Relocated {
+			list = append(list, string(p.ID)+"="+p.Addr)
+		}
+		log.Warn("raft: members answer at the addresses in Options.Peers, not at those in the group's "+
+			"configuration; store the new ones with SetAddr or raftctl move",
+			"members", strings.Join(list, " "))
+	}
+}
+
+const whySuperseded = "this member has founded a second group, and has stopped serving " +
+	"because the first one still exists. What it has acknowledged since is only in its own " +
+	"directory. Stop it, move that away, and start it empty with BootstrapNever. To keep its " +
+	"data instead, stop the other group for good, and see ResetPeers"
