@@ -99,6 +99,9 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 	if err := message.ValidateEdits(r.Edits); err != nil {
 		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
 	}
+	if err := n.checkNewPeers(message.Addressed(r.Edits)); err != nil {
+		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
+	}
 	reply, err := n.ask(ctx, "change peers", r)
 	return reply.Configuration, err
 }

@@ -115,7 +115,7 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	}
 	if err != nil {
 		err = fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
-	} else if !o.force {
+	} else if err = n.checkNewPeers(voters); err == nil && !o.force {
 		err = n.checkNoLeader(ctx)
 	}
 	if err != nil {

@@ -27,26 +27,6 @@ type Peer struct {
 	Priority int
 }
 
-// ParsePeers reads a list such as "n1=10.0.0.1:7000,n2=10.0.0.2:7000", for instance from a flag or
-// an environment variable. The error lists every problem. An empty list has no peers.
-func ParsePeers(list string) ([]Peer, error) {
-	if strings.TrimSpace(list) == "" {
-		return nil, nil
-	}
-	var peers []Peer
-	for text := range strings.SplitSeq(list, ",") {
-		id, addr, ok := strings.Cut(strings.TrimSpace(text), "=")
-		if !ok {
-			return nil, fmt.Errorf("raft: %q is not id=host:port", text)
-		}
-		peers = append(peers, Peer{ID: PeerID(id), Addr: addr})
-	}
-	if errs := validPeers("peer", peers); len(errs) > 0 {
-		return nil, errors.Join(errs...)
-	}
-	return peers, nil
-}
-
 // Configuration lists the members of a group (§6). It corresponds to
 // com.alipay.sofa.jraft.conf.ConfigurationEntry.
 type Configuration struct {

@@ -130,7 +130,7 @@ func TestParsePeers(t *testing.T) {
 	require.Empty(t, none)
 	for list, problem := range map[string]string{
 		"n1":                    `"n1" is not id=host:port`,
-		"n1=a:1,":               `"" is not id=host:port`,
+		"n1=a:1,,":              `"" is not id=host:port`,
 		"n1=a":                  `peer n1 has address "a", need host:port`,
 		"=a:1":                  "peer 0: ",
 		"n1=a:1,n1=b:1":         "peer n1 is listed twice",

@@ -12,7 +12,9 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -50,6 +52,9 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configurati
 	next = raft.Configuration{Voters: voters, Origin: before.Origin, Life: before.Life}
 	if err := next.Validate(); err != nil {
 		return next, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
+	}
+	if err := message.CheckNewPeers(&before, voters, address.Check); err != nil {
+		return next, err
 	}
 	if p, _ := next.Peer(id); p.ID == "" || p.Priority == raft.NeverLeader {
 		return next, fmt.Errorf("%w: %s, the owner of %s, must be a voter that may lead",

@@ -11,29 +11,34 @@ import (
 // mayImport is the import table: the packages of this module that each package may import. A new
 // package needs an entry here, and one in docs/ARCHITECTURE.md.
 var mayImport = map[string][]string{
-	"raft":                    nil,
-	"internal/envelope":       nil,
-	"internal/vfs":            nil,
-	"internal/invariant":      nil,
-	"internal/logs":           nil, // the logger of who sets none
-	"internal/netproxy":       nil,
-	"internal/tidy":           nil,
-	"internal/message":        {"raft"},
-	"internal/apply":          {"raft", "fsm"},
-	"ballotbox":               {"raft"},
-	"replicator":              {"raft"},
-	"fsm":                     {"raft"},
-	"transport":               {"raft"},
-	"transport/transporttest": {"raft", "transport"},
-	"logmanager":              {"raft", "internal/vfs", "internal/invariant"},
-	"logmanager/boltlog":      {"raft", "logmanager", "internal/vfs"},
-	"internal/format":         {"raft"},
-	"snapshot":                {"raft", "internal/vfs", "internal/invariant"},
-	"internal/enumerate":      {"raft", "internal/vfs", "logmanager", "snapshot"},
+	"raft":                     {"internal/address"},
+	"internal/address":         nil,
+	"internal/certs":           nil,
+	"internal/certs/certstest": nil,
+	"internal/backupfile":      {"raft", "snapshot"},
+	"internal/envelope":        nil,
+	"internal/vfs":             nil,
+	"internal/invariant":       nil,
+	"internal/logs":            nil, // the logger of who sets none
+	"internal/netproxy":        nil,
+	"internal/tidy":            nil,
+	"internal/message":         {"internal/address", "raft"},
+	"internal/apply":           {"raft", "fsm"},
+	"ballotbox":                {"raft"},
+	"replicator":               {"raft"},
+	"fsm":                      {"raft"},
+	"transport":                {"raft"},
+	"transport/transporttest":  {"raft", "transport"},
+	"logmanager":               {"raft", "internal/vfs", "internal/invariant"},
+	"logmanager/boltlog":       {"raft", "logmanager", "internal/vfs"},
+	"internal/format":          {"raft"},
+	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
+	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},
 	"internal/core": {
 		"raft", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport": {
+		"internal/address", "internal/certs",
 		"raft", "transport", "internal/logs",
 		"node", "fsm", "internal/netproxy", // only in tests
 	},
@@ -42,18 +47,20 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
 	},
 	"internal/datadir": {
+		"internal/address",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
 	"internal/snapshotter": {
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
 	"node": {
+		"internal/address",
 		"raft", "internal/core",
 		"internal/apply", "internal/datadir", "internal/member", "internal/snapshotter",
 		"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "transport", "internal/logs",
 	},
 	// fsm, rafttest and transport: only in tests
-	"admin":            {"raft", "node", "fsm", "rafttest", "transport"},
+	"admin":            {"internal/backupfile", "raft", "node", "fsm", "rafttest", "transport"},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {
@@ -80,6 +87,7 @@ var mayImport = map[string][]string{
 
 // testsMayImport is what a test of any package may import in addition.
 var testsMayImport = []string{
+	"internal/certs/certstest",
 	"raft", "internal/vfs", "internal/invariant", "transport/transporttest",
 }
 

@@ -1,0 +1,102 @@
+// Package address reads and checks the addresses of members as people type them. Its checks are for
+// new input only: a stored configuration has to load, whatever its addresses are.
+package address
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+var (
+	variable = regexp.MustCompile(`\$|\{\{|%[A-Za-z_]{3,}%`)
+	stray    = regexp.MustCompile("^=|[ \"'`“”‘’;,#<>]")
+	hostName = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?$`)
+)
+
+// CheckText refuses characters that can't be seen. That is all one can ask of an address for a
+// custom dialer.
+func CheckText(addr string) error {
+	for _, r := range addr {
+		if !unicode.IsPrint(r) || r == utf8.RuneError {
+			return fmt.Errorf("it contains the unprintable character %U", r)
+		}
+	}
+	return nil
+}
+
+// Check refuses typing mistakes in an address whose dialer is not known. Forms that only a custom
+// dialer understands pass, such as unix:/run/raft.sock or pipe:n1.
+func Check(addr string) error {
+	if err := CheckText(addr); err != nil {
+		return err
+	}
+	if variable.MatchString(addr) {
+		return errors.New("it contains a variable that was not expanded")
+	}
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || host == "" || port == "" {
+		return errors.New("need host:port")
+	}
+	if strings.HasPrefix(addr, "http://") || strings.HasPrefix(addr, "https://") {
+		return errors.New("need host:port, not a URL")
+	}
+	for _, part := range []string{host, port} {
+		isPath := part[0] == '/' // file names may contain anything
+		if s := stray.FindString(part); s != "" && !isPath {
+			return fmt.Errorf("it contains %q", s)
+		}
+	}
+	if strings.ContainsAny(port[:1], "-0123456789") {
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return badPort(port)
+		}
+	}
+	return nil
+}
+
+// CheckTyped is [Check] for an address from a flag, where port 0 of a host is a mistake as well.
+// In code it is a common placeholder, for transports that have no ports.
+func CheckTyped(addr string) error {
+	if err := Check(addr); err != nil {
+		return err
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	if strings.Trim(port, "0") == "" && CheckHost(host) == nil {
+		return badPort(port)
+	}
+	return nil
+}
+
+// CheckTCP refuses an address that [net.Dial] can never connect to. It looks up no host.
+func CheckTCP(addr string) error {
+	if err := CheckTyped(addr); err != nil {
+		return err
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	if _, err := net.LookupPort("tcp", port); err != nil {
+		return badPort(port)
+	}
+	return CheckHost(host)
+}
+
+// CheckHost refuses what is neither a host name nor an IP address.
+func CheckHost(host string) error {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return nil
+	}
+	if !hostName.MatchString(host) || strings.Trim(host, ".0123456789") == "" {
+		return fmt.Errorf("%q is neither a host name nor an IP address", host)
+	}
+	return nil
+}
+
+func badPort(port string) error {
+	return fmt.Errorf("the port is %q, need a number from 1 to 65535", port)
+}

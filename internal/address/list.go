@@ -1,0 +1,32 @@
+package address
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Named is one item of a list: id=address.
+type Named struct{ ID, Addr string }
+
+// Split reads items that commas or line breaks separate. It ignores spaces around ids and
+// addresses, a byte order mark, empty lines, and a comma at the end of a line. An empty item
+// elsewhere is an error: it is what an unset variable leaves of a member.
+func Split(list string) (all []Named, err error) {
+	isBreak := func(r rune) bool { return r == '\n' || r == '\r' }
+	for line := range strings.FieldsFuncSeq(strings.TrimPrefix(list, "\ufeff"), isBreak) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		for item := range strings.SplitSeq(strings.TrimSuffix(line, ","), ",") {
+			id, addr, ok := strings.Cut(item, "=")
+			if !ok {
+				return nil, fmt.Errorf("%q is not id=host:port", item)
+			}
+			if strings.Contains(addr, "=") && strings.Count(addr, ":") > 1 {
+				return nil, fmt.Errorf("%q is not id=host:port: separate peers with commas", item)
+			}
+			all = append(all, Named{strings.TrimSpace(id), strings.TrimSpace(addr)})
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,58 @@
+package message
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// SplitPeers reads the values of a repeated parameter, each a list of one or more id=address.
+// Unlike [raft.ParsePeers] it leaves the addresses to [CheckNewPeers], where more is known.
+func SplitPeers(lists []string) (all []raft.Peer, err error) {
+	for _, list := range lists {
+		items, err := address.Split(list)
+		if err != nil {
+			return nil, err
+		}
+		if len(items) == 0 {
+			return nil, fmt.Errorf("%q is not id=host:port", list)
+		}
+		for _, item := range items {
+			all = append(all, raft.Peer{ID: raft.PeerID(item.ID), Addr: item.Addr})
+		}
+	}
+	return all, nil
+}
+
+// CheckNewPeers refuses peers that are about to be stored, if check refuses an address or two share
+// one. An address that its peer has in the stored configuration passes, so that an old mistake
+// blocks no repair. The error wraps [raft.ErrBadConfiguration].
+func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(string) error) error {
+	errs := []error{checkAddrs(&raft.Configuration{Voters: peers})}
+	for _, p := range peers {
+		if old, member := stored.Peer(p.ID); member && old.Addr == p.Addr {
+			continue
+		}
+		if err := check(p.Addr); err != nil {
+			errs = append(errs, fmt.Errorf("%s has address %q: %w", p.ID, p.Addr, err))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
+	}
+	return nil
+}
+
+// Addressed returns the peers to which the edits give an address.
+func Addressed(edits []Edit) (all []raft.Peer) {
+	for _, e := range edits {
+		switch e.Kind {
+		case EditAdd, EditAddLearner, EditAddr, EditReplace:
+			all = slices.Concat(all, e.Peers, e.Learners)
+		}
+	}
+	return all
+}

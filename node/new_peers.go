@@ -1,0 +1,38 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// checkAddr asks the transport whether it can dial an address. If the transport does not say, only
+// evident mistakes are refused.
+func (o *Options) checkAddr(addr string) error {
+	if t, ok := o.Transport.(interface{ CheckAddr(string) error }); ok {
+		return t.CheckAddr(addr)
+	}
+	return address.Check(addr)
+}
+
+// checkFirstPeers refuses to found a group with addresses that can't work. It is not a part of
+// [Options.Validate], because a member with data ignores Options.Peers, and has to start.
+func (o *Options) checkFirstPeers() error {
+	peers := slices.Concat(o.Peers, o.Learners)
+	if len(peers) == 1 && address.Check(peers[0].Addr) == nil {
+		return nil // nobody dials the only member, so a placeholder such as localhost:0 works
+	}
+	if err := message.CheckNewPeers(&raft.Configuration{}, peers, o.checkAddr); err != nil {
+		return fmt.Errorf("raft: Options.Peers: %w", err)
+	}
+	return nil
+}
+
+// checkNewPeers refuses to give members addresses that can't work.
+func (n *Node) checkNewPeers(peers []raft.Peer) error {
+	stored := n.Status().Configuration
+	return message.CheckNewPeers(&stored, peers, n.opts.checkAddr)
+}
