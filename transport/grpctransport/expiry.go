@@ -2,7 +2,10 @@ package grpctransport
 
 import (
 	"crypto/x509"
+	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/certs"
 )
 
 // CertificateExpires implements [transport.Diagnoser]. It knows the certificates that stand in the
@@ -14,23 +17,20 @@ func (t *Transport) CertificateExpires() time.Time {
 	return time.Time{}
 }
 
-// watchCertificate logs when the certificate of this process is about to expire, and when it has.
-// Nothing else shows it in time: all goes well until the last moment.
+// watchCertificate logs when the certificate of this process, or an authority in its chain, is
+// about to expire, and when it has. Nothing else shows it in time: all goes well until the last
+// moment.
 func (t *Transport) watchCertificate() {
 	for told := ""; ; {
 		problem, expires := "", int64(0)
-		if c := ownCertificate(t.o.tls); c != nil {
-			switch left := time.Until(c.NotAfter); {
-			case left <= 0:
-				problem = "the certificate of this process has expired, so peers refuse it: renew it"
-			case left <= c.NotAfter.Sub(c.NotBefore)/4:
-				problem = "the certificate of this process expires soon: renew it"
-			}
-			if problem != "" {
-				expires = c.NotAfter.Unix()
+		if chain, roots := ownChain(t.o.tls); chain != nil {
+			limit := chain.Limit(roots, time.Now())
+			if problem = expiryProblem(chain[0], limit); problem != "" {
+				expires = limit.NotAfter.Unix()
 			}
 			if problem != told && problem != "" {
-				t.o.logger.Warn("grpctransport: "+problem, "expires", c.NotAfter)
+				t.o.logger.Warn("grpctransport: "+problem, "expires", limit.NotAfter,
+					"subject", limit.Subject.String())
 			}
 		}
 		told = problem
@@ -43,19 +43,31 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// ownCertificate returns the certificate that peers see; nil: it is not known.
-func ownCertificate(source tlsSource) *x509.Certificate {
+// expiryProblem is empty while the certificate that limits the chain has a quarter of its time left.
+func expiryProblem(own, limit *x509.Certificate) string {
+	which := "the certificate of this process"
+	if !limit.Equal(own) {
+		which = "an authority of " + which
+	}
+	switch left := time.Until(limit.NotAfter); {
+	case left <= 0:
+		return which + " has expired, so peers refuse it: renew it"
+	case left <= limit.NotAfter.Sub(limit.NotBefore)/4:
+		return which + " expires soon: renew it"
+	}
+	return ""
+}
+
+// ownChain returns the certificates that peers see, or nil if they are not known, and the
+// authorities that this process trusts.
+func ownChain(source tlsSource) (certs.Chain, *x509.CertPool) {
 	config, err := source.client()
 	if err != nil || len(config.Certificates) == 0 {
-		return nil
+		return nil, nil
 	}
-	own := &config.Certificates[0]
-	if own.Leaf != nil || len(own.Certificate) == 0 {
-		return own.Leaf
-	}
-	leaf, err := x509.ParseCertificate(own.Certificate[0])
+	chain, err := x509.ParseCertificates(slices.Concat(config.Certificates[0].Certificate...))
 	if err != nil {
-		return nil
+		return nil, nil
 	}
-	return leaf
+	return chain, config.RootCAs
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	grpcpeer "google.golang.org/grpc/peer"
 
+	"github.com/jraft-go/jraft/internal/certs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -57,11 +58,7 @@ func (o *options) identify(ctx context.Context, cluster string) (identity, error
 	if left := i.remaining(); left <= 0 {
 		return identity{}, fmt.Errorf("%w: it expired %v ago", errIdentity, -left.Round(time.Second))
 	}
-	name := o.names
-	if name == nil {
-		name = func(s tls.ConnectionState) ([]raft.PeerID, error) { return uriNames(&s, cluster) }
-	}
-	ids, err := callNames(name, info.State)
+	ids, err := o.namedIn(info.State, cluster)
 	if err != nil {
 		return identity{}, fmt.Errorf("%w: %w", errIdentity, err)
 	}
@@ -75,6 +72,14 @@ func (o *options) identify(ctx context.Context, cluster string) (identity, error
 		return identity{}, fmt.Errorf("%w: it names no member", errIdentity)
 	}
 	return i, nil
+}
+
+// namedIn returns the members of the cluster that the certificate of a connection is for.
+func (o *options) namedIn(s tls.ConnectionState, cluster string) ([]raft.PeerID, error) {
+	if o.names == nil {
+		return uriNames(&s, cluster)
+	}
+	return callNames(o.names, s)
 }
 
 // callNames calls the application's function. It gets certificates of anybody who connects, and
@@ -108,22 +113,11 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 }
 
 // expiry returns when the certificate is no longer valid: when the last of its chains expires.
-func expiry(s *tls.ConnectionState) (last time.Time) {
+func expiry(s *tls.ConnectionState) time.Time {
 	if len(s.VerifiedChains) == 0 {
 		return s.PeerCertificates[0].NotAfter
 	}
-	for _, chain := range s.VerifiedChains {
-		first := chain[0].NotAfter
-		for _, c := range chain {
-			if c.NotAfter.Before(first) {
-				first = c.NotAfter
-			}
-		}
-		if first.After(last) {
-			last = first
-		}
-	}
-	return last
+	return certs.Limit(s.VerifiedChains).NotAfter
 }
 
 // setExpiry adds how long the dialing side's certificate is valid.
