@@ -1,0 +1,105 @@
+// Package backupfile reads a backup as an operator hands it over: perhaps compressed, perhaps the
+// wrong file.
+package backupfile
+
+import (
+	"compress/flate"
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// Backup is a backup with a sound head. It reads from the first byte, uncompressed.
+type Backup struct {
+	io.Reader
+	Cluster string
+	Group   raft.GroupID
+}
+
+const gzipMagic = "\x1f\x8b"
+
+// lookalikes are files that are mistaken for backups.
+var lookalikes = []struct {
+	offset      int
+	magic, what string
+}{
+	{0, gzipMagic, "compressed twice: unpack it with gunzip"},
+	{0, "\x28\xb5\x2f\xfd", "compressed with zstd: unpack it"},
+	{0, "\xfd7zXZ", "compressed with xz: unpack it"},
+	{0, "BZh", "compressed with bzip2: unpack it"},
+	{0, "PK\x03\x04", "a zip archive: unpack it"},
+	{257, "ustar", "a tar archive: unpack it"},
+	{0, "<", "a web page"},
+	{0, "{", "JSON, perhaps the error of a request for a backup"},
+}
+
+// Open reads and checks the head of a backup, which may be compressed with gzip.
+func Open(r io.Reader) (*Backup, error) {
+	buffered := bufio.NewReader(r)
+	magic, err := buffered.Peek(len(gzipMagic))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if string(magic) == gzipMagic {
+		z, err := gzip.NewReader(buffered)
+		if err != nil {
+			return nil, damaged(err)
+		}
+		buffered = bufio.NewReader(unzipped{z})
+		if _, err := buffered.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+	}
+	var head bytes.Buffer
+	cluster, group, err := snapshot.OwnerOfExport(io.TeeReader(buffered, &head))
+	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrFormat) {
+		_, _ = io.CopyN(&head, buffered, int64(buffered.Buffered())) // does not wait for more
+		if what := describe(head.Bytes()); what != "" {
+			err = fmt.Errorf("%w: this is not a backup, it is %s", raft.ErrCorrupt, what)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Backup{io.MultiReader(&head, buffered), cluster, group}, nil
+}
+
+func describe(head []byte) string {
+	if len(head) == 0 {
+		return "empty"
+	}
+	if len(head) > 12 && bytes.HasPrefix(head, []byte("JRAFT")) && !bytes.Contains(head, []byte{0}) {
+		return "one that was handled as text, and has lost its zero bytes"
+	}
+	for _, l := range lookalikes {
+		if len(head) > l.offset && bytes.HasPrefix(head[l.offset:], []byte(l.magic)) {
+			return l.what
+		}
+	}
+	return ""
+}
+
+// unzipped reports damage of the compressed form as damage of the backup.
+type unzipped struct{ z *gzip.Reader }
+
+// Read implements io.Reader.
+func (u unzipped) Read(p []byte) (int, error) {
+	n, err := u.z.Read(p)
+	return n, damaged(err)
+}
+
+// damaged marks the errors of gzip itself, and leaves those of its source as they are.
+func damaged(err error) error {
+	_, corrupt := errors.AsType[flate.CorruptInputError](err)
+	if corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) ||
+		errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%w: the gzip stream is damaged: %w", raft.ErrCorrupt, err)
+	}
+	return err
+}
