@@ -31,7 +31,8 @@ type Option func(*handler)
 // data.
 //
 // Without this option only GET and HEAD are allowed: whoever reaches the port could otherwise
-// remove members, or take the data.
+// remove members, or take the data. If f asks for no secret, for instance because only trusted
+// machines reach the port, add [WithHosts] against DNS rebinding.
 func WithAuthorize(f func(*http.Request) error) Option {
 	return func(h *handler) { h.authorize = f }
 }
@@ -59,7 +60,8 @@ func WithReady(f func() error) Option {
 //	POST /snapshot  takes a snapshot
 //	POST /backup    the response is a backup with everything that was acknowledged before. With
 //	                stale=true it has what this member has applied, and needs no leader
-//	POST /restore   replaces the state of the whole group with the backup in the body
+//	POST /restore   replaces the state of the whole group with the backup in the body, which
+//	                may be compressed with gzip
 //
 // Parameters may stand in the URL or, except for /restore, in a form. A POST returns when the
 // change is complete. It takes an hour at most, or as long as timeout=30s says, whatever the time
@@ -103,7 +105,8 @@ func Handler(n *node.Node, opts ...Option) http.Handler {
 type handler struct {
 	node      *node.Node
 	authorize func(*http.Request) error
-	ready     func() error // nil: nothing else must be ready
+	hosts     map[string]bool // nil: any
+	ready     func() error    // nil: nothing else must be ready
 }
 
 func readOnly(r *http.Request) error {
@@ -115,7 +118,7 @@ func readOnly(r *http.Request) error {
 
 func (h *handler) get(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := h.authorize(r); err != nil {
+		if err := h.admit(r); err != nil {
 			fail(w, forbidden(err))
 			return
 		}
@@ -133,7 +136,7 @@ type operation struct {
 
 func (h *handler) post(o *operation) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := h.authorize(r); err != nil {
+		if err := h.admit(r); err != nil {
 			fail(w, forbidden(err))
 			return
 		}
