@@ -43,7 +43,7 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// expiryProblem is empty while the certificate that limits the chain has a quarter of its time left.
+// expiryProblem is empty while the first certificate to expire has a quarter of its time left.
 func expiryProblem(own, limit *x509.Certificate) string {
 	which := "the certificate of this process"
 	if !limit.Equal(own) {

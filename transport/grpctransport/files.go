@@ -3,25 +3,37 @@ package grpctransport
 import (
 	"bytes"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"log/slog"
-	"os"
+	"maps"
+	"net"
+	"slices"
 	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/certs"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
-// WithTLSFiles is [WithTLS] with PEM files: the certificate of this process, its key, and the
-// authorities that sign the certificates of all members. To renew them, replace the files: each new
-// connection uses what they hold by then. While they can't be read or don't fit together, the last
-// ones that did are used, and the log says so. [WithTLSFunc] tells how to change the authorities.
+// WithTLSFiles is [WithTLS] with PEM files: the certificate of this process followed by its
+// intermediates, its key, and the authorities that sign the certificates of all members. [Listen]
+// fails unless every block in them can be read.
+//
+// To renew them, replace the files. They are read for each new connection and once a minute, and
+// checked as a peer would check them: chain, usages, validity, member ids and host. If they fail,
+// the log says why, and the earlier ones stay in use for as long as those pass. [WithTLSFunc] tells
+// how to change the authorities.
 func WithTLSFiles(certificate, key, authorities string) Option {
 	return func(o *options) {
-		f := &tlsFiles{paths: [3]string{certificate, key, authorities}}
-		if err := f.read(); err != nil {
-			o.errs = append(o.errs, err)
+		f := &tlsFiles{o: o, paths: [3]string{certificate, key, authorities},
+			members: map[raft.GroupID]transport.Member{}}
+		var err error
+		if f.used, err = f.read(); err != nil {
+			o.errs = append(o.errs, fmt.Errorf("grpctransport: %w", err))
 		}
+		o.files = f
 		o.tls = func() (server, client *tls.Config, err error) {
-			c := f.current(o.logger)
+			c := f.current()
 			return c, c, nil
 		}
 	}
@@ -29,58 +41,130 @@ func WithTLSFiles(certificate, key, authorities string) Option {
 
 // tlsFiles are the files of [WithTLSFiles].
 type tlsFiles struct {
+	o     *options
 	paths [3]string // certificate, key, authorities
 
-	mu     sync.Mutex
-	texts  [3][]byte   // what config was made of
-	config *tls.Config // nil: no usable one was read
-	told   string      // the problem that was logged last
+	mu      sync.Mutex
+	used    *fileSet
+	members map[raft.GroupID]transport.Member // whom the certificate has to name
+	host    string                            // of [Transport.Addr]
+	told    string                            // the problem that was logged last
 }
 
-func (f *tlsFiles) current(warnings *slog.Logger) *tls.Config {
+// fileSet is what the files held at one time.
+type fileSet struct {
+	files  [3]certs.File
+	chain  certs.Chain
+	config *tls.Config
+	passed bool // it was checked for the present members
+}
+
+// register adds a member that peers reach at addr, and logs if they will refuse it. f may be nil.
+func (f *tlsFiles) register(m transport.Member, addr string) {
+	if f == nil {
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	problem := ""
-	if err := f.read(); err != nil {
-		problem = err.Error()
-	}
-	if problem != "" && problem != f.told {
-		warnings.Warn("grpctransport: the certificates on disk are not usable, the earlier ones stay "+
-			"in use", "error", problem)
-	}
-	f.told = problem
-	return f.config
+	f.members[m.Group], f.used.passed = m, false
+	f.host, _, _ = net.SplitHostPort(addr)
+	f.refresh()
 }
 
-// read sets the configuration, if the files have changed. An error leaves the one before.
-func (f *tlsFiles) read() error {
-	var texts [3][]byte
-	same := f.config != nil
+// unregister undoes register. f may be nil.
+func (f *tlsFiles) unregister(group raft.GroupID) {
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.members, group)
+}
+
+func (f *tlsFiles) current() *tls.Config {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.refresh()
+	return f.used.config
+}
+
+// refresh switches to the files on disk, unless they are worse than those in use.
+func (f *tlsFiles) refresh() {
+	next, err := f.read()
+	if err == nil && !next.passed {
+		err = f.check(next)
+		next.passed = err == nil
+	}
+	switch {
+	case err == nil:
+		f.used, f.told = next, ""
+	case next == nil || next != f.used && f.check(f.used) == nil:
+		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
+	default: // there is nothing to lose, and peers may trust more than this process does
+		f.used = next
+		f.warn("peers are likely to refuse the certificate of this process: replace it", err)
+	}
+}
+
+func (f *tlsFiles) warn(message string, err error) {
+	if problem := message + err.Error(); problem != f.told {
+		f.told = problem
+		f.o.logger.Warn("grpctransport: "+message, "certificate", f.paths[0], "error", err.Error())
+	}
+}
+
+// read returns what the files hold: f.used, if they have not changed.
+func (f *tlsFiles) read() (_ *fileSet, err error) {
+	var files [3]certs.File
+	same := f.used != nil
 	for i, path := range f.paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return fmt.Errorf("grpctransport: read the certificates: %w", err)
+		if files[i], err = certs.ReadFile(path); err != nil {
+			return nil, fmt.Errorf("read the certificates: %w", err)
 		}
-		texts[i] = text
-		same = same && bytes.Equal(text, f.texts[i])
+		same = same && bytes.Equal(files[i].Text, f.used.files[i].Text)
 	}
 	if same {
-		return nil
+		return f.used, nil
 	}
-	own, err := tls.X509KeyPair(texts[0], texts[1])
+	own, chain, err := certs.KeyPair(files[0], files[1])
 	if err != nil {
-		return fmt.Errorf("grpctransport: %s with the key %s: %w", f.paths[0], f.paths[1], err)
+		return nil, err
 	}
-	trusted := x509.NewCertPool()
-	if !trusted.AppendCertsFromPEM(texts[2]) {
-		return fmt.Errorf("grpctransport: %s holds no certificate", f.paths[2])
+	authorities, err := files[2].Certificates()
+	if err != nil {
+		return nil, err
 	}
-	f.texts = texts
-	f.config = &tls.Config{
+	trusted := certs.Pool(authorities)
+	return &fileSet{files: files, chain: chain, config: &tls.Config{
 		Certificates: []tls.Certificate{own},
 		RootCAs:      trusted, // for members that this one dials
 		ClientCAs:    trusted, // for members that dial this one
 		MinVersion:   tls.VersionTLS13,
+	}}, nil
+}
+
+// check returns why a peer with the same authorities and options would refuse the certificate.
+func (f *tlsFiles) check(s *fileSet) error {
+	paths, err := s.chain.Verify(s.config.RootCAs, time.Now())
+	if err != nil {
+		return err
 	}
-	return nil
+	state := tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true,
+		PeerCertificates: s.chain, VerifiedChains: paths}
+	for _, group := range slices.Sorted(maps.Keys(f.members)) {
+		m := f.members[group]
+		ids, err := f.o.namedIn(state, m.Cluster)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(ids, m.ID) {
+			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, m.ID)
+		}
+	}
+	// Peers may dial another name than the one that this process knows. So the host counts only if
+	// the certificate in use has it.
+	if f.used.chain[0].VerifyHostname(f.host) != nil {
+		return nil
+	}
+	return s.chain[0].VerifyHostname(f.host)
 }

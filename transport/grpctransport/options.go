@@ -27,6 +27,7 @@ type options struct {
 	pinned          bool
 	advertise       string
 	tls             tlsSource // nil: no TLS
+	files           *tlsFiles // nil: TLS does not come from files
 	names           func(tls.ConnectionState) ([]raft.PeerID, error)
 	openHealth      bool
 	maxConnections  int // 0: derived from the descriptor limit
@@ -185,7 +186,7 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 // WithIdentity sets the function that returns which members a certificate is for, in place of the
 // URI names of [WithTLS]: for SPIFFE ids, or names of your own. It must return only ids of members
 // of this cluster, and an error or no ids for everybody else. It is called for each stream and
-// call, on both sides, concurrently.
+// call, on both sides, concurrently. [WithTLSFiles] also calls it for this process's certificate.
 //
 // The certificate has been verified by crypto/tls, unless the configuration disables that: a server
 // with ClientAuth RequireAnyClientCert and a verification function of its own, as SPIFFE libraries

@@ -209,12 +209,16 @@ func (t *Transport) Addr() string {
 // Register implements [transport.Transport].
 func (t *Transport) Register(m transport.Member, h transport.Handler) error {
 	err := t.registry.Register(m, h)
+	if err == nil {
+		t.o.files.register(m, t.Addr())
+	}
 	t.retryNow()
 	return err
 }
 
 // Unregister implements [transport.Transport].
 func (t *Transport) Unregister(group raft.GroupID) {
+	t.o.files.unregister(group)
 	t.registry.Unregister(group)
 	t.KeepConnected(group, nil)
 	t.retryNow()

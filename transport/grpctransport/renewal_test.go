@@ -1,0 +1,119 @@
+package grpctransport
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/certs/certstest"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const year = 365 * certstest.Day
+
+func (f files) save(t *testing.T, root, own *certstest.Cert, intermediates ...*certstest.Cert) {
+	chain := own.PEM
+	for _, c := range intermediates {
+		chain += c.PEM
+	}
+	require.NoError(t, os.WriteFile(f.certificate, []byte(chain), 0o600))
+	require.NoError(t, os.WriteFile(f.key, []byte(own.KeyPEM), 0o600))
+	require.NoError(t, os.WriteFile(f.authorities, []byte(root.PEM), 0o600))
+}
+
+// presents reports whether the next connection would use the certificate.
+func presents(t *testing.T, o *options, c *certstest.Cert) bool {
+	config, err := o.tls.client()
+	require.NoError(t, err)
+	return config.Certificates[0].Leaf.Equal(c.Certificate)
+}
+
+func TestBadRenewalLeavesTheGoodCertificate(t *testing.T) {
+	root, past := certstest.Authority(t, nil, year), time.Now().Add(-time.Minute)
+	good, own := certstest.Member(t, root, "B"), newFiles(t)
+	own.save(t, root, good)
+	var logs log
+	b := open(t, local, own.option(), logs.logger())
+	in := member(t, b, "c", "B")
+
+	type cert = x509.Certificate
+	with := func(change func(*cert)) *certstest.Cert { return certstest.Member(t, root, "B", change) }
+	for cause, bad := range map[string]*certstest.Cert{
+		"this member is B": certstest.Member(t, root, "A"),
+		"intermediate":     certstest.Member(t, certstest.Authority(t, root, year), "B"),
+		"raft://other/B":   with(func(c *cert) { c.URIs[0].Host = "other" }),
+		"clientAuth":       with(func(c *cert) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }),
+		"serverAuth":       with(func(c *cert) { c.ExtKeyUsage = c.ExtKeyUsage[1:] }),
+		"has expired":      with(func(c *cert) { c.NotAfter = past }),
+		"not valid before": with(func(c *cert) { c.NotBefore = past.Add(time.Hour) }),
+		"no host":          with(func(c *cert) { c.IPAddresses = nil }),
+		"not 127.0.0.1":    with(func(c *cert) { c.IPAddresses[0] = net.IPv6loopback }),
+	} {
+		own.save(t, root, bad)
+		for range 2 {
+			require.True(t, presents(t, &b.o, good), cause)
+		}
+		require.Equal(t, 1, logs.count(cause), cause)
+	}
+	ofA := newFiles(t)
+	ofA.save(t, root, certstest.Member(t, root, "A"))
+	arrives(t, open(t, local, WithCluster("c"), ofA.option()), b.Addr(), in)
+
+	issuer := certstest.Authority(t, root, year)
+	renewed := certstest.Member(t, issuer, "B")
+	own.save(t, root, renewed, issuer)
+	require.True(t, presents(t, &b.o, renewed))
+}
+
+// The clock of the authority may be ahead.
+func TestRenewalIsUsedOnceItIsValid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root, own, o := certstest.Authority(t, nil, year), newFiles(t), defaults()
+		own.save(t, root, certstest.Member(t, root, "A"))
+		own.option()(&o)
+		WithLogger(nil)(&o)
+		early := certstest.Member(t, root, "A", func(c *x509.Certificate) {
+			c.NotBefore = time.Now().Add(time.Minute)
+		})
+		own.save(t, root, early)
+		require.False(t, presents(t, &o, early))
+		time.Sleep(time.Minute)
+		require.True(t, presents(t, &o, early))
+	})
+}
+
+func TestWrongCertificateAtTheStartIsReported(t *testing.T) {
+	root, own := certstest.Authority(t, nil, year), newFiles(t)
+	named := func(name string) *certstest.Cert {
+		return certstest.Member(t, root, "", func(c *x509.Certificate) { c.Subject.CommonName = name })
+	}
+	byName := WithIdentity(func(s tls.ConnectionState) ([]raft.PeerID, error) {
+		return []raft.PeerID{raft.PeerID(s.VerifiedChains[0][0].Subject.CommonName)}, nil
+	})
+	own.save(t, root, named("A"))
+	var logs log
+	b := open(t, local, own.option(), byName, logs.logger())
+	member(t, b, "c", "B")
+	require.Equal(t, 1, logs.count("is for [A], and this member is B"))
+
+	right := named("B")
+	own.save(t, root, right)
+	require.True(t, presents(t, &b.o, right))
+	require.Equal(t, 1, logs.count("likely to refuse"))
+}
+
+func TestAuthorityThatExpiresFirstIsReported(t *testing.T) {
+	root, own := certstest.Authority(t, nil, year), newFiles(t)
+	issuer := certstest.Authority(t, root, time.Hour)
+	own.save(t, root, certstest.Member(t, issuer, "A"), issuer)
+	var logs log
+	a := open(t, local, own.option(), logs.logger())
+	until(t, func() bool { return a.CertificateExpires().Equal(issuer.NotAfter) }, "")
+	require.Equal(t, 1, logs.count(issuer.Subject.CommonName))
+}
