@@ -2,18 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -23,6 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/certs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -43,6 +40,9 @@ func (t *tool) authorityCommand() *cobra.Command {
 	return &cobra.Command{Use: "authority FILE", Args: cobra.ExactArgs(1),
 		Short: "Make an authority: a new file with its certificate and its key, for ten years",
 		RunE: action(func(_ context.Context, args []string) error {
+			if args[0] == standardStream {
+				return failed(errors.New("the key of an authority is not printed"), "name a file")
+			}
 			if _, err := os.Lstat(args[0]); err == nil {
 				return failed(fmt.Errorf("%s exists", args[0]), "use it, or choose another name: members "+
 					"that trust only the old authority refuse certificates of a new one")
@@ -54,7 +54,7 @@ func (t *tool) authorityCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := writeFile(args[0], append(certificate, key...)); err != nil {
+			if err := writeFile(args[0], append(certs.Chain{certificate}.PEM(), key...)); err != nil {
 				return err
 			}
 			return t.print(map[string]string{"file": args[0]},
@@ -91,20 +91,41 @@ func (n names) String() string { return n.members() + " at " + strings.Join(n.ho
 // namesIn returns the names in the certificate of a directory.
 func namesIn(dir string) (n names, err error) {
 	file := filepath.Join(dir, "tls.crt")
-	text, err := os.ReadFile(file)
+	chain, err := certificatesIn(file)
 	if err != nil {
 		return n, err
 	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return n, fmt.Errorf("%s holds no certificate", file)
-	}
-	c, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return n, fmt.Errorf("%s: %w", file, err)
-	}
-	if n = namesOf(c); len(n.ids) == 0 {
+	if n = namesOf(chain[0]); len(n.ids) == 0 {
 		return n, fmt.Errorf("the certificate in %s names no member", file)
+	}
+	return n, nil
+}
+
+// cleaned returns the names as peers will look for them: without spaces, ports or brackets.
+func (n names) cleaned() (names, error) {
+	n = names{strings.TrimSpace(n.cluster), items(n.ids...), items(n.hosts...)}
+	if n.cluster == "" || len(n.ids) == 0 || len(n.hosts) == 0 {
+		return n, failed(errors.New("a certificate names the cluster, a member and its host"),
+			"use --cluster and --id with Options.Cluster and Options.ID, and --host")
+	}
+	err := raft.ValidateCluster(n.cluster)
+	for _, id := range n.ids {
+		err = errors.Join(err, raft.PeerID(id).Validate())
+	}
+	if err != nil {
+		return n, failed(err, "correct --id or --cluster")
+	}
+	for i, host := range n.hosts {
+		if address.CheckTCP(host) == nil {
+			host, _, _ = net.SplitHostPort(host)
+		}
+		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+			host = ip.WithZone("").String()
+		}
+		if err := address.CheckHost(strings.TrimPrefix(host, "*.")); err != nil {
+			return n, failed(err, "use raftctl cert member with the --host that other members dial")
+		}
+		n.hosts[i] = strings.TrimSuffix(host, ".")
 	}
 	return n, nil
 }
@@ -117,6 +138,10 @@ func (t *tool) certificateCommand() *cobra.Command {
 		Example: `  raftctl cert member tls/n1 --authority authority.pem --cluster bank --id n1 ` +
 			`--host n1.example.com`,
 		RunE: action(func(_ context.Context, args []string) error {
+			n, err := n.cleaned()
+			if err != nil {
+				return err
+			}
 			if err := checkReplaced(args[0], n); err != nil {
 				return err
 			}
@@ -142,6 +167,9 @@ func checkReplaced(dir string, n names) error {
 	if err != nil {
 		return failed(err, "choose another directory, or remove that file")
 	}
+	if clean, err := old.cleaned(); err == nil {
+		old = namesOf(clean.template())
+	}
 	if old.String() == namesOf(n.template()).String() {
 		return nil
 	}
@@ -162,14 +190,10 @@ without a restart.`,
 			if err != nil {
 				return failed(err, "name the directory of a certificate, or make one with raftctl cert member")
 			}
-			signer, err := loadAuthority(v.authority)
-			if err != nil {
+			if n, err = n.cleaned(); err != nil {
 				return err
 			}
-			if !trusts(args[0], signer) {
-				return failed(fmt.Errorf("ca.crt in %s does not trust %s", args[0], v.authority), "use the "+
-					"authority of the other members. To change it, see docs/SECURITY.md#certificates")
-			}
+			v.keepTrust = true
 			return t.makeCertificate(args[0], n, v)
 		})})
 }
@@ -178,10 +202,12 @@ without a restart.`,
 type validity struct {
 	authority string
 	days      int
+	keepTrust bool // refuse an authority that ca.crt does not trust
 }
 
 func (v *validity) flags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&v.authority, "authority", "", "the file that raftctl cert authority has made")
+	c.Flags().StringVar(&v.authority, "authority", "", "the file that raftctl cert authority has "+
+		"made, or one with the key and the chain of your own")
 	c.Flags().IntVar(&v.days, "days", 90, "until it expires")
 	_ = c.MarkFlagRequired("authority")
 	return c
@@ -192,49 +218,37 @@ func (t *tool) makeCertificate(dir string, n names, v validity) error {
 		return failed(fmt.Errorf("--days is %d, so the certificate would have expired already", v.days),
 			"use at least 1")
 	}
+	s, err := loadSigner(v.authority, dir)
+	if err != nil {
+		return err
+	}
+	roots, trusted, err := s.trustedIn(dir, n)
+	if err != nil {
+		return err
+	}
+	if !trusted && v.keepTrust {
+		return failed(fmt.Errorf("ca.crt in %s does not trust %s", dir, v.authority),
+			"use the authority of the other members, with its chain. To change it, see "+
+				"docs/SECURITY.md#certificates")
+	}
 	end := time.Now().AddDate(0, 0, v.days)
 	if err := certify(dir, v.authority, n, end); err != nil {
 		return err
 	}
+	written, err := certificatesIn(filepath.Join(dir, "tls.crt"))
+	if err != nil {
+		return err
+	}
+	note := ""
+	if at := written[0].NotAfter; at.Unix() < end.Unix() {
+		end, note = at.Local(), ", when its authority expires: replace that before then"
+	}
+	if !trusted && roots != nil {
+		note += ". ca.crt was replaced: members of the earlier authority and this one refuse each other"
+	}
 	return t.print(map[string]any{"dir": dir, "expires": end}, fmt.Sprintf(
-		"done. %s has a certificate for %s until %s", dir, n.members(), end.Format(time.DateOnly)))
-}
-
-// certify writes a new certificate and its key, and the certificate of the authority. Running
-// members read these files, so each is replaced as a whole.
-func certify(dir, authority string, n names, end time.Time) error {
-	if n.cluster == "" || len(n.ids) == 0 {
-		return failed(errors.New("a certificate names the cluster and a member"),
-			"use --cluster and --id with Options.Cluster and Options.ID")
-	}
-	err := raft.ValidateCluster(n.cluster)
-	for _, id := range n.ids {
-		err = errors.Join(err, raft.PeerID(id).Validate())
-	}
-	if err != nil {
-		return failed(err, "correct --id or --cluster")
-	}
-	signer, err := loadAuthority(authority)
-	if err != nil {
-		return err
-	}
-	c := n.template()
-	c.NotAfter = end
-	certificate, key, err := sign(signer, c)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	if !trusts(dir, signer) {
-		trusted := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signer.Certificate[0]})
-		if err := writeFile(filepath.Join(dir, "ca.crt"), trusted); err != nil {
-			return err
-		}
-	}
-	return errors.Join(writeFile(filepath.Join(dir, "tls.key"), key),
-		writeFile(filepath.Join(dir, "tls.crt"), certificate))
+		"done. %s has a certificate for %s until %s%s",
+		dir, n.members(), end.Format(time.DateOnly), note))
 }
 
 // template returns a certificate for these names, which is not signed yet.
@@ -256,54 +270,4 @@ func (n names) template() *x509.Certificate {
 		}
 	}
 	return c
-}
-
-func loadAuthority(file string) (*tls.Certificate, error) {
-	signer, err := tls.LoadX509KeyPair(file, file)
-	if err != nil {
-		return nil, failed(err, "use --authority with the file that raftctl cert authority has made")
-	}
-	return &signer, nil
-}
-
-// trusts reports whether ca.crt in a directory has the authority. It may have others as well, while
-// the authority is being changed.
-func trusts(dir string, signer *tls.Certificate) bool {
-	text, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
-	trusted := x509.NewCertPool()
-	if err != nil || !trusted.AppendCertsFromPEM(text) {
-		return false
-	}
-	_, err = signer.Leaf.Verify(x509.VerifyOptions{Roots: trusted,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-	return err == nil
-}
-
-// writeFile writes a file that only its owner can read. It replaces an older one as a whole.
-func writeFile(name string, data []byte) error {
-	_, err := replaceFile(name, func(w io.Writer) error {
-		_, err := w.Write(data)
-		return err
-	})
-	return err
-}
-
-// sign returns a certificate and its new key in PEM. Without a signer it signs itself.
-func sign(signer *tls.Certificate, c *x509.Certificate) (certificate, key []byte, err error) {
-	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	c.NotBefore = time.Now().Add(-time.Hour) // clocks differ
-	parent, with := c, crypto.PrivateKey(private)
-	if signer != nil {
-		parent, with = signer.Leaf, signer.PrivateKey
-	}
-	signed, err := x509.CreateCertificate(rand.Reader, c, parent, public, with)
-	if err != nil {
-		return nil, nil, err
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(private)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), err
 }

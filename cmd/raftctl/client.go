@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -29,97 +30,71 @@ const (
 
 // client sends requests to the members of one group.
 type client struct {
-	addrs   []string
-	header  string
-	timeout time.Duration
-	http    *http.Client
+	addrs    []string                 // without users and passwords, so that no message has them
+	users    map[string]*url.Userinfo // by address
+	header   string
+	timeout  time.Duration
+	deadline time.Time // when the timeout ends
+	http     *http.Client
 }
 
 func (c *client) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringSliceVarP(&c.addrs, "addr", "a", nil, "where members have mounted admin.Handler, as in "+
-		"http://10.0.0.1:8080/raft; several with commas (default $"+addrVariable+")")
+	f.StringArrayVarP(&c.addrs, "addr", "a", nil, "the `URL` at which a member has mounted "+
+		"admin.Handler, as in http://10.0.0.1:8080/raft; several with commas "+
+		"(default $"+addrVariable+")")
 	f.StringVar(&c.header, "header", "", `a header for each request, as in "Authorization: Bearer `+
 		`SECRET" (default $`+headerVariable+", which other users can't see)")
 }
 
+var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
+
 // connect prepares the client after the flags are known.
 func (c *client) connect() error {
-	if len(c.addrs) == 0 {
-		c.addrs = strings.FieldsFunc(os.Getenv(addrVariable), func(r rune) bool { return r == ',' })
+	if err := c.parseAddrs(); err != nil {
+		return err
+	}
+	// GNU base64 breaks its output into lines.
+	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
+		cmp.Or(c.header, os.Getenv(headerVariable)))
+	if c.header != "" && !headerForm.MatchString(c.header) {
+		return failed(errors.New("the header has no colon after its name, or has a control character"),
+			`write it as "Name: value"`)
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
+	transport.ExpectContinueTimeout = answerTime
+	// Package http would follow a redirect with a GET, which succeeds and changes nothing.
+	c.http = &http.Client{Transport: transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return nil
+}
+
+func (c *client) parseAddrs() error {
+	if c.addrs = items(c.addrs...); len(c.addrs) == 0 {
+		c.addrs = items(os.Getenv(addrVariable))
 	}
 	if len(c.addrs) == 0 {
 		return failed(errors.New("no address of a member is given"),
 			"use --addr http://HOST:PORT/raft, or set "+addrVariable)
 	}
+	c.users = map[string]*url.Userinfo{}
 	for i, a := range c.addrs {
-		a = strings.TrimRight(strings.TrimSpace(a), "/")
 		if !strings.Contains(a, "://") {
 			a = "http://" + a
 		}
-		c.addrs[i] = a
+		u, err := url.Parse(strings.TrimRight(a, "/"))
+		// The message does not quote the address: there is no telling where a password in it ends.
+		if err != nil || u.Host == "" || strings.ContainsAny(a, "?# ") ||
+			strings.Contains(u.EscapedPath(), "@") {
+			return failed(fmt.Errorf("address %d is not a URL such as http://10.0.0.1:8080/raft", i+1),
+				"separate addresses with commas. Percent-encode a password, or use "+headerVariable)
+		}
+		user := u.User
+		u.User = nil
+		c.addrs[i], c.users[u.String()] = u.String(), user
 	}
-	if c.header == "" {
-		c.header = os.Getenv(headerVariable)
-	}
-	if c.header != "" && !strings.Contains(c.header, ":") {
-		return failed(errors.New("the header has no colon"), `write it as "Name: value"`)
-	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
-	transport.ExpectContinueTimeout = answerTime
-	c.http = &http.Client{Transport: transport}
 	return nil
-}
-
-// request is a POST of an operation.
-type request struct {
-	path       string
-	parameters url.Values
-	upload     string // the file to send; empty: none
-	harmless   bool   // it changes nothing, even if the response is lost
-}
-
-// post sends the request to the first member that carries it out. It goes on to the next one only
-// if nothing was changed. The caller closes the body of the response.
-func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
-	if c.timeout > 0 {
-		if r.parameters == nil {
-			r.parameters = url.Values{}
-		}
-		r.parameters.Set("timeout", c.timeout.String())
-	}
-	var refused, unreachable error
-	for _, addr := range c.addrs {
-		response, err := c.send(ctx, addr, r)
-		var dial *net.OpError
-		if errors.As(err, &dial) && dial.Op == "dial" {
-			unreachable = errors.Join(unreachable, err)
-			continue
-		}
-		if err != nil {
-			f := &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
-				Next: "look at raftctl members; repeating the command does no harm"}
-			if r.harmless {
-				f.Changed, f.Next, f.code = "no", "repeat the command", exitFailed
-			}
-			return nil, f
-		}
-		if response.StatusCode == http.StatusOK {
-			return response.Body, nil
-		}
-		f := failureOf(addr, response)
-		elsewhere := response.StatusCode == http.StatusServiceUnavailable ||
-			response.StatusCode == http.StatusForbidden
-		if f.Changed != "no" || !elsewhere {
-			return nil, f
-		}
-		refused = f
-	}
-	if refused != nil {
-		return nil, refused
-	}
-	return nil, noAnswer(unreachable)
 }
 
 func noAnswer(err error) error {
@@ -132,75 +107,54 @@ func noAnswer(err error) error {
 	return failed(fmt.Errorf("no member answers:\n%w", err), next)
 }
 
-func (c *client) send(ctx context.Context, addr string, r request) (*http.Response, error) {
-	target := addr + r.path
-	if r.upload == "" {
-		body := strings.NewReader(r.parameters.Encode())
-		return c.do(ctx, http.MethodPost, target, body, func(q *http.Request) {
-			q.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		})
-	}
-	f, err := os.Open(r.upload)
-	if err != nil {
-		return nil, failed(err, "")
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, failed(err, "")
-	}
-	return c.do(ctx, http.MethodPost, target+"?"+r.parameters.Encode(), f, func(q *http.Request) {
-		q.ContentLength = info.Size()
-		q.Header.Set("Expect", "100-continue") // a member may refuse before everything is sent
-	})
-}
-
-func (c *client) do(
-	ctx context.Context, method, target string, body io.Reader, prepare func(*http.Request),
-) (*http.Response, error) {
-	q, err := http.NewRequestWithContext(ctx, method, target, body)
+func (c *client) newRequest(
+	ctx context.Context, method, addr, path string, body io.Reader,
+) (*http.Request, error) {
+	q, err := http.NewRequestWithContext(ctx, method, addr+path, body)
 	if err != nil {
 		return nil, failed(err, "correct the address")
+	}
+	if user := c.users[addr]; user != nil {
+		password, _ := user.Password()
+		q.SetBasicAuth(user.Username(), password)
 	}
 	if name, value, ok := strings.Cut(c.header, ":"); ok {
 		q.Header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
 	}
-	prepare(q)
-	return c.http.Do(q)
+	return q, nil
 }
 
-// failureOf returns what a member has answered to a failed request.
-func failureOf(addr string, response *http.Response) *failure {
-	defer response.Body.Close()
-	f := &failure{code: exitFailed}
-	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-	if err != nil || json.Unmarshal(text, f) != nil || f.Text == "" {
-		f.Text, f.Changed = fmt.Sprintf("%s answers %s", addr, response.Status), "no"
-		if response.StatusCode >= http.StatusInternalServerError { // a proxy may have given up
-			f.Changed = "maybe"
-		}
-		f.Next = "see that the address is that of admin.Handler, as in http://HOST:PORT/raft"
-	}
-	if response.StatusCode == http.StatusUnauthorized {
-		f.Next = "set " + headerVariable + " to the header with the password, see raftctl --help"
-	}
-	if f.Changed != "no" {
-		f.code = exitUnknown
-	}
-	return f
-}
-
-// get reads the JSON at a path of one member.
+// get reads the status of one member as JSON.
 func (c *client) get(ctx context.Context, addr, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	response, err := c.do(ctx, http.MethodGet, addr+path, nil, func(*http.Request) {})
+	s, err := c.status(ctx, addr, path)
 	if err != nil {
 		return nil, err
 	}
-	if response.StatusCode != http.StatusOK {
-		return nil, failureOf(addr, response)
+	return s.raw, nil
+}
+
+func (c *client) status(ctx context.Context, addr, path string) (*status, error) {
+	q, err := c.newRequest(ctx, http.MethodGet, addr, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := c.http.Do(q)
+	if err != nil {
+		return nil, err
+	}
+	if f := refusalOf(addr, response); f != nil {
+		return nil, f
 	}
 	defer response.Body.Close()
-	return io.ReadAll(response.Body)
+	s := &status{}
+	if s.raw, err = readJSON(response.Body, s); err == nil && (s.ID == "" || s.Role == "") {
+		err = errors.New("it has no id or no role")
+	}
+	if err != nil {
+		return nil, failed(fmt.Errorf("the answer of %s is not a member's status: %w", addr, err),
+			checkAddress)
+	}
+	return s, nil
 }

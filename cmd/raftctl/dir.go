@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -9,12 +8,12 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -216,7 +215,7 @@ func (t *tool) exportCommand() *cobra.Command {
 	return &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Write the newest sound snapshot to a new file, as a backup",
 		Long: `What was applied after that snapshot is missing in the backup. If the member can be started,
-use raftctl backup.`,
+use raftctl backup. - as FILE is the standard output.`,
 		RunE: action(func(_ context.Context, args []string) error {
 			d, err := inspect(args[0], false)
 			if err != nil {
@@ -226,15 +225,14 @@ use raftctl backup.`,
 				return &failure{Text: args[0] + " has no sound snapshot", Changed: "no", code: exitDamage,
 					Next: "start the member and use raftctl backup, or export from another member"}
 			}
-			n, err := newFile(args[1], func(w io.Writer) error {
+			return t.writeBackup(args[1], func(w io.Writer) error {
 				_, err := node.Export(node.Options{Dir: args[0], ID: or(d.ID, "unknown"), Group: d.Group,
 					Cluster: d.Cluster}, w)
-				return err
+				if err != nil {
+					return dirFailure(args[0], err)
+				}
+				return nil
 			})
-			if err != nil {
-				return dirFailure(args[0], err)
-			}
-			return t.wrote(args[1], n)
 		})}
 }
 
@@ -245,25 +243,27 @@ func (t *tool) importCommand() *cobra.Command {
 		Short: "Make the directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
 new group: with the same backup and the same --voter and --learner everywhere, and its own --id.
+FILE may be compressed with gzip. - is the standard input.
 
 To try a backup, you need not stop the old group, if the new one has other addresses: members find
 each other by those in --voter and --learner. With the same addresses, the two groups would mix.`,
 		Example: `  raftctl dir import /data/n1 backup --id n1 --voter n1=10.0.0.1:7000 --voter n2=10.0.0.2:7000`,
-		RunE: action(func(_ context.Context, args []string) error {
-			f, err := os.Open(args[1])
+		RunE: action(func(ctx context.Context, args []string) error {
+			first, badVoters := message.SplitPeers(voters)
+			others, badLearners := message.SplitPeers(items(learners...))
+			if err := errors.Join(badVoters, badLearners); err != nil {
+				return failed(err, "correct --voter and --learner")
+			}
+			b, err := openBackup(ctx, args[1])
 			if err != nil {
 				return err
 			}
-			defer f.Close()
-			var head bytes.Buffer // what was read already: f may be a pipe
-			ofCluster, ofGroup, err := store.OwnerOfExport(io.TeeReader(f, &head))
-			if err != nil {
-				return failed(err, "use a file that raftctl backup or raftctl dir export has made")
-			}
+			defer b.Close()
+			ofCluster, ofGroup := b.Cluster, b.Group
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
-				Peers: peers(voters), Learners: peers(learners)}
-			backup, err := store.RenameExport(io.MultiReader(&head, f), o.Cluster, o.Group)
+				Peers: first, Learners: others}
+			backup, err := store.RenameExport(b, o.Cluster, o.Group)
 			if err != nil {
 				return failed(err, "correct --cluster and --group")
 			}
@@ -284,19 +284,10 @@ each other by those in --voter and --learner. With the same addresses, the two g
 	f.StringVar(&id, "id", "", "of the member that will use the directory")
 	f.StringVar(&group, "group", "", "name of the new group (default: as in the backup)")
 	f.StringVar(&cluster, "cluster", "", "name of the new cluster (default: as in the backup)")
-	f.StringSliceVar(&voters, "voter", nil, "a voter of the new group, as ID=HOST:PORT")
-	f.StringSliceVar(&learners, "learner", nil, "a learner of the new group, likewise")
+	f.StringArrayVar(&voters, "voter", nil, "a voter of the new group, as `ID=HOST:PORT`")
+	f.StringArrayVar(&learners, "learner", nil, "a learner of the new group, as `ID=HOST:PORT`")
 	_, _ = c.MarkFlagRequired("id"), c.MarkFlagRequired("voter")
 	return c
-}
-
-// peers parses ID=HOST:PORT. The configuration is validated where it is used.
-func peers(list []string) (all []raft.Peer) {
-	for _, text := range list {
-		id, addr, _ := strings.Cut(text, "=")
-		all = append(all, raft.Peer{ID: raft.PeerID(id), Addr: addr})
-	}
-	return all
 }
 
 // notes is a slog.Handler that collects warnings.

@@ -76,7 +76,7 @@ func (t *tool) printRecord(r *logmanager.Record) error {
 	if t.json {
 		return json.NewEncoder(t.out).Encode(l)
 	}
-	_, err := fmt.Fprintf(t.out, "%s %8d  %s\n", l.File, l.Offset, l.Text)
+	_, err := fmt.Fprintf(t.out, "%s %8d  %s\n", l.File, l.Offset, printable(l.Text))
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -46,23 +47,24 @@ const (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
 // tool is what the commands share.
 type tool struct {
-	out  io.Writer
-	json bool
+	out, messages io.Writer
+	interactive   bool // messages is a terminal
+	json          bool
 	client
 }
 
 // run returns the exit code.
 func run(ctx context.Context, args []string, out, messages io.Writer) int {
-	t := &tool{out: out}
+	t := &tool{out: out, messages: messages, interactive: isConsole(messages)}
 	root := &cobra.Command{
 		Use: "raftctl", Short: "Operate the members of a Raft group", Long: help,
-		SilenceUsage: true, SilenceErrors: true, Version: version(),
+		SilenceUsage: true, SilenceErrors: true, Version: version(), PersistentPreRunE: refuseEmpty,
 	}
 	root.SetArgs(args)
 	root.SetOut(out)
@@ -71,7 +73,7 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	root.AddGroup(&cobra.Group{ID: online, Title: "Running members:"},
 		&cobra.Group{ID: offline, Title: "On this machine:"})
 	root.AddCommand(t.onlineCommands()...)
-	root.AddCommand(t.dirCommand(), t.certCommand())
+	root.AddCommand(withSubcommands(t.dirCommand()), withSubcommands(t.certCommand()))
 
 	err := root.ExecuteContext(ctx)
 	if err == nil {
@@ -104,6 +106,7 @@ type failure struct {
 	Changed string `json:"changed"` // no, yes or maybe
 	Next    string `json:"next,omitempty"`
 	code    int
+	local   bool // the cause is at one address, so another one may succeed
 }
 
 // Error implements error.
@@ -111,10 +114,11 @@ func (f *failure) Error() string { return f.Text }
 
 func (f *failure) print(w io.Writer, asJSON bool) {
 	if asJSON {
-		_ = json.NewEncoder(w).Encode(f)
+		text, _ := json.Marshal(f) // strings can always be encoded
+		fmt.Fprintln(w, printable(string(text)))
 		return
 	}
-	fmt.Fprintln(w, "raftctl:", f.Text)
+	fmt.Fprintln(w, "raftctl:", printable(f.Text))
 	switch f.Changed {
 	case "yes":
 		fmt.Fprintln(w, "The change was made nevertheless.")
@@ -122,7 +126,7 @@ func (f *failure) print(w io.Writer, asJSON bool) {
 		fmt.Fprintln(w, "It is not known whether anything was changed.")
 	}
 	if f.Next != "" {
-		fmt.Fprintln(w, "What to do:", f.Next)
+		fmt.Fprintln(w, "What to do:", printable(f.Next))
 	}
 }
 
@@ -145,12 +149,20 @@ func action(f func(ctx context.Context, args []string) error) func(*cobra.Comman
 
 // print writes v as JSON if that is wanted, and the text otherwise.
 func (t *tool) print(v any, text string) error {
-	if !t.json {
-		_, err := fmt.Fprintln(t.out, text)
-		return err
+	if t.json {
+		var b strings.Builder
+		e := json.NewEncoder(&b)
+		e.SetIndent("", "  ")
+		e.SetEscapeHTML(false)
+		if err := e.Encode(v); err != nil {
+			return err
+		}
+		text = strings.TrimSuffix(b.String(), "\n")
 	}
-	e := json.NewEncoder(t.out)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	text, clears := strings.CutPrefix(text, home)
+	if clears {
+		fmt.Fprint(t.out, home)
+	}
+	_, err := fmt.Fprintln(t.out, printable(text))
+	return err
 }

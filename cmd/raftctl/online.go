@@ -2,19 +2,11 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/jraft-go/jraft/internal/vfs"
 )
 
 func (t *tool) onlineCommands() []*cobra.Command {
@@ -39,37 +31,20 @@ func (t *tool) onlineCommands() []*cobra.Command {
 	return all
 }
 
-// limited adds a flag for how long an operation may take.
+// limited adds a flag for how long an operation may take, and holds the command to it.
 func (t *tool) limited(c *cobra.Command) *cobra.Command {
 	c.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after this time (default 1h)")
+	do := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if t.timeout < 0 {
+			return fmt.Errorf("--timeout is %v, need a positive time", t.timeout)
+		}
+		ctx, cancel := t.limit(c.Context())
+		defer cancel()
+		c.SetContext(ctx)
+		return do(c, args)
+	}
 	return c
-}
-
-// changeMembers sends a change, and prints the new members.
-func (t *tool) changeMembers(ctx context.Context, change url.Values) error {
-	body, err := t.post(ctx, request{path: "/members", parameters: change})
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	var s status
-	raw, err := decode(body, &s)
-	if err != nil {
-		return err
-	}
-	return t.print(raw, "done. Members: "+s.names())
-}
-
-func decode(body io.Reader, into any) (json.RawMessage, error) {
-	raw, err := io.ReadAll(body)
-	if err == nil {
-		err = json.Unmarshal(raw, into)
-	}
-	if err != nil {
-		return nil, &failure{Text: "the request was carried out, but its response is incomplete: " +
-			err.Error(), Changed: "yes", Next: "look at raftctl members", code: exitUnknown}
-	}
-	return raw, nil
 }
 
 func (t *tool) changeCommand(use, short, parameter string) *cobra.Command {
@@ -97,7 +72,7 @@ they have caught up and are members. With --remove, others leave in the same ste
 			return t.changeMembers(ctx, change)
 		})}
 	c.Flags().BoolVar(&learner, "learner", false, "without a vote")
-	c.Flags().StringSliceVar(&removed, "remove", nil, "the id of a member that leaves")
+	c.Flags().StringArrayVar(&removed, "remove", nil, "the `id` of a member that leaves")
 	return t.limited(c)
 }
 
@@ -130,8 +105,9 @@ func (t *tool) removeCommand() *cobra.Command {
 				return err
 			}
 			members := g.best().names()
+			args = items(args...)
 			for _, id := range args {
-				if !strings.Contains(", "+members, ", "+id+" (") {
+				if g.best().memberWith(id).ID == "" {
 					return failed(fmt.Errorf("%s is not a member. Members: %s", id, members), "")
 				}
 			}
@@ -144,17 +120,14 @@ func (t *tool) transferCommand() *cobra.Command {
 	return t.limited(&cobra.Command{Use: "transfer [ID]", Args: cobra.MaximumNArgs(1),
 		Short: "Hand leadership to a voter; without an id to the best one",
 		RunE: action(func(ctx context.Context, args []string) error {
-			r := request{path: "/transfer", parameters: url.Values{}}
+			r, to := request{path: "/transfer", parameters: url.Values{}}, ""
 			if len(args) > 0 {
-				r.parameters["to"] = args
+				to = strings.TrimSpace(args[0])
+				r.parameters.Set("to", to)
 			}
-			body, err := t.post(ctx, r)
-			if err != nil {
-				return err
-			}
-			defer body.Close()
-			var s status
-			raw, err := decode(body, &s)
+			s, raw, err := call(ctx, &t.client, r, func(s status) bool {
+				return s.Leader != "" && (to == "" || s.Leader == to)
+			})
 			if err != nil {
 				return err
 			}
@@ -164,110 +137,17 @@ func (t *tool) transferCommand() *cobra.Command {
 
 func (t *tool) snapshotCommand() *cobra.Command {
 	return t.limited(&cobra.Command{Use: "snapshot", Args: cobra.NoArgs,
-		Short: "Take a snapshot on the member at the first address",
+		Short: "Take a snapshot on the first member that answers",
 		RunE: action(func(ctx context.Context, _ []string) error {
-			body, err := t.post(ctx, request{path: "/snapshot", harmless: true})
+			s, raw, err := call(ctx, &t.client, request{path: "/snapshot", harmless: true},
+				func(s *snapshot) bool { return s == nil || s.Index > 0 })
 			if err != nil {
 				return err
 			}
-			defer body.Close()
-			var s *snapshot
-			raw, err := decode(body, &s)
-			if err != nil || s == nil {
-				return errors.Join(err, t.print(raw, "nothing was applied yet, so there is no snapshot"))
+			if s == nil {
+				return t.print(raw, "nothing was applied yet, so there is no snapshot")
 			}
 			return t.print(raw, fmt.Sprintf("done. The snapshot covers the entries up to %d, and has "+
 				"%d bytes", s.Index, s.Bytes))
 		})})
-}
-
-func (t *tool) backupCommand() *cobra.Command {
-	var stale bool
-	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
-		Args: cobra.ExactArgs(1),
-		RunE: action(func(ctx context.Context, args []string) error {
-			r := request{path: "/backup", parameters: url.Values{}, harmless: true}
-			if stale {
-				r.parameters.Set("stale", "true")
-			}
-			n, err := newFile(args[0], func(w io.Writer) error {
-				body, err := t.post(ctx, r)
-				if err != nil {
-					return err
-				}
-				defer body.Close()
-				_, err = io.Copy(w, body)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			return t.wrote(args[0], n)
-		})}
-	c.Flags().BoolVar(&stale, "stale", false,
-		"accept what the member at the first address has applied: this needs no leader")
-	return t.limited(c)
-}
-
-// wrote says that there is a new file.
-func (t *tool) wrote(name string, bytes int64) error {
-	return t.print(map[string]any{"file": name, "bytes": bytes},
-		fmt.Sprintf("done. %s has %d bytes", name, bytes))
-}
-
-// newFile creates a file with what write writes. The file appears when it is complete and durable.
-func newFile(name string, write func(io.Writer) error) (bytes int64, err error) {
-	if _, err := os.Lstat(name); err == nil {
-		return 0, failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
-	}
-	return replaceFile(name, write)
-}
-
-// replaceFile is like newFile, but replaces an older file.
-func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
-	if err != nil {
-		return 0, err
-	}
-	defer os.Remove(f.Name()) // fails if the file has its name
-	err = write(f)
-	info, statErr := f.Stat()
-	if err = errors.Join(err, f.Sync(), statErr, f.Close()); err != nil {
-		return 0, err
-	}
-	if err := os.Rename(f.Name(), name); err != nil {
-		return 0, err
-	}
-	return info.Size(), vfs.OS().SyncDir(filepath.Dir(name))
-}
-
-func (t *tool) restoreCommand() *cobra.Command {
-	var yes bool
-	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
-		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
-state. To be able to go back, take a backup before.`,
-		Args: cobra.ExactArgs(1),
-		RunE: action(func(ctx context.Context, args []string) error {
-			info, err := os.Stat(args[0])
-			if err != nil {
-				return err
-			}
-			if !yes {
-				g, err := t.look(ctx)
-				if err != nil {
-					return err
-				}
-				return t.planned(fmt.Sprintf("replace the state of all members (%s) by the backup %s of "+
-					"%d bytes, from %s. What they have now is lost, unless you back it up first",
-					g.best().names(), args[0], info.Size(), info.ModTime().Format(time.DateTime)))
-			}
-			body, err := t.post(ctx, request{path: "/restore", upload: args[0]})
-			if err != nil {
-				return err
-			}
-			defer body.Close()
-			return t.print(map[string]bool{"restored": true},
-				"done. The group has the state of the backup")
-		})}
-	return yesFlag(t.limited(c), &yes)
 }

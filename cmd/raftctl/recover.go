@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -33,6 +34,10 @@ func (t *tool) recoverCommand() *cobra.Command {
 	c := &cobra.Command{Use: "recover DIR...", Args: cobra.MinimumNArgs(1),
 		Short: "Let the survivors of a lost quorum continue, with the longest log", Long: recoverHelp,
 		RunE: action(func(_ context.Context, dirs []string) error {
+			peers, err := message.SplitPeers(voters)
+			if err != nil {
+				return failed(err, "correct --voter")
+			}
 			r := &recovery{Changed: yes}
 			for _, dir := range dirs {
 				d, err := inspect(dir, false)
@@ -41,9 +46,9 @@ func (t *tool) recoverCommand() *cobra.Command {
 				}
 				r.Directories = append(r.Directories, d)
 			}
-			if err := r.decide(peers(voters)); err != nil {
+			if err := r.decide(peers); err != nil {
 				if !t.json {
-					fmt.Fprintln(t.out, r.comparison())
+					fmt.Fprintln(t.out, printable(r.comparison()))
 				}
 				return err
 			}
@@ -64,7 +69,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 			r.Members = next.String()
 			return t.print(r, r.String())
 		})}
-	c.Flags().StringSliceVar(&voters, "voter", nil, "a voter from now on, as ID=HOST:PORT: the "+
+	c.Flags().StringArrayVar(&voters, "voter", nil, "a voter from now on, as `ID=HOST:PORT`: the "+
 		"chosen survivor, and others that have data and will be started (default: all whose "+
 		"directories are given)")
 	return yesFlag(c, &yes)

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// maxAnswerBytes limits an answer in JSON. It has room for the status of the largest group.
+const maxAnswerBytes = 16 << 20
+
+const checkAddress = "see that the address is that of admin.Handler, as in " +
+	"http://HOST:PORT/raft. If a proxy asks to sign in, put its token into " + headerVariable
+
+// refusalOf returns nil if the response may be a member's report of success. Otherwise it closes
+// the response.
+func refusalOf(addr string, response *http.Response) *failure {
+	isPage := strings.Contains(response.Header.Get("Content-Type"), "html")
+	code := response.StatusCode
+	if code == http.StatusOK && !isPage {
+		return nil
+	}
+	defer response.Body.Close()
+	f := &failure{Text: addr + " answers " + response.Status, Changed: "no", Next: checkAddress,
+		code: exitFailed, local: true}
+	target, noTarget := response.Location()
+	var told failure
+	switch _, err := readJSON(response.Body, &told); {
+	case code == http.StatusOK:
+		f.Text = addr + " answers with a web page, not as a member"
+	case code/100 == 3 && noTarget == nil:
+		target.User, target.RawQuery, target.Fragment = nil, "", "" // they may hold secrets
+		f.Text = fmt.Sprintf("%s redirects to %s, and raftctl follows no redirect", addr, target)
+	case err == nil && told.Text != "" && told.Changed != "":
+		f.Text, f.Changed, f.Next = told.Text, told.Changed, told.Next
+		f.local = code == http.StatusServiceUnavailable || code == http.StatusForbidden
+	case code/100 != 4: // a proxy may have passed the request on, and given up
+		f.Changed = "maybe"
+	}
+	if code == http.StatusUnauthorized {
+		f.Next = "set " + headerVariable + " to the header with the password, see raftctl --help"
+	}
+	if f.Changed != "no" {
+		f.code = exitUnknown
+	}
+	return f
+}
+
+func readJSON(body io.Reader, into any) (json.RawMessage, error) {
+	raw, err := io.ReadAll(io.LimitReader(body, maxAnswerBytes))
+	if err != nil {
+		return nil, err
+	}
+	return bytes.TrimSpace(raw), json.Unmarshal(raw, into)
+}

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/backupfile"
+	"github.com/jraft-go/jraft/raft"
+	store "github.com/jraft-go/jraft/snapshot"
+)
+
+// standardStream is the name of the standard input or output, in place of a file.
+const standardStream = "-"
+
+func (t *tool) backupCommand() *cobra.Command {
+	var stale bool
+	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
+		Long: `The file gets its name when all checksums of the backup are verified. - is the standard output:
+then only the exit code tells whether the backup is complete.`,
+		Args: cobra.ExactArgs(1),
+		RunE: action(func(ctx context.Context, args []string) error {
+			return t.writeBackup(args[0], func(w io.Writer) error { return t.download(ctx, stale, w) })
+		})}
+	c.Flags().BoolVar(&stale, "stale", false,
+		"accept what the first member that answers has applied: this needs no leader")
+	return t.limited(c)
+}
+
+// download copies a backup to w, and verifies it on the way.
+func (t *tool) download(ctx context.Context, stale bool, w io.Writer) error {
+	r := request{path: "/backup", parameters: url.Values{}, harmless: true}
+	if stale {
+		r.parameters.Set("stale", "true")
+	}
+	var received meter
+	defer t.showProgress(ctx, received.line("received"))()
+	body, err := t.post(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	b, err := backupfile.Open(body)
+	if err != nil {
+		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
+	}
+	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
+	err = store.VerifyExport(io.TeeReader(b, io.MultiWriter(out, &received)))
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	if err != nil {
+		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
+	}
+	return nil
+}
+
+// writeBackup fills a new file, or the standard output, and reports the result.
+func (t *tool) writeBackup(name string, write func(io.Writer) error) error {
+	if name != standardStream {
+		n, err := newFile(name, write)
+		if err != nil {
+			return err
+		}
+		return t.wrote(name, name, n)
+	}
+	if isConsole(t.out) {
+		return failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
+	}
+	var written meter
+	if err := write(io.MultiWriter(t.out, &written)); err != nil {
+		return err
+	}
+	t.out = t.messages // the standard output holds nothing but the backup
+	return t.wrote(name, "The backup", written.Load())
+}
+
+func (t *tool) wrote(file, subject string, bytes int64) error {
+	return t.print(map[string]any{"file": file, "bytes": bytes},
+		fmt.Sprintf("done. %s has %d bytes", subject, bytes))
+}
+
+// isConsole is isTerminal, except for the null device, which is a character device as well.
+func isConsole(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok || !isTerminal(f) {
+		return false
+	}
+	info, _ := f.Stat()
+	null, _ := os.Stat(os.DevNull)
+	return !os.SameFile(info, null)
+}
+
+// backupInput is a backup that is being read.
+type backupInput struct {
+	*backupfile.Backup
+	io.Closer
+	name string
+	file os.FileInfo // nil: a stream that can't be opened again
+}
+
+// openBackup opens a file or the standard input, and checks that it begins like a backup.
+func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
+	f := os.Stdin
+	if name != standardStream {
+		if f, err = os.Open(name); err != nil {
+			return nil, err
+		}
+	} else if isConsole(f) {
+		return nil, failed(errors.New("the standard input is a terminal"), "redirect it, or name a file")
+	}
+	b := &backupInput{name: name}
+	// On some systems, /dev/stdin and /dev/fd/N keep their offset when they are opened again.
+	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && !shared {
+		b.file = info
+	}
+	r := interruptible(ctx, f)
+	if b.Backup, err = backupfile.Open(r); err != nil {
+		r.Close()
+		return nil, badBackup(name, err)
+	}
+	b.Closer = r
+	return b, nil
+}
+
+// interruptible returns a reader of f that fails when ctx ends, even if f is a stalled pipe. It
+// closes f.
+func interruptible(ctx context.Context, f *os.File) io.ReadCloser {
+	r, w := io.Pipe()
+	stop := context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })
+	go func() {
+		defer stop()
+		_, err := io.Copy(w, f)
+		f.Close()
+		w.CloseWithError(err)
+	}()
+	return r
+}
+
+func badBackup(name string, err error) error {
+	next := ""
+	if errors.Is(err, raft.ErrCorrupt) {
+		next = "use another backup: a file that raftctl backup or raftctl dir export has made"
+	}
+	return failed(fmt.Errorf("%s: %w", name, err), next)
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// pipeIn makes a short text the standard input.
+func pipeIn(t *testing.T, text []byte) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	_, err = w.Write(text)
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	before := os.Stdin
+	os.Stdin = r
+	t.Cleanup(func() { os.Stdin = before })
+}
+
+func TestBackupsThroughPipesAndGzip(t *testing.T) {
+	t.Chdir(t.TempDir())
+	g := newGroup(t, "n1")
+	g.apply("n1", "a")
+	// The first address refuses, so each backup has to be offered twice.
+	t.Setenv(addrVariable, serve(t, http.NotFound)+","+g.urls["n1"])
+	var plain, packed, messages bytes.Buffer
+	require.Zero(t, run(t.Context(), []string{"backup", "-"}, &plain, &messages), &messages)
+	require.Contains(t, messages.String(), "done")
+	require.NotContains(t, plain.String(), "done")
+	z := gzip.NewWriter(&packed)
+	_, _ = z.Write(plain.Bytes())
+	require.NoError(t, z.Close())
+
+	var dir string
+	for _, backup := range []*bytes.Buffer{&plain, &packed} {
+		for _, name := range []string{"-", fileWith(t, ".", "backup", backup.String())} {
+			g.apply("n1", "b")
+			pipeIn(t, backup.Bytes())
+			ctl(t, 0, "restore", name, "--yes")
+			require.Equal(t, "a", g.state("n1"))
+
+			pipeIn(t, backup.Bytes())
+			dir = filepath.Join(t.TempDir(), "n1")
+			ctl(t, 0, "dir", "import", dir, name, "--id", "n1", "--voter", "n1=a:1, n2=b:1,")
+		}
+	}
+	var exported bytes.Buffer
+	require.Zero(t, run(t.Context(), []string{"dir", "export", dir, "-"}, &exported, &messages))
+	pipeIn(t, exported.Bytes())
+	require.Contains(t, ctl(t, 0, "restore", "-"), "of group default")
+	require.NoFileExists(t, "-")
+}
+
+func TestDamagedBackupsAreNeitherSavedNorSent(t *testing.T) {
+	sound, err := os.ReadFile(goldenBackup)
+	require.NoError(t, err)
+	flipped := bytes.Clone(sound)
+	flipped[len(sound)-13]++
+	unasked := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("sent") })
+	for cause, text := range map[string]string{
+		"checksum": string(flipped), "truncated": string(sound[:len(sound)-1]), "empty": "",
+	} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, "b")
+		require.Contains(t, ctl(t, exitFailed, "backup", file, "-a", answering(t, text)), cause)
+		require.NoFileExists(t, file)
+
+		fileWith(t, dir, "b", text)
+		require.Contains(t, ctl(t, exitFailed, "restore", file, "-a", unasked), cause)
+		require.Contains(t, ctl(t, exitFailed, "restore", file, "-a", unasked, "--yes"), cause)
+	}
+}
+
+func TestStalledInputCanBeInterrupted(t *testing.T) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	defer w.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go cancel()
+	_, err = interruptible(ctx, r).Read(make([]byte, 1))
+	require.ErrorIs(t, err, context.Canceled)
+}

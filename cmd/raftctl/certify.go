@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/certs"
+)
+
+// signer is an authority with its key.
+type signer struct {
+	chain certs.Chain
+	key   crypto.PrivateKey
+}
+
+// loadSigner reads an authority. The certificate in dir may supply the rest of its chain.
+func loadSigner(name, dir string) (*signer, error) {
+	const next = "use --authority with the file that raftctl cert authority has made, or one with " +
+		"the key and the chain of your own authority"
+	file, err := certs.ReadFile(name)
+	if err != nil {
+		return nil, failed(err, next)
+	}
+	pair, chain, err := certs.KeyPair(file, file)
+	if err != nil {
+		return nil, failed(err, next)
+	}
+	if chain[0].Version >= 3 && !chain[0].IsCA { // earlier versions can't say what they are
+		return nil, failed(fmt.Errorf("the certificate in %s is not that of an authority", name), next)
+	}
+	s := &signer{chain, pair.PrivateKey}
+	if old, err := certificatesIn(filepath.Join(dir, "tls.crt")); err == nil {
+		s.extend(old[1:])
+	}
+	return s, nil
+}
+
+// extend continues the chain with those of the certificates that lead on towards its root.
+func (s *signer) extend(with []*x509.Certificate) {
+	for _, c := range with {
+		last := s.chain[len(s.chain)-1]
+		if !slices.ContainsFunc(s.chain, c.Equal) && last.CheckSignatureFrom(c) == nil {
+			s.chain = append(s.chain, c)
+		}
+	}
+}
+
+// issue returns a new certificate, followed by the intermediates that peers need, and its key.
+func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
+	template := n.template()
+	template.NotAfter = end
+	leaf, key, err := sign(s, template)
+	chain := certs.Chain{leaf}
+	for _, c := range s.chain {
+		if isRoot := bytes.Equal(c.RawIssuer, c.RawSubject) && c.CheckSignatureFrom(c) == nil; !isRoot {
+			chain = append(chain, c)
+		}
+	}
+	return chain, key, err
+}
+
+// limit returns until when peers that trust the roots accept certificates for these names. It tries
+// one that outlives the signer, so that the answer is the end of an authority.
+func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
+	trial, _, err := s.issue(n, time.Now().AddDate(1000, 0, 0))
+	if err != nil {
+		return time.Time{}, err
+	}
+	paths, err := trial.Verify(certs.Pool(roots), time.Now())
+	if err != nil {
+		return time.Time{}, err
+	}
+	return certs.Limit(paths).NotAfter, nil
+}
+
+// trustedIn reports whether ca.crt in a directory leads to the signer, and returns what it holds:
+// several authorities, while they are being changed.
+func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool, err error) {
+	roots, err = certificatesIn(filepath.Join(dir, "ca.crt"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, failed(err, "copy ca.crt from another member")
+	}
+	_, err = s.limit(n, roots)
+	return roots, !errors.Is(err, certs.ErrUntrusted), nil
+}
+
+// certify writes a new certificate and its key, and ca.crt unless that trusts the authority. The
+// certificate ends no later than its authorities. Nothing is written if peers would refuse it.
+func certify(dir, authority string, n names, end time.Time) error {
+	s, err := loadSigner(authority, dir)
+	if err != nil {
+		return err
+	}
+	roots, trusted, err := s.trustedIn(dir, n)
+	if err != nil {
+		return err
+	}
+	var newRoots certs.Chain
+	if !trusted {
+		newRoots = s.chain[len(s.chain)-1:]
+		roots = newRoots
+	}
+	limit, err := s.limit(n, roots)
+	if err != nil {
+		return failed(fmt.Errorf("peers would refuse a certificate from %s: %w", authority, err),
+			"change the authority, see docs/SECURITY.md#certificates")
+	}
+	if limit.Before(end) {
+		end = limit
+	}
+	chain, key, err := s.issue(n, end)
+	if err != nil {
+		return err
+	}
+	return install(dir, newRoots, chain, key)
+}
+
+// install replaces each file as a whole, because running members read them. They keep the earlier
+// ones while key and certificate don't match.
+func install(dir string, roots, chain certs.Chain, key []byte) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if roots != nil {
+		if err := writeFile(filepath.Join(dir, "ca.crt"), roots.PEM()); err != nil {
+			return err
+		}
+	}
+	if err := writeFile(filepath.Join(dir, "tls.key"), key); err != nil {
+		return err
+	}
+	if err := writeFile(filepath.Join(dir, "tls.crt"), chain.PEM()); err != nil {
+		return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
+			Next: "repeat the command before the member restarts: tls.key is new already"}
+	}
+	return nil
+}
+
+func certificatesIn(name string) ([]*x509.Certificate, error) {
+	file, err := certs.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return file.Certificates()
+}
+
+// sign returns a certificate, and its new key in PEM. Without a signer it signs itself.
+func sign(s *signer, c *x509.Certificate) (_ *x509.Certificate, key []byte, err error) {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.NotBefore = time.Now().Add(-time.Hour) // clocks differ
+	if s == nil {
+		s = &signer{certs.Chain{c}, private}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, c, s.chain[0], public, s.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	secret, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		return nil, nil, err
+	}
+	signed, err := x509.ParseCertificate(der)
+	return signed, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), err
+}

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// change is a change of the members: the peers for each parameter of POST /members.
+type change map[string][]raft.Peer
+
+// parseChange reads the arguments for each parameter as they were typed.
+func parseChange(typed url.Values) (c change, err error) {
+	c = change{}
+	for parameter, args := range typed {
+		if !takesAddress(parameter) {
+			for _, id := range items(args...) {
+				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
+			}
+		} else if c[parameter], err = message.SplitPeers(args); err != nil {
+			return nil, failed(err, "correct the command")
+		}
+	}
+	return c, nil
+}
+
+func takesAddress(parameter string) bool {
+	return parameter == "add" || parameter == "learner" || parameter == "addr"
+}
+
+func (c change) form() url.Values {
+	form := url.Values{}
+	for parameter, peers := range c {
+		for _, p := range peers {
+			value := string(p.ID)
+			if takesAddress(parameter) {
+				value += "=" + p.Addr
+			}
+			form.Add(parameter, value)
+		}
+	}
+	return form
+}
+
+// roleAfter is the role that a parameter gives its peers.
+var roleAfter = map[string]string{
+	"add": "voter", "promote": "voter", "learner": "learner", "demote": "learner", "remove": "",
+}
+
+// isMadeIn reports whether the members are as the change wants them.
+func (c change) isMadeIn(s status) bool {
+	for parameter, peers := range c {
+		role, setsRole := roleAfter[parameter]
+		for _, p := range peers {
+			m := s.memberWith(string(p.ID))
+			if setsRole && m.Role != role || takesAddress(parameter) && m.Addr != p.Addr {
+				return false
+			}
+		}
+	}
+	return len(s.Members) > 0
+}
+
+// memberWith returns the zero member if none has the id.
+func (s *status) memberWith(id string) member {
+	if i := slices.IndexFunc(s.Members, func(m member) bool { return m.ID == id }); i >= 0 {
+		return s.Members[i]
+	}
+	return member{}
+}
+
+// absentFrom returns the ids to remove that are no members. That is no error, because a removal may
+// be repeated, unless an id is a member's in another case.
+func (c change) absentFrom(s *status) (absent []string, err error) {
+	for _, p := range c["remove"] {
+		id := string(p.ID)
+		if s.memberWith(id).ID != "" || len(s.Members) == 0 {
+			continue
+		}
+		for _, m := range s.Members {
+			if strings.EqualFold(m.ID, id) {
+				return nil, failed(fmt.Errorf("%s is not a member, but %s is", id, m.ID),
+					"correct the id: ids are case-sensitive")
+			}
+		}
+		absent = append(absent, id)
+	}
+	return absent, nil
+}
+
+// changeMembers sends a change, and prints the new members.
+func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
+	c, err := parseChange(typed)
+	if err != nil {
+		return err
+	}
+	var absent []string
+	r := request{path: "/members", parameters: c.form(), before: func(s *status) (err error) {
+		absent, err = c.absentFrom(s)
+		return err
+	}}
+	stop := t.showProgress(ctx, t.changeProgress)
+	s, raw, err := call(ctx, &t.client, r, c.isMadeIn)
+	stop()
+	if err != nil {
+		return err
+	}
+	text := "done. "
+	if len(c) == 1 && len(absent) > 0 && len(absent) == len(c["remove"]) {
+		text = "nothing to remove. "
+	}
+	for _, id := range absent {
+		text += id + " was not a member. "
+	}
+	return t.print(raw, text+"Members: "+s.names())
+}
+
+// changeProgress says how far the new voters have caught up. Only the leader knows that.
+func (t *tool) changeProgress(ctx context.Context) string {
+	v, err := t.look(ctx)
+	if err != nil || len(v.best().CatchingUp) == 0 {
+		return "waiting for the change to be committed"
+	}
+	s := v.best()
+	var joiners struct {
+		UpTo map[string]uint64 `json:"caught_up_to"`
+	}
+	_ = json.Unmarshal(s.raw, &joiners) // older members don't say it
+	var list []string
+	for _, id := range s.CatchingUp {
+		if at, known := joiners.UpTo[id]; known {
+			id += fmt.Sprintf(" (entry %d of %d)", at, s.Log.Last)
+		}
+		list = append(list, id)
+	}
+	return "catching up: " + strings.Join(list, ", ")
+}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+)
+
+// newFile creates a file with what write writes. The file appears when it is complete and durable.
+func newFile(name string, write func(io.Writer) error) (bytes int64, err error) {
+	if _, err := os.Lstat(name); err == nil {
+		return 0, failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
+	}
+	return replaceFile(name, write)
+}
+
+// replaceFile is like newFile, but replaces an older file.
+func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(f.Name()) // fails if the file has its name
+	err = write(f)
+	info, statErr := f.Stat()
+	if err = errors.Join(err, f.Sync(), statErr, f.Close()); err != nil {
+		return 0, err
+	}
+	if err := os.Rename(f.Name(), name); err != nil {
+		return 0, err
+	}
+	return info.Size(), vfs.OS().SyncDir(filepath.Dir(name))
+}
+
+// writeFile writes a file that only its owner can read. It replaces an older one as a whole.
+func writeFile(name string, data []byte) error {
+	_, err := replaceFile(name, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+	return err
+}

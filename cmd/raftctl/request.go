@@ -1,0 +1,162 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	defaultTimeout = time.Hour
+	// graceTime is how long raftctl waits beyond --timeout. The member gives up on time, and its
+	// answer says whether anything was changed.
+	graceTime = time.Second
+)
+
+// request is a POST of an operation.
+type request struct {
+	path       string
+	parameters url.Values
+	upload     *upload // nil: the parameters are the body
+	harmless   bool    // it changes nothing, even if the response is lost
+	// before may refuse the request, given the status of the member that is about to get it.
+	before func(*status) error
+}
+
+// unconfirmed is the failure of a request that a member may have carried out.
+func (r *request) unconfirmed(err error) error {
+	if r.harmless {
+		return failed(err, "repeat the command")
+	}
+	next := "look at raftctl members; repeating the command does no harm"
+	if r.upload != nil {
+		next = "keep the writers stopped, and repeat the command"
+	}
+	return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
+}
+
+// call posts a request, and returns the answer if that confirms the result. Status 200 alone does
+// not: any server can send it.
+func call[T any](
+	ctx context.Context, c *client, r request, confirms func(T) bool,
+) (answer T, raw json.RawMessage, err error) {
+	body, err := c.post(ctx, r)
+	if err != nil {
+		return answer, nil, err
+	}
+	defer body.Close()
+	if raw, err = readJSON(body, &answer); err != nil {
+		err = r.unconfirmed(fmt.Errorf("the answer is incomplete, or not a member's: %w", err))
+	} else if !confirms(answer) {
+		err = r.unconfirmed(fmt.Errorf("the answer does not confirm the request: %.200s", raw))
+	}
+	return answer, raw, err
+}
+
+// limit starts the clock of --timeout.
+func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	timeout := cmp.Or(c.timeout, defaultTimeout)
+	c.deadline = time.Now().Add(timeout)
+	return context.WithDeadlineCause(ctx, c.deadline.Add(graceTime),
+		fmt.Errorf("the --timeout of %v has passed", timeout))
+}
+
+// post sends the request to the first member that carries it out. It goes on to the next address
+// only if nothing was changed. The caller closes the body of the response.
+func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
+	var refused *failure
+	var silent error
+	for i, addr := range c.addrs {
+		s, err := c.probe(ctx, addr, len(c.addrs)-i)
+		if err != nil {
+			silent = errors.Join(silent, err)
+			continue
+		}
+		if s != nil && r.before != nil {
+			if err := r.before(s); err != nil {
+				return nil, err
+			}
+		}
+		response, connected, err := c.send(ctx, addr, r)
+		if err != nil && connected {
+			return nil, r.unconfirmed(err)
+		}
+		if err != nil {
+			silent = errors.Join(silent, err)
+			continue
+		}
+		f := refusalOf(addr, response)
+		if f == nil {
+			return response.Body, nil
+		}
+		if r.harmless {
+			f.Changed, f.code = "no", exitFailed
+		}
+		if f.Changed != "no" || !f.local {
+			return nil, f
+		}
+		if refused == nil || s != nil { // a member's reason says more than a proxy's
+			refused = f
+		}
+	}
+	if refused != nil {
+		return nil, refused
+	}
+	return nil, noAnswer(silent)
+}
+
+// probe fails if an address is frozen. That has to be known beforehand: a frozen process accepts a
+// request and may carry it out later, so no other member could be asked. The addresses that are
+// left share the time that is left. The status is nil if the address answered with something else.
+func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
+	wait := readTime
+	if left == 1 {
+		wait = answerTime
+	}
+	wait = min(wait, max(time.Until(c.deadline), 0)/time.Duration(left))
+	ctx, cancel := context.WithTimeoutCause(ctx, wait,
+		fmt.Errorf("no answer within %v", wait.Round(time.Millisecond)))
+	defer cancel()
+	s, err := c.status(ctx, addr, "/status")
+	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
+		return nil, err
+	}
+	return s, nil
+}
+
+// send reports whether it got a connection. Without one nothing was sent.
+func (c *client) send(
+	ctx context.Context, addr string, r request,
+) (_ *http.Response, connected bool, _ error) {
+	left := max(time.Until(c.deadline).Round(time.Millisecond), time.Millisecond)
+	form := url.Values{"timeout": {left.String()}}
+	maps.Copy(form, r.parameters)
+	var got atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { got.Store(true) }}
+	q, err := c.newRequest(httptrace.WithClientTrace(ctx, trace), http.MethodPost, addr, r.path,
+		strings.NewReader(form.Encode()))
+	if err != nil {
+		return nil, false, err
+	}
+	q.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if r.upload != nil {
+		if q.Body, err = r.upload.body(ctx); err != nil {
+			return nil, false, err
+		}
+		q.URL.RawQuery, q.ContentLength, q.GetBody = form.Encode(), r.upload.size, nil
+		q.Header.Set("Content-Type", "application/octet-stream")
+		q.Header.Set("Expect", "100-continue") // a member may refuse before anything is sent
+	}
+	response, err := c.http.Do(q)
+	return response, got.Load(), err
+}

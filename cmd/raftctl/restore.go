@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	store "github.com/jraft-go/jraft/snapshot"
+)
+
+func (t *tool) restoreCommand() *cobra.Command {
+	var yes bool
+	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
+		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
+state. To be able to go back, take a backup before.
+
+FILE may be compressed with gzip. - is the standard input.`,
+		Args: cobra.ExactArgs(1),
+		RunE: action(func(ctx context.Context, args []string) error {
+			b, err := openBackup(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			defer b.Close()
+			if yes {
+				return t.restore(ctx, b)
+			}
+			return t.planRestore(ctx, b)
+		})}
+	return yesFlag(t.limited(c), &yes)
+}
+
+// verify reads a backup to its end, and returns its uncompressed size.
+func (t *tool) verify(ctx context.Context, b *backupInput) (int64, error) {
+	var read meter
+	defer t.showProgress(ctx, read.line("verified"))()
+	if err := store.VerifyExport(io.TeeReader(b, &read)); err != nil {
+		return 0, badBackup(b.name, err)
+	}
+	return read.Load(), nil
+}
+
+func (t *tool) planRestore(ctx context.Context, b *backupInput) error {
+	size, err := t.verify(ctx, b)
+	if err != nil {
+		return err
+	}
+	g, err := t.look(ctx)
+	if err != nil {
+		return err
+	}
+	written := ""
+	if b.file != nil {
+		written = ", from " + b.file.ModTime().Format(time.DateTime)
+	}
+	return t.planned(fmt.Sprintf("replace the state of all members (%s) by the backup %s of %d "+
+		"bytes%s, of group %s%s. What they have now is lost, unless you back it up first",
+		g.best().names(), b.name, size, written, b.Group, ofCluster(b.Cluster)))
+}
+
+func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
+	u := &upload{backup: b, size: -1}
+	if b.file != nil { // a pipe can be read only once, so the member alone verifies it
+		if u.size, err = t.verify(ctx, b); err != nil {
+			return err
+		}
+	}
+	type answer struct{ Restored bool }
+	stop := t.showProgress(ctx, u.progress)
+	_, raw, err := call(ctx, &t.client, request{path: "/restore", upload: u},
+		func(a answer) bool { return a.Restored })
+	stop()
+	if err != nil {
+		return err
+	}
+	return t.print(raw, "done. The group has the state of the backup")
+}
+
+// upload offers a backup to one member after the other.
+type upload struct {
+	backup *backupInput
+	size   int64 // -1: not known
+	sent   meter
+	offer  *offer // the latest, if the backup is a pipe
+}
+
+// body returns the backup from its first byte.
+func (u *upload) body(ctx context.Context) (io.ReadCloser, error) {
+	u.sent.Store(0)
+	if u.backup.file == nil {
+		if u.offer != nil && !u.offer.settle(withdrawn) {
+			return nil, errors.New("a backup from a pipe can't be sent twice")
+		}
+		u.offer = &offer{r: io.TeeReader(u.backup, &u.sent)}
+		return io.NopCloser(u.offer), nil
+	}
+	again, err := openBackup(ctx, u.backup.name)
+	if err != nil {
+		return nil, err
+	}
+	again.Reader = io.TeeReader(io.LimitReader(again.Reader, u.size), &u.sent)
+	return again, nil
+}
+
+func (u *upload) progress(context.Context) string {
+	sent := u.sent.Load()
+	line := "sent " + mebibytes(sent)
+	if sent == u.size {
+		return line + ", waiting for the group to restore it"
+	}
+	if u.size > 0 {
+		line += " of " + mebibytes(u.size)
+	}
+	return line
+}
+
+// offer is a reader that can be withdrawn until its first read. Package http may still read the
+// body of a request after that was refused.
+type offer struct {
+	r     io.Reader
+	state atomic.Int32 // 0: open
+}
+
+const (
+	taken = 1 + iota
+	withdrawn
+)
+
+func (o *offer) settle(state int32) bool {
+	return o.state.CompareAndSwap(0, state) || o.state.Load() == state
+}
+
+// Read implements io.Reader.
+func (o *offer) Read(p []byte) (int, error) {
+	if !o.settle(taken) {
+		return 0, os.ErrClosed
+	}
+	return o.r.Read(p)
+}

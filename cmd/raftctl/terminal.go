@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+)
+
+// printable escapes the characters that a terminal would obey, except line breaks and tabs. JSON
+// keeps its meaning.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// oneLine changes JSON so that line breaks and tabs in its strings stay escaped when it is decoded.
+var oneLine = strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`, `\t`, `\\t`)
+
+// UnmarshalJSON keeps each text of a member on one line, so that it can't add a row to a table.
+func (s *status) UnmarshalJSON(data []byte) error {
+	type plain status
+	return json.Unmarshal([]byte(oneLine.Replace(string(data))), (*plain)(s))
+}
+
+const (
+	progressInterval = 500 * time.Millisecond
+	eraseLine        = "\r\x1b[K"
+)
+
+// showProgress keeps a line on the terminal up to date, until stop erases it.
+func (t *tool) showProgress(ctx context.Context, line func(context.Context) string) (stop func()) {
+	if !t.interactive || t.json {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var drawing sync.WaitGroup
+	drawing.Go(func() {
+		for begin := time.Now(); ; {
+			select {
+			case <-ctx.Done():
+				fmt.Fprint(t.messages, eraseLine)
+				return
+			case <-time.After(progressInterval):
+			}
+			text := printable(line(ctx)) // cut short below: a line that wraps can't be erased
+			fmt.Fprintf(t.messages, "%s%v  %.70s", eraseLine, time.Since(begin).Truncate(time.Second), text)
+		}
+	})
+	return func() {
+		cancel()
+		drawing.Wait()
+	}
+}
+
+// meter counts the bytes that are written to it.
+type meter struct{ atomic.Int64 }
+
+// Write implements io.Writer.
+func (m *meter) Write(p []byte) (int, error) {
+	m.Add(int64(len(p)))
+	return len(p), nil
+}
+
+// line returns a line of progress, such as "received 1.5 MiB".
+func (m *meter) line(verb string) func(context.Context) string {
+	return func(context.Context) string { return verb + " " + mebibytes(m.Load()) }
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// withSubcommands makes a misspelled subcommand an error. Cobra would print the help, and succeed.
+func withSubcommands(c *cobra.Command) *cobra.Command {
+	c.SuggestionsMinimumDistance = 2
+	c.FParseErrWhitelist.UnknownFlags = true // they belong to the command that was meant
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.Help()
+		}
+		err := fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
+		if similar := c.SuggestionsFor(args[0]); len(similar) > 0 {
+			err = fmt.Errorf("%w. Did you mean %s?", err, strings.Join(similar, " or "))
+		}
+		return err
+	}
+	return c
+}
+
+// refuseEmpty refuses what an unset variable leaves on a command line, wherever the command would
+// do something else without it: transfer to any voter, or change the group in RAFTCTL_ADDR.
+func refuseEmpty(c *cobra.Command, args []string) error {
+	if c.Name() == cobra.ShellCompRequestCmd { // it is asked to complete an empty word
+		return nil
+	}
+	if i := slices.IndexFunc(args, func(a string) bool { return strings.TrimSpace(a) == "" }); i >= 0 {
+		return fmt.Errorf("argument %d is empty", i+1)
+	}
+	for _, name := range []string{"addr", "remove", "voter", "group"} {
+		f := c.Flags().Lookup(name)
+		if f != nil && f.Changed && strings.Trim(f.Value.String(), "[]\", \r\n") == "" {
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	return nil
+}
+
+// items splits lists at commas and line breaks, and drops spaces around items, and empty items.
+func items(lists ...string) (all []string) {
+	for item := range strings.SplitSeq(strings.ReplaceAll(strings.Join(lists, ","), "\n", ","), ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			all = append(all, item)
+		}
+	}
+	return all
+}
