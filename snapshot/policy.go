@@ -16,8 +16,11 @@ type Policy struct {
 	// however large the state is. With an fsm.Durable state machine it is always 64 MiB. Negative: no
 	// threshold.
 	Bytes   int64
-	Entries int           // applied since the last one; 0: no threshold
-	Every   time.Duration // time since the last one, if anything was applied; 0: no threshold
+	Entries int // applied since the last one; 0: no threshold
+	// Every is the time since the last snapshot, if anything was applied. By default it is 10 minutes,
+	// or 4 seconds for each MiB of that snapshot if that is longer, so that a quiet group can be read
+	// and exported without a quorum. If Bytes is negative there is no default.
+	Every time.Duration
 
 	// Keep is how many snapshots are kept; default 2. The log reaches back to the oldest of them, so
 	// that it can be used if a newer one is damaged, unless that takes more than four times

@@ -73,6 +73,11 @@ const (
 	minSaveBytes   = 64 << 20
 	firstSavePause = 250 * time.Millisecond
 	lastSavePause  = time.Minute
+	// By default no entry waits much longer than minSaveInterval for a snapshot: a member that starts
+	// without a quorum has nothing else to read or export. A large state waits longer, so that such
+	// snapshots write no more than quietBytesPerSecond on average.
+	minSaveInterval     = 10 * time.Minute
+	quietBytesPerSecond = 256 << 10
 	// restorePatience is how long a restore may make no progress before a member that wants to take a
 	// snapshot aborts it: the member that sends the backup may be gone.
 	restorePatience = 30 * time.Second
@@ -116,13 +121,24 @@ func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, byte
 	}
 	spread := func(n int64) int64 { return int64(float64(n) * (0.75 + s.rand.Float64()/2)) }
 	s.covered, s.coveredBytes, s.coveredAt, s.replace = newest.Last.Index, bytes, now, false
-	s.entries, s.size, s.every = 0, 0, time.Duration(spread(int64(s.policy.Every)))
+	s.entries, s.size, s.every = 0, 0, time.Duration(spread(int64(s.interval(newest))))
 	if n := s.policy.Entries; n > 0 {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
 	if n := cmp.Or(s.policy.Bytes, max(newest.Bytes, minSaveBytes)); n > 0 {
 		s.size = max(1, spread(n))
 	}
+}
+
+// interval returns how long after the newest snapshot the next one is due; 0: never.
+func (s *SaveSchedule) interval(newest raft.SnapshotMeta) time.Duration {
+	switch {
+	case s.policy.Every > 0 || s.policy.Bytes < 0:
+		return s.policy.Every
+	case s.marks:
+		return minSaveInterval
+	}
+	return max(minSaveInterval, time.Duration(newest.Bytes/quietBytesPerSecond)*time.Second)
 }
 
 // Applied notes the last index that was applied, and the bytes of all entries applied since the

@@ -52,7 +52,7 @@ func TestSnapshotsAreAsFarApartAsTheyAreLarge(t *testing.T) {
 	s := NewSaveSchedule(p, false, 1, 0, none)
 	require.InDelta(t, 64*mib, s.size, 16*mib, "without a snapshot")
 	s.Applied(10_000_000, s.size-1)
-	require.False(t, begins(s, time.Hour), "however many entries that are")
+	require.False(t, begins(s, time.Minute), "however many entries that are")
 	s.Applied(10_000_000, s.size)
 	require.True(t, begins(s, 0))
 	s.Covered(0, sized(10_000_000, 200*mib), s.size)
@@ -302,4 +302,25 @@ func TestStateIsNotSavedForThoseWhoNoLongerAsk(t *testing.T) {
 	}
 	require.Greater(t, attempts, 0, "it asks again")
 	require.Less(t, attempts, 5)
+}
+
+func TestQuietGroupGetsASnapshotByDefault(t *testing.T) {
+	for name, test := range map[string]struct {
+		policy snapshot.Policy
+		marks  bool
+		bytes  int64 // of the newest snapshot
+		want   time.Duration
+	}{
+		"small state": {want: 10 * time.Minute},
+		"large state": {bytes: 9000 << 20, want: 10 * time.Hour},
+		"database":    {marks: true, bytes: 9000 << 20, want: 10 * time.Minute},
+		"own size":    {policy: snapshot.Policy{Bytes: 1 << 30}, want: 10 * time.Minute},
+		"own time":    {policy: snapshot.Policy{Every: time.Hour}, want: time.Hour},
+		"on request":  {policy: snapshot.Policy{Bytes: -1}},
+	} {
+		s := NewSaveSchedule(test.policy, test.marks, 1, 0, raft.SnapshotMeta{Bytes: test.bytes})
+		s.Applied(1, 1)
+		at, _ := s.Deadline()
+		require.InDelta(t, test.want, at, float64(test.want/4), name)
+	}
 }

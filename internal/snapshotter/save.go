@@ -23,7 +23,8 @@ type saver struct {
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
-	attempt  *attempt // the one that callers wait for; nil: none
+	attempt  *attempt      // the one that callers wait for; nil: none
+	wakeAt   time.Duration // when the goroutine looks at the schedule again by itself
 }
 
 // attempt is one attempt to take a snapshot. The outcome is set when done is closed.
@@ -44,7 +45,8 @@ func (s *Snapshotter) Applied(applied raft.Index, bytes int64) {
 	v := &s.saver
 	v.mu.Lock()
 	v.schedule.Applied(applied, bytes)
-	due := v.schedule.Due(v.now())
+	at, timed := v.schedule.Deadline()
+	due := v.schedule.Due(v.now()) || timed && at < v.wakeAt
 	v.mu.Unlock()
 	if due {
 		v.wakeUp()
@@ -137,10 +139,11 @@ func (v *saver) begin(
 	case member.SaveExists:
 		v.settle(newest, nil)
 	}
+	v.wakeAt = now + time.Hour
 	if at, ok := v.schedule.Deadline(); ok {
-		return false, false, max(at-now, 0)
+		v.wakeAt = max(at, now)
 	}
-	return false, false, time.Hour
+	return false, false, v.wakeAt - now
 }
 
 // settle completes the attempt. The caller holds the lock.
