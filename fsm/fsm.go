@@ -43,7 +43,8 @@ type StateMachine interface {
 	// Restore replaces the whole state with that of a snapshot. The snapshot may come from another
 	// member, and may be older than the state if a backup is restored. What has expired by the Time of
 	// its Meta can be left out: no later entry has an earlier one. The reader must not be used after
-	// Restore returns. An error fails the member.
+	// Restore returns. An error fails the member, unless the member is only trying a backup, see
+	// [BackupChecker].
 	Restore(r SnapshotReader) error
 }
 
@@ -131,6 +132,15 @@ type Durable interface {
 	// of Apply. After an error at the start the member does not start; later it tries again.
 	Applied() (raft.Index, error)
 }
+
+// BackupChecker is an optional interface of a [StateMachine] that can tell whether Restore would
+// accept a backup, without changing its state. Node.Restore of package node asks it on one member,
+// and fails with its error before the group gets the backup. It is called like Apply.
+//
+// Without it that member tries the backup: it takes a snapshot, restores the backup, and restores
+// the snapshot. Implement it if that takes too long, or if the program reads the state without
+// node.Query, and must not see a backup before it takes effect.
+type BackupChecker interface{ CheckBackup(r SnapshotReader) error }
 
 // Batch is a series of commands for a [BatchApplier].
 type Batch struct {

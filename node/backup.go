@@ -54,14 +54,19 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, erro
 // has returned nil, reads on any member see the backup or later state. Of two restores the later
 // one wins.
 //
-// The backup is verified first and then sent through the log, which grows by its size. Commands
+// This member first verifies the backup, and has its state machine try it, see fsm.BackupChecker.
+// Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore
+// wraps that, and the group keeps its state.
+//
+// Then the backup is sent through the log, which grows by its size on every member. Commands
 // that are committed before the last part of it are lost with the old state, although their callers
 // got a result. No snapshots are taken in the meantime. Restore survives a change of leader;
 // without a quorum it waits until ctx ends.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
 // [raft.ErrCorrupt] if it is damaged or incomplete. Use [raft.OutcomeOf] to see whether the state
-// may have been replaced. If the state machine can't restore the backup, all members fail.
+// may have been replaced. Another member that can't restore what this one could, because of its
+// disk or its program, fails until that is mended.
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if r == nil {
 		return n.wrap("restore", raft.NotAppended, errNilReader)

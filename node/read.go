@@ -76,6 +76,25 @@ func (o *ReadOption) validate() error {
 // On a member that was removed only [Stale] reads without [MaxStale] work; others fail at once with
 // [raft.ErrRemoved].
 func (n *Node) Read(ctx context.Context, opts ...ReadOption) (raft.Index, error) {
+	i, _, err := n.admitRead(ctx, opts)
+	return i, err
+}
+
+// admitRead is Read. It also returns how many backups this member has tried so far.
+func (n *Node) admitRead(ctx context.Context, opts []ReadOption) (raft.Index, uint64, error) {
+	i, err := n.awaitFresh(ctx, opts)
+	if err != nil {
+		return 0, 0, err
+	}
+	trials, err := n.snapshotter.AwaitState(ctx)
+	if err != nil {
+		return 0, 0, n.wrap("read", raft.NotAppended, err)
+	}
+	return i, trials, nil
+}
+
+// awaitFresh waits until this member has applied what the read must see.
+func (n *Node) awaitFresh(ctx context.Context, opts []ReadOption) (raft.Index, error) {
 	var o ReadOption
 	o.merge(opts)
 	if err := cmp.Or(o.validate(), ctx.Err()); err != nil {
@@ -137,10 +156,14 @@ func (n *Node) readable(o *ReadOption) (from raft.Index, alone bool) {
 
 // WaitApplied waits until this member's state machine has applied index i, or ctx ends.
 func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
-	if i <= n.applied.load() {
-		return nil
+	var err error
+	if i > n.applied.load() {
+		_, err = n.awaitApplied(ctx, i, false)
 	}
-	if _, err := n.awaitApplied(ctx, i, false); err != nil {
+	if err == nil {
+		_, err = n.snapshotter.AwaitState(ctx)
+	}
+	if err != nil {
 		return n.wrap("wait", raft.NotAppended, err)
 	}
 	return nil
@@ -196,8 +219,14 @@ func Query[T any](
 	if f == nil {
 		return zero, n.wrap("query", raft.NotAppended, errors.New("the function is nil"))
 	}
-	if _, err := n.Read(ctx, opts...); err != nil {
+	_, trials, err := n.admitRead(ctx, opts)
+	if err != nil {
 		return zero, err
 	}
-	return f()
+	result, err := f()
+	if n.snapshotter.Trials() != trials {
+		return zero, n.wrap("query", raft.NotAppended, fmt.Errorf("%w: this member tried a backup "+
+			"while the function ran; try again", raft.ErrBusy))
+	}
+	return result, err
 }

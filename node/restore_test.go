@@ -75,8 +75,12 @@ func TestRestoreOfARunningGroup(t *testing.T) {
 		}
 		require.NoError(t, on.Restore(within(t, 10*time.Second), bytes.NewReader(backup)))
 		require.Equal(t, old, c.converge())
-		for _, m := range c.machine {
-			require.Equal(t, int64(1), m.restores.Load())
+		for id, m := range c.machine {
+			want := int64(1)
+			if c.nodes[id] == on {
+				want += 2 // the trial, and back
+			}
+			require.Equal(t, want, m.restores.Load())
 		}
 		c.write(c.leader(), 60, 80)
 		after := c.converge()

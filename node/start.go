@@ -137,7 +137,8 @@ func (n *Node) start() error {
 		Member: n.opts.member(), Store: n.snapshots, Transport: n.opts.Transport,
 		Policy: n.opts.Snapshot, Marks: n.durable(), Seed: random(), Logger: n.log,
 		Listener: &n.inbox, Now: n.now, Applied: n.applied.load, Fail: n.end, Recover: n.catch,
-		Propose: n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
+		ReadGrace: n.opts.HeartbeatInterval,
+		Propose:   n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { n.metrics.snapshot.add(d, 1) },
 	}, meta)
 	if err := n.opts.Transport.Register(n.opts.member(), handler{n}); err != nil {
@@ -202,7 +203,7 @@ func (n *Node) run(c *core.Core, a *apply.Applier) {
 		room:  n.writer.loadRoom(), leaderless: newLeaderless(n.now())}
 	l.commands.StartAt(applied)
 	l.publish(n.now())
-	a.Progress, a.Stage = n.applied.advance, n.snapshotter.Stage
+	a.Progress, a.Stage, a.Try = n.applied.advance, n.snapshotter.Stage, n.snapshotter.Try
 	a.Took = func(d time.Duration) { n.metrics.apply.add(d, 1) }
 	n.applier = apply.Start(a, func() {
 		n.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))

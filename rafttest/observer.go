@@ -35,10 +35,34 @@ func newObserver(m *member) *observer {
 
 // wrapped returns the observer with the optional methods that make a difference to the member.
 func (o *observer) wrapped() fsm.StateMachine {
-	if batcher, ok := o.machine.(fsm.BatchApplier); ok {
+	batcher, batches := o.machine.(fsm.BatchApplier)
+	checker, checks := o.machine.(fsm.BackupChecker)
+	switch {
+	case batches && checks:
+		return struct {
+			*batchObserver
+			checkObserver
+		}{&batchObserver{o, batcher}, checkObserver{o, checker}}
+	case batches:
 		return &batchObserver{o, batcher}
+	case checks:
+		return struct {
+			*observer
+			checkObserver
+		}{o, checkObserver{o, checker}}
 	}
 	return o
+}
+
+// checkObserver observes a state machine that checks backups.
+type checkObserver struct {
+	o       *observer
+	checker fsm.BackupChecker
+}
+
+func (c checkObserver) CheckBackup(r fsm.SnapshotReader) error {
+	defer c.o.enter("CheckBackup")()
+	return c.checker.CheckBackup(r)
 }
 
 // enter must be called before a method of the user's state machine, and the result after it.

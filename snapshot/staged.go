@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -53,6 +55,33 @@ func (s *staged) Write(p []byte) (int, error) {
 }
 
 func (s *staged) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
+
+// Receive appends the whole backup in r, and returns its size. It writes nothing unless the head is
+// that of a backup of this group for which there is room, and no more than the head announces.
+func (s *staged) Receive(r io.Reader) (int64, error) {
+	m, err := readExportHead(r)
+	if err != nil {
+		return 0, err
+	}
+	if err := s.store.checkOwner(m); err != nil {
+		return 0, err
+	}
+	// Besides this copy there will be the one that arrives in entries. The log may be elsewhere.
+	size := m.meta().Bytes
+	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
+		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+
+			"bytes are free", raft.ErrDiskFull, size, s.store.dir, free)
+	}
+	whole := io.MultiReader(bytes.NewReader(m.exportHead()), io.LimitReader(r, size+exportTail))
+	if _, err := io.Copy(s, whole); err != nil {
+		return 0, err
+	}
+	if _, err := io.ReadFull(r, make([]byte, 1)); err != io.EOF {
+		return 0, cmp.Or(err, fmt.Errorf("snapshot: %w: the exported snapshot ends at offset %d, but "+
+			"more bytes follow", raft.ErrCorrupt, s.size))
+	}
+	return s.size, nil
+}
 
 // Verify reads the whole stream.
 func (s *staged) Verify() error {

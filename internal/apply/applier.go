@@ -42,6 +42,8 @@ type Applier struct {
 	Claim func() bool
 	// Stage makes room for a backup that arrives in entries. Without it such entries fail the member.
 	Stage func() (Staged, error)
+	// Try, if set, is offered every [Trial]. It returns nil unless it has carried it out.
+	Try func(Trial) *Verdict
 	// Took, if set, is told how long each Apply of at least one entry took.
 	Took func(time.Duration)
 
@@ -56,6 +58,7 @@ type Applier struct {
 	batch   fsm.Batch
 	history history
 	staging staging
+	trying  bool // Try is being called
 
 	sessions *sessions
 	series   series // of the current batch

@@ -38,7 +38,9 @@ func (a *Applier) Lacks(meta raft.SnapshotMeta) bool { return meta.Mark && meta.
 
 // NeedsState reports whether Restore reads the state in a snapshot, not only what belongs to it.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
-	return a.durable == nil || meta.State > a.kept
+	// No command has an index between these two, so the state may be that of a [Trial].
+	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
+	return a.durable == nil || meta.State > a.kept || doubtful
 }
 
 // makeDurable has a [fsm.Durable] state machine make everything durable that was applied.

@@ -50,7 +50,8 @@ var ErrRestoreEnded = errors.New("restore aborted or superseded")
 // all of them are applied again.
 type staging struct {
 	RestoringError
-	next   uint32 // the number of the next chunk
+	term   raft.Term // of the first entry
+	next   uint32    // the number of the next chunk
 	bytes  uint64
 	sum    hash.Hash32 // of the chunks so far
 	backup Staged      // nil: nothing is staged
@@ -74,18 +75,20 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	case err != nil: // other members may understand it, so this one must not continue without it
 	case c.Last && c.ID == s.done:
 		return nil, true
+	case c.Number == 0 && !c.Abandon && e.Index == a.kept:
+		err = errLeftByTrial // no command and no snapshot has this index
 	case c.Number == 0 && !c.Abandon && (s.backup == nil || c.ID != s.ID):
 		a.discard()
 		if a.Stage == nil {
 			err = errors.New("no store for backups")
 		} else if s.backup, err = a.Stage(); err == nil {
 			s.RestoringError, s.sum = RestoringError{ID: c.ID, First: e.Index}, raft.NewChecksum()
+			s.term = e.Term
 		}
 	case s.backup == nil || c.ID != s.ID || c.Number > s.next:
 		return ErrRestoreEnded, true
 	case c.Abandon:
-		a.discard()
-		return nil, true
+		return a.abort(e)
 	case c.Number < s.next:
 		return nil, true
 	}
@@ -129,15 +132,14 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		a.fault = fmt.Errorf("apply: read the staged backup: %w", err)
 		return nil, false
 	}
-	meta := s.backup.Meta()
-	if meta.Time.After(a.time) {
-		a.time = meta.Time // the state that comes back has seen it
-	}
-	meta.Last, meta.Configuration, meta.Time = e.ID(), a.members.Clone(), a.time
+	backup := a.placed(s.backup, e.ID())
+	a.time = backup.meta.Time
 	if e.Index > a.kept {
-		if err := a.machine.Restore(restored{s.backup, meta}); err != nil {
-			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w",
-				e.Index, err)
+		// The sender has tried it, so other members succeed, and this one must not continue without it.
+		if err := a.machine.Restore(backup); err != nil {
+			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
+				"group has accepted the backup: check the disk, and start this member with a program that "+
+				"can read it", e.Index, err)
 			return nil, false
 		}
 		a.kept = e.Index
@@ -169,6 +171,16 @@ func (a *Applier) discard() {
 type restored struct {
 	fsm.SnapshotReader
 	meta raft.SnapshotMeta
+}
+
+// placed returns a backup as a snapshot of this group at an entry.
+func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
+	meta, now := backup.Meta(), a.time
+	if meta.Time.After(a.time) {
+		now = meta.Time // the state that comes back has seen it
+	}
+	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
+	return restored{backup, meta}
 }
 
 // Meta implements SnapshotReader.

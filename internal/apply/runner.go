@@ -115,6 +115,25 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
+// PinDuring runs f in another goroutine, and makes the cuts that are requested until it returns.
+// Only the applying goroutine may call it, in a [Trial].
+func (r *Runner) PinDuring(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	defer r.wakeUp() // for the work that has arrived in the meantime
+	for {
+		r.takePin()
+		select {
+		case <-r.wake:
+		case <-done:
+			return
+		}
+	}
+}
+
 // takePin makes the cut that was requested, if there is one.
 func (r *Runner) takePin() {
 	r.mu.Lock()

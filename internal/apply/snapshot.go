@@ -67,6 +67,10 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		}
 	}()
 	err = a.makeDurable()
+	state := a.kept
+	if a.trying { // whatever a crash in the trial leaves is older, and is replaced at the start
+		withState, state = true, a.applied.Index
+	}
 	mark := a.durable != nil && !withState && a.kept > 0 // 0: there is no state
 	var saver fsm.Saver = fsm.Bytes(nil)
 	if err == nil && !mark {
@@ -81,7 +85,7 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	if err != nil {
 		return Cut{}, err
 	}
-	return Cut{a.applied, a.members.Clone(), a.time, a.bytes, a.sessions.encode(), a.kept, saver,
+	return Cut{a.applied, a.members.Clone(), a.time, a.bytes, a.sessions.encode(), state, saver,
 		mark}, nil
 }
 

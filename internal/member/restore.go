@@ -14,12 +14,16 @@ import (
 // that chunk and all after it are sent again; members ignore those that they have staged already.
 // The last chunk takes effect, so it is sent alone.
 //
+// Before all that it sends the two entries of an [apply.Trial], again and again until there is a
+// verdict: a command may get between them.
+//
 // The host proposes what Next returns, and reports each outcome with Settled.
 type Restore struct {
 	id    uint64
 	size  int64
 	sum   uint32
 	chunk int64
+	tried bool // the trial has found the backup readable
 
 	next     uint32        // the chunk to send next
 	staged   uint32        // the number of chunks that every member has, or will have
@@ -60,6 +64,20 @@ func NewRestore(id uint64, size int64, sum uint32, chunk int) *Restore {
 	return &Restore{id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause}
 }
 
+// TrialID returns the [apply.Trial].ID for which the host has to try the backup.
+func (r *Restore) TrialID() uint64 { return ^r.id }
+
+// SkipTrial sends the backup untried, as older releases do. Only tests need it, before Next.
+func (r *Restore) SkipTrial() { r.tried = true }
+
+// Pending returns the id of what members may have staged, for a chunk with Abandon.
+func (r *Restore) Pending() uint64 {
+	if r.tried {
+		return r.id
+	}
+	return r.TrialID()
+}
+
 // RestoreProposal is a chunk to propose. The host fills in its data: Length bytes of the backup
 // from Offset on.
 type RestoreProposal struct {
@@ -79,6 +97,9 @@ func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 	if r.resend {
 		r.resend, r.next = false, r.staged
 	}
+	if !r.tried {
+		return r.nextOfTrial()
+	}
 	last := r.total() - 1
 	if r.next > last || r.next == last && r.staged < last || len(r.inFlight) == RestoreWindow {
 		return RestoreProposal{}, false
@@ -90,6 +111,16 @@ func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 		p.Chunk.Last, p.Chunk.Bytes, p.Chunk.Sum = true, uint64(r.size), r.sum
 		r.ending = true
 	}
+	r.inFlight = append(r.inFlight, sent{number: r.next})
+	r.next++
+	return p, true
+}
+
+func (r *Restore) nextOfTrial() (p RestoreProposal, ok bool) {
+	if r.next > 1 {
+		return p, false
+	}
+	p.Chunk = message.RestoreChunk{ID: r.TrialID(), Number: r.next, Abandon: r.next == 1}
 	r.inFlight = append(r.inFlight, sent{number: r.next})
 	r.next++
 	return p, true
@@ -112,14 +143,17 @@ func (r *Restore) Settled(now time.Duration, number uint32, result any, err erro
 	for !r.over && len(r.inFlight) > 0 && r.inFlight[0].settled {
 		oldest := r.inFlight[0]
 		r.inFlight = r.inFlight[1:]
+		if !r.tried {
+			r.settleTrial(now, &oldest)
+			continue
+		}
 		switch err := r.judge(&oldest); {
 		case r.resend: // it is sent again, whatever its outcome
 		case err == nil:
 			r.staged++
 			r.pause = firstRestorePause
 		case isTransient(err):
-			r.resend, r.resendAt = true, now+r.pause
-			r.pause = min(2*r.pause, lastRestorePause)
+			r.resendLater(now)
 		default:
 			r.End(err)
 		}
@@ -127,6 +161,27 @@ func (r *Restore) Settled(now time.Duration, number uint32, result any, err erro
 	if !r.over && r.staged == r.total() {
 		r.over, r.outcome = true, raft.Committed
 	}
+}
+
+// settleTrial takes the outcome of one of the two entries of the trial.
+func (r *Restore) settleTrial(now time.Duration, s *sent) {
+	verdict, _ := s.result.(*apply.Verdict)
+	switch {
+	case s.err != nil && !isTransient(s.err):
+		r.End(s.err)
+	case s.number == 0:
+	case verdict == nil:
+		r.resendLater(now)
+	case verdict.Err != nil:
+		r.End(verdict.Err)
+	default:
+		r.tried, r.next, r.pause = true, 0, firstRestorePause
+	}
+}
+
+func (r *Restore) resendLater(now time.Duration) {
+	r.resend, r.resendAt = true, now+r.pause
+	r.pause = min(2*r.pause, lastRestorePause)
 }
 
 // judge returns why a chunk does not count as staged; nil if it does.

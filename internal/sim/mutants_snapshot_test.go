@@ -44,6 +44,13 @@ var snapshotMutants = []mutant{
 
 // snapshotScripted are found by a scenario.
 var snapshotScripted = []mutant{
+	{"a backup is sent although its trial has failed", "internal/member/restore.go",
+		[][2]string{{"case verdict.Err != nil:", "case false:"}}},
+	{"a Restore that fails is taken to have changed nothing", "internal/apply/trial.go",
+		[][2]string{{"err := a.machine.Restore(own)",
+			"var err error\nif refusal == nil {\nerr = a.machine.Restore(own)\n}"}}},
+	{"a database keeps the backup of an interrupted trial", "internal/apply/trial.go",
+		[][2]string{{"Restore(a.placed(backup, t.first))", "Restore(a.placed(backup, a.applied))"}}},
 	{"an orphaned restore is never aborted", "internal/member/saves.go",
 		[][2]string{{"case now-s.restoreSince >= restorePatience:", "case false:"}}},
 	{"a chunk with an unknown outcome counts as staged", "internal/member/restore.go",

@@ -26,6 +26,8 @@ type restore struct {
 	machine *decide.Restore
 	lastAt  time.Duration // when the last chunk was first sent
 	ackedAt time.Duration // when it was acknowledged; 0: not yet
+
+	interrupted bool // the member ends in the trial
 }
 
 // chunk is one proposal of a restore.
@@ -33,7 +35,8 @@ type chunk struct {
 	r      *restore
 	body   message.RestoreChunk
 	at     raft.LogID
-	result error
+	value  any
+	result error // the value, if it is an error
 }
 
 // maxChunks bounds the backups that are restored.
@@ -78,11 +81,19 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	}
 	r := &restore{c: c, id: witness.Mix(c.Seed ^ uint64(c.now) | 1), backup: backup.Bytes()}
 	bad := c.fire(swarm.BadBackup, 0, e.sides[0] < c.swarm.Rate[swarm.BadBackup])
-	r.summarize(bad, e)
+	wrong := bad && e.more > 0.5 // the operator has picked a backup of another program
+	if wrong {
+		r.backup = m.snapshots.WrongFile(newest)
+	}
+	r.interrupted = e.which > 0.8
+	r.summarize(bad && !wrong, e)
 	r.machine = decide.NewRestore(r.id, int64(len(r.backup)), r.sum, size)
 	state := c.history.StateAt(newest.Last.Index)
 	c.history.Backup(r.id, &state)
-	if bad {
+	if wrong {
+		c.history.Unreadable(r.id)
+	} else if bad {
+		r.machine.SkipTrial()
 		c.history.Backup(r.id, nil)
 	}
 	return r
@@ -94,7 +105,23 @@ func (r *restore) begin(m *member) {
 	r.c.restores = append(r.c.restores, r)
 	r.c.report.Snapshots.Backups++
 	m.note("restores", r.id, uint64(len(r.backup)))
+	m.snapshots.Applier.Try = m.try
 	r.send()
+}
+
+// try carries out a trial if this member has asked for it.
+func (m *member) try(t apply.Trial) *apply.Verdict {
+	for _, r := range m.c.restores {
+		if r.m != m || r.life != m.Life || r.machine.TrialID() != t.ID {
+			continue
+		}
+		v := m.snapshots.Try(t, r.backup, r.interrupted)
+		if v != nil {
+			m.c.history.Tried(m.Member, r.id, v.Err, m.snapshots.At(), &m.snapshots.Machine.State)
+		}
+		return v
+	}
+	return nil
 }
 
 // formats is the size of the head of a backup, which names its formats. A member that does not know
@@ -146,7 +173,7 @@ func (m *member) proposeChunk(body *message.RestoreChunk, k *chunk) {
 }
 
 func (k *chunk) applied(at raft.LogID, value any) {
-	k.at = at
+	k.at, k.value = at, value
 	k.result, _ = value.(error)
 }
 
@@ -165,7 +192,7 @@ func (k *chunk) settled(f witness.Fate) {
 		err = &raft.Error{Op: "apply", Outcome: raft.Unknown, Err: raft.ErrLeadershipLost}
 	}
 	_, _, before := r.machine.Outcome()
-	r.machine.Settled(r.c.now, k.body.Number, k.result, err)
+	r.machine.Settled(r.c.now, k.body.Number, k.value, err)
 	outcome, _, over := r.machine.Outcome()
 	if over && !before && err == nil && k.body.Last && !errors.Is(k.result, apply.ErrRestoreEnded) {
 		r.c.history.ChunkAcked(r.id, k.at.Index, k.result != nil)
@@ -190,7 +217,7 @@ func (r *restore) report() {
 // end aborts the restore. The group may be told, or must find out itself.
 func (r *restore) end(announce bool) {
 	if _, _, over := r.machine.Outcome(); !over && r.m.Life == r.life && announce && r.c.firing {
-		r.m.abandon(r.id)
+		r.m.abandon(r.machine.Pending())
 	}
 	r.machine.End(errImpatient)
 	r.report()

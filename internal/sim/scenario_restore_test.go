@@ -120,3 +120,26 @@ func TestScenarioBadBackup(t *testing.T) {
 		})
 	}
 }
+
+// The operator restores a backup of another program, while commands arrive. The member that tries it
+// has its state in memory or in a database, and may end in the trial. Nothing changes.
+func TestScenarioWrongFile(t *testing.T) {
+	for i := range 6 {
+		w := calm(3)
+		w.On[swarm.BadBackup], w.Rate[swarm.BadBackup], w.Databases = true, 1, 0b110
+		playIn(t, w, func(c *Cluster) {
+			c.firing, c.swarm.Limits.MaxCommandBytes = true, 80
+			leader, _ := c.olderBackup()
+			c.members[0].snapshots.Request()
+			c.elapse(c.swarm.Election)
+			r := c.backup(c.members[0], &episode{more: 1})
+			r.interrupted = i >= 3
+			r.begin(c.members[i%3])
+			c.writeTo(leader, commands{n: 4, bytes: 20})
+			c.elapse(5 * c.swarm.Election)
+			_, err, _ := r.machine.Outcome()
+			c.check(errors.Is(err, apply.ErrUnreadable) || r.interrupted && r.m.Life != r.life,
+				"I36 restored whole", "the restore of the wrong file ends with %v", err)
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package snapshotter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,8 @@ const restoreChunkBytes = 512 << 10
 // result or a [*raft.Error].
 type Propose func(data []byte, done func(result any, err error))
 
-// Restore replaces the state of the whole group by the backup in r. It reads and verifies all of it
-// first, so that a damaged backup changes nothing. Then it sends it through the log in chunks.
+// Restore replaces the state of the whole group by the backup in r. It verifies and tries it first,
+// so that a damaged or unreadable one changes nothing. Then it sends it through the log in chunks.
 //
 // An error comes with the outcome: with [raft.NotAppended] all members keep their state.
 func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Outcome, err error) {
@@ -36,12 +37,11 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	if err != nil {
 		return raft.NotAppended, err
 	}
-	defer func() {
-		if err := backup.Close(); err != nil {
-			s.log.Warn("raft: removing the local copy of a backup failed", "error", err)
-		}
-	}()
-	b := &sender{snapshotter: s, backup: backup, chunk: chunk, buffer: make([]byte, chunk)}
+	call, cancel := context.WithCancel(s.life)
+	c := &candidate{ctx: call, backup: backup}
+	defer s.discard(c)
+	defer cancel()
+	b := &sender{snapshotter: s, backup: backup, buffer: make([]byte, chunk)}
 	if err := b.read(ctx, r); err != nil {
 		return raft.NotAppended, err
 	}
@@ -50,9 +50,11 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	}
 	log := s.log.With("last", backup.Meta().Last.String(), "bytes", b.size)
 	log.Info("raft: restoring a backup")
-	id := rand.Uint64()
-	if outcome, err = b.run(ctx, id); err != nil {
-		s.abandon(id)
+	restore := member.NewRestore(rand.Uint64(), b.size, b.sum, chunk)
+	s.trials.waiting.Store(restore.TrialID(), c)
+	defer s.trials.waiting.Delete(restore.TrialID())
+	if outcome, err = b.run(ctx, restore); err != nil {
+		s.abandon(restore.Pending())
 		log.Warn("raft: restoring a backup failed", "outcome", outcome.String(), "error", err)
 		return outcome, err
 	}
@@ -73,33 +75,30 @@ type sender struct {
 	backup      snapshot.Staged
 	size        int64
 	sum         uint32
-	chunk       int
 	buffer      []byte
 }
 
 // read copies the backup to disk, because all of it has to be verified before the first chunk is
 // sent.
-func (b *sender) read(ctx context.Context, r io.Reader) error {
+func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	sum := raft.NewChecksum()
-	to := io.MultiWriter(b.backup, sum)
-	for {
-		if err := b.stopCause(ctx); err != nil {
-			return err
-		}
-		n, err := r.Read(b.buffer)
-		if _, err := to.Write(b.buffer[:n]); err != nil {
-			return err
-		}
-		b.size += int64(n)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return fmt.Errorf("read the backup: %w", err)
-		}
+	r = io.TeeReader(r, backupWriter{ctx, b.snapshotter.life, sum})
+	if to, ok := b.backup.(receiver); ok {
+		b.size, err = to.Receive(r)
+	} else {
+		b.size, err = io.CopyBuffer(b.backup, r, b.buffer)
+	}
+	if err = cmp.Or(b.stopCause(ctx), err); err != nil {
+		return fmt.Errorf("read the backup: %w", err)
 	}
 	b.sum = sum.Sum32()
 	return nil
+}
+
+// receiver is a [snapshot.Staged] that refuses a wrong file by its head. Only a store knows the
+// format of its backups.
+type receiver interface {
+	Receive(r io.Reader) (int64, error)
 }
 
 // stopCause returns why the restore has to stop: the caller's context or the member has ended.
@@ -115,9 +114,8 @@ type settled struct {
 }
 
 // run carries out a [member.Restore].
-func (b *sender) run(ctx context.Context, id uint64) (raft.Outcome, error) {
+func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, error) {
 	now, life := b.snapshotter.o.Now, b.snapshotter.life
-	r := member.NewRestore(id, b.size, b.sum, b.chunk)
 	outcomes := make(chan settled, member.RestoreWindow)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -151,7 +149,9 @@ func (b *sender) run(ctx context.Context, id uint64) (raft.Outcome, error) {
 
 func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- settled) error {
 	p.Chunk.Data = b.buffer[:p.Length]
-	if n, err := b.backup.ReadAt(p.Chunk.Data, p.Offset); n < p.Length {
+	// This reads nothing for the entries of the trial, which may be using the backup.
+	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
+	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)
 	}
 	number := p.Chunk.Number

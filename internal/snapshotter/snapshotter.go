@@ -43,6 +43,8 @@ type Options struct {
 	Fail            func(error)         // fails the member; only the first call counts
 	// Recover is deferred in each goroutine. It turns a panic into a failure of the member.
 	Recover func(goroutine string)
+	// ReadGrace is how long reads that have begun get to finish before a backup is tried.
+	ReadGrace time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration
 }
@@ -57,6 +59,7 @@ type Snapshotter struct {
 	saver     saver
 	installer installer
 	server    server
+	trials    trials
 
 	verified chan struct{} // closed when the verifying goroutine has ended
 }

@@ -99,17 +99,19 @@ func CellName(i int) string { return fmt.Sprintf("cells/%d", i) }
 
 var errState = errors.New("sim: a snapshot of another form")
 
-// Restore implements fsm.StateMachine.
+// Restore implements fsm.StateMachine. An error may leave a part of the state replaced.
 func (s *Machine) Restore(r fsm.SnapshotReader) error {
 	stream, err := io.ReadAll(r)
 	if err != nil {
 		return err
 	}
+	if len(stream) >= hashBytes {
+		s.Hash, s.Last = binary.LittleEndian.Uint64(stream), r.Meta().Last.Index
+	}
 	inStream := (len(s.Cells) + 1) / 2
 	if len(stream) < hashBytes+inStream*cellBytes || len(r.Files()) != len(s.Cells)/2 {
 		return errState
 	}
-	s.Hash = binary.LittleEndian.Uint64(stream)
 	for i := range s.Cells {
 		if i%2 == 0 {
 			s.Cells[i] = readCell(stream[hashBytes+i/2*cellBytes:])
@@ -128,7 +130,6 @@ func (s *Machine) Restore(r fsm.SnapshotReader) error {
 		}
 		s.Cells[i] = readCell(b)
 	}
-	s.Last = r.Meta().Last.Index
 	if s.User == nil {
 		return nil
 	}

@@ -125,12 +125,21 @@ func (s *Snapshots) begin() (begun bool) {
 		s.end(err)
 		return false
 	}
+	v := s.newSave(cut)
+	s.save = v
+	env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, !cut.Mark) })
+	env.Note("saves", uint64(cut.Last.Index))
+	s.run(v.steps[0], v.next)
+	return true
+}
+
+func (s *Snapshots) newSave(cut apply.Cut) *save {
 	v := &save{s: s, cut: cut, steps: []func() error{nil}}
 	v.steps[0] = v.create
 	if !cut.Mark {
 		v.state = cut.Saver.(*register.Pinned)
 		v.steps = append(v.steps, v.write(2), v.write(1))
-		if n := env.Swarm.SnapshotPadding; n > 0 {
+		if n := s.env.Swarm.SnapshotPadding; n > 0 {
 			v.state.Stream = append(v.state.Stream, make([]byte, n)...)
 		}
 	}
@@ -146,11 +155,7 @@ func (s *Snapshots) begin() (begun bool) {
 		}
 	}
 	v.steps = append(v.steps, v.commit)
-	s.save = v
-	env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, !cut.Mark) })
-	env.Note("saves", uint64(cut.Last.Index))
-	s.run(v.steps[0], v.next)
-	return true
+	return v
 }
 
 // next continues after a step.
@@ -171,6 +176,13 @@ func (v *save) next(err error) {
 	}
 	s.schedule.Covered(s.scheduleClock(), v.meta, v.cut.Bytes)
 	s.end(nil)
+	v.published()
+	s.runSaver()
+}
+
+// published reports a snapshot that is durable.
+func (v *save) published() {
+	s, env := v.s, v.s.env
 	env.Report.Snapshots.Saves++
 	if v.meta.Mark {
 		env.Report.Snapshots.Marks++
@@ -180,7 +192,6 @@ func (v *save) next(err error) {
 	s.audit()
 	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { s.reportSaved(v.meta) })
 	s.collect()
-	s.runSaver()
 }
 
 // RepeatSaved reports the newest snapshot of the member's own state to the core once more.

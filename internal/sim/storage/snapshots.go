@@ -52,6 +52,8 @@ type Snapshots struct {
 
 	flips   []flip // the damage that was done to the snapshots
 	refused bool   // the member could not start
+
+	leftByTrial raft.Index // of the state that the last interrupted trial has left
 }
 
 // Idle reports whether nothing is in progress or overdue.
@@ -279,7 +281,7 @@ func (s *Snapshots) Damage() {
 	w := env.Swarm
 	hit := s.draw.Chance(w.Rate[swarm.Damage])
 	older, which, at, bit := s.draw.Chance(0.3), s.draw.Unit(), s.draw.Unit(), s.draw.Pick(8)
-	if !hit || !env.MayDamage() {
+	if !hit || s.onTrial() || !env.MayDamage() {
 		return
 	}
 	if s.base != nil && s.lost == nil && older {

@@ -28,6 +28,8 @@ type restores struct {
 	list    []*Restored
 
 	refused map[uint64]bool // by id: reported as having no effect
+
+	unreadable []uint64 // the restores whose backups the state machine can't read
 }
 
 // Restored is a restore that took effect.
@@ -43,6 +45,19 @@ func (s *State) clone() State {
 
 // Backup notes what a restore is about to bring; nil: a damaged backup.
 func (h *History) Backup(id uint64, s *State) { h.restores.known[id] = s }
+
+// Unreadable notes that a restore is about to bring a backup that the state machine can't read. No
+// chunk of it may be committed.
+func (h *History) Unreadable(id uint64) {
+	h.restores.unreadable = append(h.restores.unreadable, id)
+}
+
+// Tried checks the trial of a backup: its verdict is true, and it has left the state as it was.
+func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
+	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
+		"m%d: the trial of restore %d has the wrong verdict: %v", m.Index, id, refusal)
+	h.equivalent(m, applied, got)
+}
 
 // Restored returns the restores that took effect, in order.
 func (h *History) Restored() []*Restored { return h.restores.list }
@@ -62,6 +77,8 @@ func (h *History) staged(i raft.Index, head string) {
 	c, err := message.DecodeRestoreChunk([]byte(head))
 	h.Check(err == nil, "I36 restored whole", "entry %d: %v", i, err)
 	r := &h.restores
+	h.Check(!slices.Contains(r.unreadable, c.ID), "I36 restored whole",
+		"entry %d is a chunk of a backup that the state machine can't read", i)
 	switch {
 	case c.Last && c.ID == r.done:
 		return
