@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -23,6 +24,7 @@ func withReplayingFavorite(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) {
+			o.Peers = slices.Clone(o.Peers)
 			o.ElectionTimeout, o.Peers[0].Priority = time.Second, 10
 			if o.ID == "n1" {
 				o.StateMachine = &journal{before: func(raft.Entry) {

@@ -258,3 +258,22 @@ func TestLargeEntryDoesNotBlockTheLeader(t *testing.T) {
 	require.Len(t, a.commands(), 1)
 	require.Equal(t, raft.Term(1), a.term())
 }
+
+// Only bytes that bring a commit closer count, and only while they move.
+func TestLeaderIsBlockedWhenBytesStopMoving(t *testing.T) {
+	c := newClusterWith(t, nil,
+		raft.Configuration{Voters: peersOf("a", "b", "c"), Learners: peersOf("l")})
+	a := c.elect("a")
+	c.lose = only[*message.AppendEntries]
+	a.propose(string(make([]byte, 1_000_000)))
+	deliver := func(to raft.PeerID, timeouts int) {
+		for range timeouts {
+			a.Delivering(c.now, to)
+			c.pass(testElection)
+		}
+	}
+	deliver("b", 50)
+	require.Equal(t, raft.Term(1), a.term())
+	deliver("l", 6)
+	require.NotEqual(t, Leader, a.role)
+}

@@ -70,7 +70,9 @@ func TestLateHeartbeatAddsPatienceThatDecays(t *testing.T) {
 }
 
 func TestDeposedLeaderThatSpeaksSoonWasAFalseAlarm(t *testing.T) {
-	for back, want := range map[time.Duration]time.Duration{500 * ms: 1300 * ms, time.Minute: 300 * ms} {
+	for back, want := range map[time.Duration]time.Duration{
+		500 * ms: 1300 * ms, time.Minute: 300 * ms,
+	} {
 		d := watching()
 		d.tick(300 * ms)
 		d.notice(320*ms, "b")

@@ -194,3 +194,17 @@ func TestBrokenStreamsDoNotRaiseTheTerm(t *testing.T) {
 		require.Equal(t, raft.Term(1), m.term())
 	}
 }
+
+// A leader of the oldest release does not say how often it sends heartbeats.
+func TestSilenceOfAnOlderLeaderIsNotSuspicious(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		c := newClusterOf(t, func(o *Options) {
+			o.SuspicionTimeout, o.Revision0 = 3*testHeartbeat, older && o.ID == "a"
+		}, "a", "b", "c")
+		a := c.elect("a")
+		c.pass(testElection)
+		c.cut("a")
+		c.passBy(testElection/2, time.Millisecond)
+		require.Equal(t, older, c.newestLeader() == a)
+	}
+}

@@ -61,6 +61,7 @@ type Settings struct {
 	Dir           string
 	Cert, Key, CA string
 	Leases        bool
+	Defaults      bool // of timeouts and snapshots, in place of ones that make much happen
 }
 
 func (m *Member) Start(s Settings, listening *string) error {
@@ -76,9 +77,13 @@ func (m *Member) Start(s Settings, listening *string) error {
 	}
 	*listening = t.Addr()
 	m.state.values = make(map[int]int64)
-	m.node, err = node.Start(node.Options{ID: s.Self.ID, Cluster: cluster, Dir: s.Dir, Peers: s.Peers,
+	o := node.Options{ID: s.Self.ID, Cluster: cluster, Dir: s.Dir, Peers: s.Peers,
 		StateMachine: &m.state, Transport: t, Logger: logger, ElectionTimeout: electionTimeout,
-		LeaseReads: s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}})
+		LeaseReads: s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}}
+	if s.Defaults {
+		o.ElectionTimeout, o.Snapshot = 0, node.SnapshotPolicy{}
+	}
+	m.node, err = node.Start(o)
 	return err
 }
 
