@@ -30,6 +30,25 @@ func (g group) ask(ctx context.Context, method, path string, answer any) error {
 	return errors.Join(errs...)
 }
 
+// only returns the address of one member. Unless it is named, the group is asked for it.
+func (g group) only(ctx context.Context, id raft.PeerID, named map[raft.PeerID]string) (
+	group, error,
+) {
+	if addr, ok := named[id]; ok {
+		return group{addr}, nil
+	}
+	s, err := g.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range s.Members {
+		if m.ID == id {
+			return group{m.HTTP}, nil
+		}
+	}
+	return nil, fmt.Errorf("--from is %q, which is not a member: see counter members", id)
+}
+
 func (g group) add(ctx context.Context, delta int64) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*service.RequestTimeout)
 	defer cancel()

@@ -21,17 +21,19 @@ import (
 
 	"github.com/jraft-go/jraft/examples/counter/demo"
 	"github.com/jraft-go/jraft/examples/counter/service"
+	"github.com/jraft-go/jraft/raft"
 )
 
 const usage = `A replicated counter.
 
   counter                        a demonstration: kill the leader, and see that nothing is lost
   counter --reconfigure          the same, while members join and leave
+  counter --snapshot-every 1000  the same, and the killed member comes back by a snapshot
   counter --ui                   a page to watch the group, and to kill members yourself
 
   counter node --id n1           run a member; n2 and n3 in other terminals
   counter add --delta 5          add to the counter
-  counter get                    print the counter
+  counter get                    print the counter; with --from n2 as that member reads it
   counter members                print the members, who leads, and what each has on disk
 
   counter node --id n4 --join --addr 127.0.0.1:7104
@@ -66,7 +68,12 @@ func run(ctx context.Context, args []string) error {
 		return runDemo(ctx, args)
 	}
 	command, args := args[0], args[1:]
-	if command == "node" {
+	switch command {
+	case "demo":
+		return runDemo(ctx, args)
+	case "help":
+		return runDemo(ctx, []string{"--help"})
+	case "node":
 		return runNode(ctx, args)
 	}
 	return runClient(ctx, command, args)
@@ -86,6 +93,8 @@ func runDemo(ctx context.Context, args []string) error {
 	flags.BoolVar(&o.UI, "ui", false,
 		"serve a page that shows the group, with buttons that kill, pause and cut off members")
 	flags.BoolVar(&o.JSON, "json", false, "print the result as JSON, and everything else to stderr")
+	flags.BoolVar(&o.Keep, "keep", false, "keep the data and logs of the members at the end")
+	tuningFlags(flags, &o.ElectionTimeout, &o.SnapshotEvery)
 	flags.Usage = func() {
 		fmt.Fprint(flags.Output(), usage)
 		flags.PrintDefaults()
@@ -106,10 +115,17 @@ func runClient(ctx context.Context, command string, args []string) error {
 	http := flags.String("http", defaultHTTP, "`addresses` where members serve clients")
 	delta := flags.Int64("delta", 1, "what add adds")
 	learner := flags.Bool("learner", false, "add-member adds a member that has no vote")
+	from := flags.String("from", "", "ask the member with this `id`")
 	rest := parse(flags, args)
 	ctx, cancel := context.WithTimeout(ctx, service.ChangeTimeout)
 	defer cancel()
-	g := group(strings.Split(*http, ","))
+	g, named := parseGroup(*http)
+	if *from != "" {
+		var err error
+		if g, err = g.only(ctx, raft.PeerID(*from), named); err != nil {
+			return err
+		}
+	}
 
 	switch n := len(rest); {
 	case command == "add" && n == 0:

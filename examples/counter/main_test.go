@@ -41,6 +41,17 @@ func TestProgram(t *testing.T) {
 		require.Len(t, s.Pauses, 4, "one for each step")
 		require.Contains(t, text, "the new leader has completed the change")
 	})
+	t.Run("demonstration of a snapshot", func(t *testing.T) {
+		temporary := t.TempDir()
+		t.Setenv("TMPDIR", temporary)
+		t.Setenv("TMP", temporary)
+		_, text := runDemonstration(t, program, "demo", "--duration", "300ms", "--snapshot-every", "50",
+			"--election-timeout", "600ms", "--keep")
+		require.Contains(t, text, "has caught up by a snapshot")
+		kept, err := filepath.Glob(filepath.Join(temporary, "counter-*", "n?", "snapshot"))
+		require.NoError(t, err)
+		require.Len(t, kept, 3)
+	})
 	t.Run("page", func(t *testing.T) { usePage(t, program) })
 	t.Run("by hand", func(t *testing.T) { byHand(t, program) })
 	t.Run("by hand, with TLS", func(t *testing.T) { byHand(t, program, "--tls") })
@@ -49,6 +60,8 @@ func TestProgram(t *testing.T) {
 		for line, want := range map[string]string{
 			"--fast":                 "flag provided but not defined: -fast",
 			"--nodes 2":              "--nodes must be 3 or more",
+			"--snapshot-every -1":    "need a number of entries",
+			"--election-timeout 1ms": "50ms or more",
 			"fly":                    `there is no command "fly"`,
 			"get now":                `no command "get" with 1 arguments`,
 			"node":                   "need --id",
@@ -145,8 +158,10 @@ func usePage(t *testing.T, program string) {
 // byHand runs the commands of the help text: a member joins, leads, and is alone at last.
 func byHand(t *testing.T, program string, flags ...string) {
 	home := t.TempDir()
-	addrs, err := demo.FreeAddrs(2)
+	addrs, err := demo.FreeAddrs(3)
 	require.NoError(t, err)
+	elsewhere := "n2=" + addrs[2] // where it serves clients
+	flags = append(flags, "--http", elsewhere)
 	start := func(id string, args ...string) {
 		args = append([]string{"node", "--id", id, "--dir", filepath.Join(home, id)}, args...)
 		cmd := exec.Command(program, append(args, flags...)...)
@@ -155,7 +170,7 @@ func byHand(t *testing.T, program string, flags ...string) {
 	}
 	counter := func(want string, args ...string) {
 		t.Helper()
-		http := service.HTTPAddr(addrs[0]) + "," + service.HTTPAddr(addrs[1])
+		http := service.HTTPAddr(addrs[0]) + "," + elsewhere
 		out, err := exec.Command(program, append(args, "--http", http)...).CombinedOutput()
 		require.NoError(t, err, string(out))
 		require.Regexp(t, want, string(out))
@@ -165,6 +180,8 @@ func byHand(t *testing.T, program string, flags ...string) {
 	counter(`^5\n$`, "add", "--delta", "5")
 	counter(`n1 +leader .*\nn2 +learner `, "add-member", "--learner", "n2", addrs[1])
 	counter(`n1 +leader .*\nn2 +voter `, "promote", "n2")
+	counter(`^5\n$`, "get", "--from", "n1")
+	counter(`^5\n$`, "get", "--from", "n2")
 	counter(`^n2 leads\n$`, "transfer", "n2")
 	counter(`^ID .*\nn2 +leader .*\n$`, "remove-member", "n1")
 	counter(`^6\n$`, "add")

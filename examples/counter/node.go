@@ -30,6 +30,12 @@ func runNode(ctx context.Context, args []string) error {
 	secure := flags.Bool("tls", false,
 		"members prove who they are; certificates are made in the directory tls beside --dir")
 	child := flags.Bool("child", false, "stop when stdin is closed (used by the demonstration)")
+	flags.Func("http", "`id=host:port,...` where members serve clients, if not 1000 above their port",
+		func(list string) (err error) {
+			o.HTTP, err = raft.ParsePeers(list)
+			return err
+		})
+	tuningFlags(flags, &o.ElectionTimeout, &o.SnapshotEvery)
 	_ = flags.Parse(args)
 
 	first, err := raft.ParsePeers(*peers)
@@ -39,7 +45,7 @@ func runNode(ctx context.Context, args []string) error {
 	if !*join {
 		o.Peers = first
 	}
-	for _, p := range o.Peers {
+	for _, p := range first {
 		if p.ID == raft.PeerID(o.ID) && o.Addr == "" {
 			o.Addr = p.Addr
 		}
@@ -74,6 +80,6 @@ func runNode(ctx context.Context, args []string) error {
 		}()
 	}
 	fmt.Printf("%s: address for members %s, for clients http://%s; data in %s\n",
-		o.ID, o.Addr, service.HTTPAddr(o.Addr), o.Dir)
+		o.ID, o.Addr, o.HTTPAddr(raft.Peer{ID: raft.PeerID(o.ID), Addr: o.Addr}), o.Dir)
 	return service.Run(ctx, o)
 }

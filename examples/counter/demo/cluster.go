@@ -23,7 +23,7 @@ import (
 // cluster is the members of the demo, each a process that runs "counter node".
 type cluster struct {
 	dir     string
-	tls     bool
+	flags   []string    // for every member
 	fail    func(error) // called when a process ends by itself
 	members []*process
 	created int // members so far, including those that were removed
@@ -66,9 +66,7 @@ func (c *cluster) add(n int) ([]*process, error) {
 		} else {
 			p.args = append(p.args, "--join", "--addr", p.addr)
 		}
-		if c.tls {
-			p.args = append(p.args, "--tls")
-		}
+		p.args = append(p.args, c.flags...)
 	}
 	c.members = append(c.members, added...)
 	return added, nil

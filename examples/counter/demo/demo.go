@@ -29,6 +29,26 @@ type Options struct {
 	Serve       bool // keep the members running until ctx ends
 	UI          bool // serve a page that shows the group until ctx ends, with buttons for failures
 	JSON        bool // print a Summary to stdout, and everything else to stderr
+	Keep        bool // don't remove the members' data at the end
+
+	ElectionTimeout time.Duration // 0: the library's default
+	// SnapshotEvery is the number of entries between snapshots. If it is set, a killed member comes
+	// back by a snapshot.
+	SnapshotEvery int
+}
+
+// memberFlags returns the flags that every member gets.
+func (o Options) memberFlags() (flags []string) {
+	if o.TLS {
+		flags = append(flags, "--tls")
+	}
+	if o.ElectionTimeout > 0 {
+		flags = append(flags, "--election-timeout", o.ElectionTimeout.String())
+	}
+	if o.SnapshotEvery > 0 {
+		flags = append(flags, "--snapshot-every", fmt.Sprint(o.SnapshotEvery))
+	}
+	return flags
 }
 
 // Summary is the result in numbers.
@@ -66,7 +86,7 @@ func Run(interrupted context.Context, o Options) error {
 	d := &demo{
 		Options: o,
 		out:     os.Stdout,
-		cluster: &cluster{dir: dir, tls: o.TLS, fail: cancel},
+		cluster: &cluster{dir: dir, flags: o.memberFlags(), fail: cancel},
 	}
 	if o.JSON {
 		d.out = os.Stderr
@@ -94,6 +114,10 @@ func Run(interrupted context.Context, o Options) error {
 		return fmt.Errorf("%w\ndata and logs of the members are in %s", err, dir)
 	}
 	d.cluster.stop(slices.Clone(d.cluster.members)...) // they write to dir until they have ended
+	if o.Keep {
+		d.printf("Data and logs of the members are in %s", dir)
+		return err
+	}
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
@@ -220,23 +244,6 @@ func (d *demo) killLeader(ctx context.Context) (dead *process, pause time.Durati
 	pause = d.load.longestPause(killed)
 	d.log("%s leads now. For %d ms no increment was acknowledged", now.ID, pause.Milliseconds())
 	return dead, pause, nil
-}
-
-// restart starts a dead member again and waits until it has caught up.
-func (d *demo) restart(ctx context.Context, p *process) error {
-	_, leader := d.cluster.leader(ctx)
-	d.log("%s starts again, with the log that it had", p.id)
-	if err := d.cluster.start(p); err != nil {
-		return err
-	}
-	err := await(ctx, "for "+p.id+" to catch up", func() bool {
-		s, err := d.cluster.status(ctx, p)
-		return err == nil && s.Applied >= leader.Applied
-	})
-	if err == nil {
-		d.log("%s has caught up", p.id)
-	}
-	return err
 }
 
 // verify asks every member for its state, and compares it with what the clients were told.

@@ -83,7 +83,7 @@ const membersHeader = "Counter-Members"
 func (m *member) httpAddrs() (addrs []string) {
 	configuration := m.node.Status().Configuration
 	for _, p := range configuration.Members() {
-		addrs = append(addrs, HTTPAddr(p.Addr))
+		addrs = append(addrs, m.options.HTTPAddr(p))
 	}
 	return addrs
 }

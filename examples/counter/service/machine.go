@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"sync/atomic"
 
@@ -11,7 +12,11 @@ import (
 
 // Counter is the state machine. The library calls Apply, Snapshot and Restore, one at a time. The
 // number is atomic because HTTP handlers read it concurrently.
-type Counter struct{ total atomic.Int64 }
+type Counter struct {
+	total    atomic.Int64
+	restored atomic.Uint64 // see Status
+	earlier  *jsonState    // nil, unless the data is of the first version; see deprecated.go
+}
 
 var _ fsm.StateMachine = (*Counter)(nil)
 
@@ -20,6 +25,9 @@ var _ fsm.StateMachine = (*Counter)(nil)
 // no clock, no random numbers.
 func (c *Counter) Apply(e raft.Entry) any {
 	delta, err := strconv.ParseInt(string(e.Data), 10, 64)
+	if isJSON(e.Data) {
+		delta, err = c.decodeJSON(e.Data)
+	}
 	if err != nil {
 		return err // not a panic: it would stop every member
 	}
@@ -32,15 +40,21 @@ func (c *Counter) Read() (int64, error) { return c.total.Load(), nil }
 // Snapshot returns the state as it is now. No command is applied in the meantime, so a large state
 // machine only pins its state here, and returns an fsm.Saver that writes it later.
 func (c *Counter) Snapshot() (fsm.Saver, error) {
-	return fsm.Bytes(fmt.Append(nil, c.total.Load())), nil
+	return fsm.Bytes(c.appendJSON(fmt.Append(nil, c.total.Load()))), nil
 }
 
 // Restore replaces the state by that of a snapshot.
 func (c *Counter) Restore(r fsm.SnapshotReader) error {
-	var total int64
-	if _, err := fmt.Fscan(r, &total); err != nil {
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	total, earlier, err := decodeSnapshot(b)
+	if err != nil {
 		return fmt.Errorf("counter: read snapshot: %w", err)
 	}
 	c.total.Store(total)
+	c.restored.Store(uint64(r.Meta().Last.Index))
+	c.earlier = earlier
 	return nil
 }

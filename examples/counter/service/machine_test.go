@@ -42,3 +42,20 @@ func TestCounter(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(3), total, "a failed Restore changes nothing")
 }
+
+func TestDataOfTheFirstVersion(t *testing.T) {
+	const snapshot = `{"total":5,"sessions":{"a":{"seq":1,"total":5}},"duplicates":0,"gaps":0}`
+	const second = `{"client":"a","seq":2,"delta":3}`
+	c := &Counter{}
+	require.NoError(t, c.Restore(snapshotReader{bytes.NewBufferString(snapshot)}))
+	require.Equal(t, int64(8), apply(c, second))
+
+	saver, err := c.Snapshot()
+	require.NoError(t, err)
+	var saved snapshotWriter
+	require.NoError(t, saver.Save(t.Context(), &saved))
+	c = &Counter{}
+	require.NoError(t, c.Restore(snapshotReader{&saved}))
+	require.Error(t, apply(c, second).(error), "a repetition")
+	require.Equal(t, int64(9), apply(c, "1"))
+}

@@ -31,12 +31,27 @@ type Options struct {
 	// Dial connects to other members. The demonstration cuts links in it; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	Log  *slog.Logger
+
+	HTTP            []raft.Peer   // where members serve clients, if not at [HTTPAddr]
+	ElectionTimeout time.Duration // 0: the library's default
+	SnapshotEvery   int           // entries between snapshots; 0: the library decides by their size
+}
+
+// HTTPAddr returns where a member serves clients.
+func (o Options) HTTPAddr(p raft.Peer) string {
+	for _, listed := range o.HTTP {
+		if listed.ID == p.ID {
+			return listed.Addr
+		}
+	}
+	return HTTPAddr(p.Addr)
 }
 
 // member is a running member.
 type member struct {
 	node    *node.Node
 	counter *Counter
+	options Options
 }
 
 // Run runs a member until ctx ends or it fails. After a crash the same call continues from what is
@@ -67,6 +82,12 @@ func Run(ctx context.Context, o Options) (err error) {
 		StateMachine: counter,
 		Transport:    transport,
 		Logger:       o.Log,
+
+		ElectionTimeout: o.ElectionTimeout,
+		Snapshot: node.SnapshotPolicy{
+			Entries:         o.SnapshotEvery,
+			TrailingEntries: (o.SnapshotEvery + 9) / 10, // stay in the log, for slow followers
+		},
 	})
 	if err != nil {
 		return err
@@ -77,11 +98,11 @@ func Run(ctx context.Context, o Options) (err error) {
 		err = errors.Join(err, n.Stop(ctx)) // a leader hands over first, so that clients notice nothing
 	}()
 
-	listener, err := net.Listen("tcp", HTTPAddr(o.Addr))
+	listener, err := net.Listen("tcp", o.HTTPAddr(raft.Peer{ID: raft.PeerID(o.ID), Addr: o.Addr}))
 	if err != nil {
 		return err
 	}
-	m := &member{node: n, counter: counter}
+	m := &member{node: n, counter: counter, options: o}
 	server := &http.Server{Handler: m.handler(), ReadHeaderTimeout: RequestTimeout}
 	defer server.Close()
 	failed := make(chan error, 1)
@@ -106,8 +127,8 @@ const (
 
 const httpPorts = 1000 // from the port for members to that for clients
 
-// HTTPAddr returns where a member serves clients. One rule for all members saves the example a list
-// of addresses.
+// HTTPAddr returns where a member serves clients by default. One rule for all members saves the
+// example a list of addresses.
 func HTTPAddr(addr string) string {
 	host, port, _ := net.SplitHostPort(addr)
 	n, _ := strconv.Atoi(port)

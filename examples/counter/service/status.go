@@ -18,6 +18,8 @@ type Status struct {
 	Removed  bool        `json:"removed,omitempty"`  // it is no longer a member
 	Changing bool        `json:"changing,omitempty"` // it leads, and the membership is being changed
 	Members  []Member    `json:"members"`
+	First    raft.Index  `json:"first"`              // the oldest entry in its log
+	Restored raft.Index  `json:"restored,omitempty"` // the last entry of the snapshot it has restored
 }
 
 // Member is one member, as another one sees it.
@@ -39,17 +41,19 @@ func (m *member) status(w http.ResponseWriter, _ *http.Request) {
 		Applied:  s.Applied,
 		Removed:  s.Removed,
 		Changing: s.PendingChange != nil,
-		Members:  members(s),
+		Members:  members(s, m.options),
+		First:    s.First,
+		Restored: raft.Index(m.counter.restored.Load()),
 	})
 }
 
-func members(s node.Status) (list []Member) {
+func members(s node.Status, o Options) (list []Member) {
 	for _, p := range s.Configuration.Members() {
-		m := Member{ID: p.ID, Addr: p.Addr, HTTP: HTTPAddr(p.Addr), Vote: s.Configuration.IsVoter(p.ID)}
+		m := Member{ID: p.ID, Addr: p.Addr, HTTP: o.HTTPAddr(p), Vote: s.Configuration.IsVoter(p.ID)}
 		if p.ID == s.ID {
 			m.Match = s.Durable
 		}
-		if i := slices.IndexFunc(s.Peers, func(o node.PeerStatus) bool { return o.ID == p.ID }); i >= 0 {
+		if i := slices.IndexFunc(s.Peers, func(q node.PeerStatus) bool { return q.ID == p.ID }); i >= 0 {
 			m.Match = s.Peers[i].Match
 		}
 		list = append(list, m)

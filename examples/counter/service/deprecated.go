@@ -1,0 +1,65 @@
+package service
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+)
+
+// The first version of this example wrote JSON, and recognized repeated increments itself. A state
+// machine must understand for ever what its logs and snapshots may hold.
+
+// jsonState is a snapshot of that version. A counter that has seen one of its commands keeps
+// writing it, because a repetition may still follow in the log.
+type jsonState struct {
+	Total    int64                  `json:"total"`
+	Sessions map[string]jsonSession `json:"sessions"`
+}
+
+type jsonSession struct {
+	Seq uint64 `json:"seq"` // of the client's last increment
+}
+
+func isJSON(b []byte) bool { return len(b) > 0 && b[0] == '{' }
+
+// decodeJSON returns what a command adds, and notes it as its client's last one.
+func (c *Counter) decodeJSON(b []byte) (delta int64, err error) {
+	var command struct {
+		Client string
+		Seq    uint64
+		Delta  int64
+	}
+	if err := json.Unmarshal(b, &command); err != nil {
+		return 0, err
+	}
+	if c.earlier == nil || c.earlier.Sessions == nil {
+		c.earlier = &jsonState{Sessions: map[string]jsonSession{}}
+	}
+	if command.Seq != c.earlier.Sessions[command.Client].Seq+1 {
+		return 0, errors.New("not the client's next increment")
+	}
+	c.earlier.Sessions[command.Client] = jsonSession{command.Seq}
+	return command.Delta, nil
+}
+
+// appendJSON appends the JSON state to a snapshot, if there is one. It follows the number, where
+// programs that don't know it stop reading.
+func (c *Counter) appendJSON(snapshot []byte) []byte {
+	if c.earlier == nil {
+		return snapshot
+	}
+	b, _ := json.Marshal(jsonState{c.total.Load(), c.earlier.Sessions}) // these types never fail
+	return fmt.Appendf(snapshot, "\n%s", b)
+}
+
+// decodeSnapshot decodes a number, a JSON state, or both.
+func decodeSnapshot(b []byte) (total int64, earlier *jsonState, err error) {
+	if at := bytes.IndexByte(b, '{'); at >= 0 {
+		earlier = &jsonState{}
+		err = json.Unmarshal(b[at:], earlier)
+		return earlier.Total, earlier, err
+	}
+	_, err = fmt.Sscan(string(b), &total)
+	return total, nil, err
+}
