@@ -105,8 +105,8 @@ func TestBoltLogFillsItsDisk(t *testing.T) {
 	})
 }
 
-// TestBoltLogOnADiskThatOthersFill: the member refuses commands, but restarts, wins its election and
-// serves reads.
+// TestBoltLogOnADiskThatOthersFill: the member refuses commands, but restarts, wins its election
+// and serves reads.
 func TestBoltLogOnADiskThatOthersFill(t *testing.T) {
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
 		ctx, snapshots, store := within(t, time.Hour), t.TempDir(), openBolt(t, dir)

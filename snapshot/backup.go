@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -109,8 +110,7 @@ func readExportHead(r io.Reader) (*manifest, error) {
 		return nil, fmt.Errorf("snapshot: %w: not an exported snapshot", raft.ErrCorrupt)
 	}
 	if v := binary.LittleEndian.Uint32(head[8:]); v != exportVersion {
-		return nil, fmt.Errorf("snapshot: import: %w: format %d, this program reads format %d: "+
-			"run the newer program", errVersion, v, exportVersion)
+		return nil, failed("import", format.Version("the backup", v, exportVersion))
 	}
 	size, err := manifestSize(head[exportHead:])
 	if err != nil {

@@ -180,8 +180,6 @@ func writeFile(files vfs.FS, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-var errVersion = raft.ErrFormat
-
 // failed wraps an error, if there is one, with what could not be done. A full disk also wraps
 // [raft.ErrDiskFull].
 func failed(what string, err error) error {

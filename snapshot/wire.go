@@ -49,7 +49,7 @@ const chunkIDBytes = 30
 func readChunkID(b []byte) (id chunkID, err error) {
 	if b[0] != wireVersion {
 		return id, fmt.Errorf("%w: install protocol version %d, this program has version %d",
-			errVersion, b[0], wireVersion)
+			raft.ErrFormat, b[0], wireVersion)
 	}
 	id.kind = b[1]
 	id.last.Term = raft.Term(binary.LittleEndian.Uint64(b[2:]))
