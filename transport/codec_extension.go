@@ -46,6 +46,7 @@ func bodyFields(f *fields, body raft.Body) {
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
+		field(f, &b.Wall)
 	}
 }
 

@@ -1,10 +1,6 @@
 package core
 
-import (
-	"time"
-
-	"github.com/jraft-go/jraft/raft"
-)
+import "time"
 
 // SetWallClock reports what the wall clock shows at the monotonic time now. The owner calls it
 // before the other inputs of a turn.
@@ -19,12 +15,28 @@ func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 		c.steadyOffset = offset
 	}
 	if ClocksAgree(c.steadyOffset, offset, c.ClockTolerance()) {
+		c.followDrift()
 		return
 	}
 	c.steadyOffset, c.steadySince = offset, now
 	c.fresh = Fresh{}
 	if c.leading != nil {
 		c.releaseLease()
+	}
+}
+
+// driftSteps is over how many election timeouts the two clocks may drift apart by the whole
+// tolerance, again and again: by default 1,500 ppm, three times what NTP corrects. One lease sees
+// one step at most.
+const driftSteps = 16
+
+// followDrift keeps a small difference between the rates of the two clocks from adding up to what
+// looks like a jump. Some systems adjust the rate of the wall clock alone.
+func (c *Core) followDrift() {
+	step, apart := int64(c.ClockTolerance()/driftSteps), c.wallOffset-c.steadyOffset
+	if max(apart, -apart) >= step && c.now-c.driftedAt >= c.o.ElectionTimeout {
+		c.steadyOffset += min(max(apart, -step), step)
+		c.driftedAt = c.now
 	}
 }
 
@@ -40,16 +52,5 @@ func ClocksAgree(steady, offset int64, tolerance time.Duration) bool {
 	return -tolerance <= apart && apart <= tolerance
 }
 
-// wallTime returns what the wall clock shows now, in nanoseconds since 1970.
-func (c *Core) wallTime() int64 { return c.wallOffset + int64(c.now) }
-
-// entryTime returns the time of the entries that this leader appends now. Every clock has one, so
-// that all their frames have a [raft.FrameHead]. In a group with foreign members entries have none,
-// because it would not reach those members.
-func (c *Core) entryTime() time.Time {
-	if c.o.Foreign {
-		return time.Time{}
-	}
-	at, _ := raft.DecodeTime(uint64(max(c.wallTime(), 1)))
-	return at
-}
+// wallTime returns what the wall clock shows now.
+func (c *Core) wallTime() time.Time { return time.Unix(0, c.wallOffset+int64(c.now)) }

@@ -97,6 +97,10 @@ type Core struct {
 	// steadyOffset since steadySince.
 	wallOffset, steadyOffset int64
 	steadySince              time.Duration
+	driftedAt                time.Duration // when steadyOffset last followed a drift
+	groupClock               groupClock
+
+	observer observer
 
 	roleState
 
@@ -268,6 +272,7 @@ func (c *Core) Tick(now time.Duration) {
 	} else {
 		c.tickElection()
 	}
+	c.observeLeadership()
 	c.repeatForwards()
 	c.settleHandovers()
 }

@@ -32,6 +32,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	if !c.authorize(&m) {
 		return
 	}
+	c.learnWallClock(&m)
 	if vote, ok := m.Body.(*message.RequestVote); ok {
 		c.onRequestVote(&m, vote)
 		return
@@ -64,7 +65,9 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	case *message.ReadIndex:
 		c.onReadIndex(m.From, b)
 	case *message.Propose:
-		c.onPropose(m.From, b)
+		if !isPing(b) {
+			c.onPropose(m.From, b)
+		}
 	case *message.RequestVoteReply:
 		c.onRequestVoteReply(m.From, b)
 	case *message.AppendEntriesReply:
@@ -76,6 +79,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	case *message.ProposeReply:
 		c.onProposeReply(m.From, b)
 	}
+	c.observeMessage(&m)
 }
 
 // receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.

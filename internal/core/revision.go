@@ -98,6 +98,7 @@ func (c *Core) noteRevision(m *raft.Message) {
 
 // post puts a message into its envelope, and into the output.
 func (c *Core) post(m raft.Message) {
+	c.reportWallClock(m.Body)
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
 	c.identify(&m)
 	c.out.Messages = append(c.out.Messages, m)

@@ -28,11 +28,11 @@ func (r *Readable) Start(tolerance time.Duration) { r.tolerance = tolerance }
 
 // Publish must be called with each output, before anything else of it is carried out.
 func (r *Readable) Publish(now *core.Readable) {
-	if now.WallOffset != r.wallOffset.Load() {
+	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, r.tolerance) { // a jump, not a drift
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
-		r.wallOffset.Store(now.WallOffset)
 	}
+	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
 	if now.Fresh.At != 0 { // else a reader that has loaded the old time needs the old index

@@ -29,6 +29,7 @@ type RequestVoteReply struct {
 	// the candidate's log.
 	Removed bool
 	Asked   raft.Term
+	Wall    uint64 // the voter's wall clock, see [raft.EncodeTime]; 0: it does not say
 
 	Incarnation uint64 // of the voter, see [raft.Incarnation]
 }
@@ -130,6 +131,7 @@ type HeartbeatReply struct {
 	Applied raft.Index
 	// Replaying: its state machine is far behind, so it should not lead yet.
 	Replaying bool
+	Wall      uint64 // the follower's wall clock, see [raft.EncodeTime]; 0: it does not say
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }

@@ -1,0 +1,48 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Lag says how well one index keeps up with another, such as a member's applied index with the
+// commit index. It is measured in time, because a number of entries means nothing without the load.
+type Lag struct {
+	CaughtUp bool          // it has reached the other index, as that was at some time
+	Behind   time.Duration // how long it needs to reach a value of the other, at least
+	Stalled  time.Duration // for how long it has been behind without moving
+}
+
+// lagMeter measures a [Lag] in laps. A lap ends when the index reaches the value that its goal had
+// when the lap began. So an index that trails a moving goal closely has a small lag, although it
+// never equals it.
+type lagMeter struct {
+	Lag
+	begun       bool
+	index, goal raft.Index // as last noted
+	movedAt     time.Duration
+
+	lapEnd           raft.Index
+	lapBegan, lapped time.Duration // lapped: how long the last lap took
+}
+
+// note takes a measurement. An index that falls belongs to a member that has restarted, and has to
+// catch up again.
+func (m *lagMeter) note(now time.Duration, index, goal raft.Index) {
+	if !m.begun || index < m.index {
+		*m = lagMeter{begun: true, lapEnd: goal, lapBegan: now}
+	}
+	if index > m.index || m.index >= m.goal {
+		m.movedAt = now
+	}
+	m.index, m.goal = index, goal
+	if index >= min(m.lapEnd, goal) {
+		m.CaughtUp, m.lapped = true, now-m.lapBegan
+		m.lapEnd, m.lapBegan = goal, now
+	}
+	if index >= goal {
+		m.lapped, m.movedAt = 0, now
+	}
+	m.Behind, m.Stalled = max(m.lapped, now-m.lapBegan), now-m.movedAt
+}
