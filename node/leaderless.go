@@ -90,10 +90,16 @@ func (l *loop) leaderlessDeadline() time.Duration {
 // explain adds to an error why there is no leader, unless there is one, or there soon will be.
 func (n *Node) explain(err error) error {
 	s := n.status.Load()
-	if s.leaderless == nil || n.now()-s.leaderless.since < 4*n.opts.ElectionTimeout || s.Removed {
+	if !n.longLeaderless(s) {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, n.whyNoLeader(s))
+}
+
+// longLeaderless reports whether a running member has lacked a leader for longer than elections take.
+func (n *Node) longLeaderless(s *Status) bool {
+	return s.leaderless != nil && n.now()-s.leaderless.since >= 4*n.opts.ElectionTimeout &&
+		!s.Removed && n.life.Err() == nil
 }
 
 // whyNoLeader says for how long there has been no leader, and which voters don't answer.

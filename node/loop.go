@@ -40,6 +40,8 @@ type loop struct {
 	stale     bool          // the status may have changed since then
 	logged    logged
 
+	clockCheckAt time.Duration // see reportClocks
+
 	leaderless *leaderless // nil: there is a leader
 	hindrances []hindrance
 
@@ -118,6 +120,8 @@ func (l *loop) feed(now time.Duration) {
 		l.applied = i
 		c.Applied(now, i)
 	}
+	seen, _ := raft.DecodeTime(l.node.appliedTime.Load())
+	c.AppliedTime(now, seen)
 	l.feedSnapshots(now)
 	for i := range w.fetched {
 		l.feedFetched(now, &w.fetched[i])
@@ -130,6 +134,7 @@ func (l *loop) feed(now time.Duration) {
 	l.feedReads(now)
 	if now >= c.NextDeadline() {
 		c.Tick(now)
+		l.stale = true // a stall shows as nothing but time that passes
 	}
 }
 

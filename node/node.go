@@ -47,6 +47,7 @@ type Node struct {
 	refused         refusals
 
 	applied     appliedIndex
+	appliedTime atomic.Uint64 // the latest that the state machine has seen, encoded
 	readables   member.Readable
 	leaseMisses atomic.Uint64 // Lease reads that had to ask
 	leader      knownLeader

@@ -11,20 +11,22 @@ import (
 // publish updates what Status returns, and logs what an operator should know about the difference.
 func (l *loop) publish(now time.Duration) {
 	c := l.core.Status()
-	s := l.statusOf(&c)
+	s := l.statusOf(evidence{now, &c, l.core.Observations()})
 	l.reportIdentity(&c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
+	l.reportClocks(now, s)
 	l.node.setStatus(s)
 	l.connectVoters(&c.Configuration)
 	l.published, l.stale = now, false
 }
 
 // statusOf translates the status of the core into the one that users see.
-func (l *loop) statusOf(c *core.Status) *Status {
-	id := l.node.opts.ID
+func (l *loop) statusOf(e evidence) *Status {
+	id, c := l.node.opts.ID, e.status
 	s := &Status{
+		Cluster: l.node.opts.Cluster, evidence: e,
 		ID: id, Group: l.node.opts.Group, Role: Role(c.Role), Term: c.Term,
 		Leader: l.peer(&c.Configuration, c.Leader),
 		First:  c.First, Last: c.Last.Index, Durable: c.Durable,
@@ -41,13 +43,15 @@ func (l *loop) statusOf(c *core.Status) *Status {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}
 	}
 	for i := range c.Peers {
-		p := &c.Peers[i]
+		p, seen := &c.Peers[i], &e.seen.Peers[i]
+		timeout := l.node.opts.ElectionTimeout
+		overdue := p.LastHeard > timeout || seen.Entries.Quiet > 2*timeout // one passes between pings
 		var unreachable error
-		if addr, ok := l.core.Address(p.ID); ok && p.LastHeard > l.node.opts.ElectionTimeout {
+		if addr, ok := l.core.Address(p.ID); ok && overdue {
 			unreachable = l.node.peerError(addr)
 		}
 		s.Peers = append(s.Peers, PeerStatus{
-			ID: p.ID, State: PeerState(p.State), Match: p.Match, Next: p.Next,
+			ID: p.ID, State: PeerState(p.State), Match: p.Match, Applied: seen.Applied, Next: p.Next,
 			Inflight: p.Inflight, InflightBytes: p.InflightBytes, LastHeard: p.LastHeard,
 			Unreachable: unreachable, Installing: p.Snapshot, InstallingBytes: p.SnapshotBytes,
 			DiskFull: p.DiskFull, NoVote: p.NoVote,
@@ -89,6 +93,9 @@ func pendingChange(c *core.Status) *PendingChange {
 func (l *loop) publishEnd() {
 	s := *l.node.status.Load()
 	s.Leader, s.Fault, s.Peers = raft.Peer{}, l.node.fault, nil
+	if s.leaderless == nil {
+		s.leaderless = newLeaderless(l.node.now())
+	}
 	if s.Role != Learner {
 		s.Role = Follower
 	}

@@ -207,6 +207,7 @@ func (n *Node) run(c *core.Core, a *apply.Applier) {
 	a.Took = func(d time.Duration) { n.metrics.apply.add(d, 1) }
 	n.applier = apply.Start(a, func() {
 		n.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
+		n.appliedTime.Store(raft.EncodeTime(a.Time()))
 		n.snapshotter.Applied(a.Applied(), a.AppliedBytes())
 		n.inbox.poke()
 	}, n.end)

@@ -29,10 +29,11 @@ func (r Role) String() string {
 // Status is what a member knows about itself and its group at one moment. Each call of
 // [Node.Status] returns a copy, but copies share their slices and pointers: don't modify those.
 type Status struct {
-	ID    raft.PeerID
-	Group raft.GroupID
-	Role  Role
-	Term  raft.Term
+	ID      raft.PeerID
+	Cluster string
+	Group   raft.GroupID
+	Role    Role
+	Term    raft.Term
 	// Leader is the leader of Term. It is zero while no leader is known.
 	Leader raft.Peer
 	// NoLeaderFor is for how long this member has known no leader. The log says why, and so do the
@@ -115,6 +116,7 @@ type Status struct {
 
 	superseded bool // see whySuperseded
 	leaderless *leaderless
+	evidence   evidence
 }
 
 // PendingChange is a membership change in progress.
@@ -140,6 +142,7 @@ type PeerStatus struct {
 	ID            raft.PeerID
 	State         PeerState
 	Match         raft.Index // the newest entry known to be on its disk
+	Applied       raft.Index // the newest entry that it has applied; 0: it does not say
 	Next          raft.Index // the next entry to send
 	Inflight      int        // messages with entries that were sent and not answered
 	InflightBytes int        // the size of the entries in them
@@ -149,7 +152,7 @@ type PeerStatus struct {
 	InstallingBytes int64
 	// LastHeard is the time since the last message from it.
 	LastHeard time.Duration
-	// Unreachable is why there is no connection to it, if the transport knows.
+	// Unreachable is why a stream to it can't connect, if the transport knows.
 	Unreachable error
 	DiskFull    bool // its disk has no room for new commands
 	NoVote      bool // its vote does not count at present, see [Status].NoVote

@@ -49,7 +49,10 @@ func (m *member) applyNext() {
 		if m.core == nil {
 			return // applying has stopped the member
 		}
-		m.input(nil, func(now time.Duration) { m.core.Applied(now, m.snapshots.Applier.Applied()) })
+		m.input(nil, func(now time.Duration) {
+			m.core.Applied(now, m.snapshots.Applier.Applied())
+			m.core.AppliedTime(now, m.snapshots.Applier.Time())
+		})
 		m.snapshots.Applied()
 		m.applyNext()
 	})

@@ -11,6 +11,7 @@ type clocks struct {
 	rate    float64
 	sleepAt time.Duration // since when it is suspended; 0: it is not
 	ahead   time.Duration // by how much the wall clock is ahead of the right time
+	shown   ceiling       // of all that the wall clock has shown
 
 	disturbed bool          // the member's loop has not had a turn since a clock was disturbed
 	steadyAt  time.Duration // no clock is disturbed before

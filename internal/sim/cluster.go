@@ -48,7 +48,9 @@ type Cluster struct {
 	ordinals map[uint32]uint32
 	only     map[swarm.Fault]bool // nil: all faults may happen
 	// forgetful is a member with an older copy of its directory; nil: there is none.
-	forgetful *forgetful
+	forgetful  *forgetful
+	disputed   map[claim]time.Duration // since when each has been wrong
+	entryTimes ceiling
 	// filter returns how often a message is delivered; scripts may set it.
 	filter func(from, to int, data []byte) int
 }
@@ -59,6 +61,7 @@ const eventBudget = 4_000_000
 // Run runs one seed to its end, or to the first violation.
 func Run(cfg Config) (r record.Report) {
 	c := &Cluster{Config: cfg, ordinals: map[uint32]uint32{}}
+	c.disputed = map[claim]time.Duration{}
 	if cfg.Only != nil {
 		c.only = map[swarm.Fault]bool{}
 	}

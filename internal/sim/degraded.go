@@ -109,6 +109,7 @@ func (c *Cluster) tryWrite() {
 		if o.Fate == witness.Acked {
 			d.Served++
 		}
+		c.checkVerdict(l, o.Fate == witness.Acked)
 	}
 	c.runUntil(max(next, c.now))
 }

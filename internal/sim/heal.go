@@ -49,6 +49,8 @@ func (c *Cluster) liveness() {
 		"it took %v after healing, other runs take less than %v", c.report.Converged, usual)
 	c.checkStability()
 	c.silenceHostile()
+	c.checkGreen()
+	c.checkTimeMoves()
 	c.checkCompaction()
 	c.checkEnd()
 }
@@ -91,6 +93,7 @@ func (c *Cluster) endFaults() {
 
 // repair ends lasting faults: links deliver, members run, disks and state machines respond.
 func (c *Cluster) repair() {
+	clear(c.disputed)
 	for _, l := range c.links {
 		l.dead = [lanes]bool{}
 	}

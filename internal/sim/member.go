@@ -33,6 +33,8 @@ type member struct {
 	hostile *hostile // nil: it follows the protocol
 
 	translator Translator // nil: messages travel as they are
+	// It tells neither its applied index nor its wall clock: in this life, or in any.
+	reportsNothing, everReportedNothing bool
 
 	offset time.Duration // of the member's monotonic clock
 	clocks
@@ -177,6 +179,8 @@ func (m *member) boot() {
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
+	m.reportsNothing = o.Foreign || o.Revision0
+	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
 	var k *core.Core
 	if err == nil {
 		k, err = core.New(o, m.clock(), stored, newest)
@@ -237,6 +241,7 @@ func (m *member) input(message *raft.Message, f func(now time.Duration)) {
 	now := m.clock()
 	m.disturbed = false
 	m.core.SetWallClock(now, m.wallClock())
+	m.shown.raise(m.c.now, m.wallClock())
 	f(now)
 	if m.takePending {
 		return
@@ -306,6 +311,7 @@ func (m *member) carryOut() {
 		m.c.report.Snapshots.Resets++
 	}
 	if o.Write.Seq != 0 {
+		m.checkEntryTimes(o.Write.Entries)
 		m.disk.Write(o.Write)
 	}
 	for i := range o.Messages {

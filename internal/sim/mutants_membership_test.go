@@ -115,11 +115,11 @@ var memberScripted = []mutant{
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
 		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
-		everyScripted())
+		healthMutants, everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
 	return slices.Concat(scripted, memberScripted, lostScripted, claimScripted, requestScripted,
-		snapshotScripted, commandScripted, leaseScripted, electionScripted)
+		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
 }

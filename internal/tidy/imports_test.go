@@ -42,6 +42,7 @@ var mayImport = map[string][]string{
 		"raft", "transport", "internal/logs",
 		"node", "fsm", "internal/netproxy", // only in tests
 	},
+	"internal/health": {"raft", "internal/core", "ballotbox"},
 	// what a member decides beside the protocol
 	"internal/member": {
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
@@ -70,7 +71,7 @@ var mayImport = map[string][]string{
 	"internal/sim": {
 		"raft", "internal/core", "internal/member", "internal/apply", "internal/vfs",
 		"internal/invariant", // a violation is reported with its seed
-		"replicator", "fsm", "snapshot", "transport",
+		"replicator", "fsm", "snapshot", "transport", "internal/health",
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage",
 	},

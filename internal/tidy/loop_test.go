@@ -13,7 +13,7 @@ import (
 // transport are missing because they are there to touch the world, and logmanager/boltlog because
 // bbolt opens its file itself.
 var pure = []string{
-	"raft", "internal/invariant", "internal/core", "internal/member",
+	"raft", "internal/invariant", "internal/core", "internal/member", "internal/health",
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
 }
 

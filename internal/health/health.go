@@ -1,0 +1,201 @@
+// Package health gives the one verdict on a member and its group that node.Health, the admin API,
+// raftctl, the metrics and the alerts show. It is a pure function of what the core has seen, so the
+// simulator holds the same verdict against the truth.
+//
+// A member is healthy once it was seen to make progress. The absence of errors is not enough: a
+// member about which nothing is known yet is unconfirmed, and does not count.
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Patience is for how many election timeouts something may lag or stand still before it is a
+// problem.
+const Patience = 5
+
+// Facts is what a verdict rests on.
+type Facts struct {
+	ID              raft.PeerID
+	ElectionTimeout time.Duration
+	Status          *core.Status
+	Seen            *core.Observations
+
+	// What only the host knows. All of it may be zero.
+	Age                time.Duration // of Status and Seen
+	Stopped            bool
+	Fault              error
+	WhyNoLeader        string
+	Unreachable        map[raft.PeerID]error
+	CertificateExpires time.Time // if soon
+	Now                time.Time
+}
+
+// Verdict is documented at node.Health.
+type Verdict struct {
+	Leads       bool
+	CanCommit   bool
+	Spare       int
+	Unconfirmed []raft.PeerID
+	Problems    []Finding
+	Warnings    []Finding
+}
+
+// Finding is documented at node.Finding.
+type Finding struct {
+	Member raft.PeerID
+	Kind   string
+	Text   string
+}
+
+// The kinds of findings. They are values of labels and of JSON fields, so they never change.
+const (
+	Failed      = "failed"
+	Stopped     = "stopped"
+	Removed     = "removed"
+	NoLeader    = "no-leader"
+	Mismatched  = "mismatched"
+	NoVote      = "no-vote"
+	LacksState  = "lacks-state"
+	DiskFull    = "disk-full"
+	Blocked     = "blocked"
+	Certificate = "certificate"
+	Silent      = "silent"
+	Unreachable = "unreachable"
+	Stalled     = "stalled"
+	Behind      = "behind"
+	Changing    = "changing"
+
+	Clock      = "clock"
+	TimeAhead  = "time-ahead"
+	Unreported = "unreported"
+)
+
+// judge is a verdict in the making.
+type judge struct {
+	*Facts
+	Verdict
+	patience time.Duration
+	// notStoring are the members whose logs don't help to commit a command.
+	notStoring []raft.PeerID
+}
+
+// Judge returns the verdict: of a leader on its whole group, of any other member on itself.
+func Judge(f *Facts) Verdict {
+	j := judge{Facts: f, patience: Patience * f.ElectionTimeout}
+	switch {
+	case f.Fault != nil:
+		j.problem(f.ID, Failed, "this member has failed: %v", f.Fault)
+	case f.Stopped:
+		j.problem(f.ID, Stopped, "this member was stopped")
+	default:
+		j.Leads = f.Status.Role == core.Leader
+		j.judgeSelf()
+		if j.Leads {
+			j.judgeGroup()
+		}
+	}
+	return j.Verdict
+}
+
+func (j *judge) problem(id raft.PeerID, kind, format string, args ...any) {
+	j.Problems = append(j.Problems, Finding{id, kind, fmt.Sprintf(format, args...)})
+}
+
+func (j *judge) warn(id raft.PeerID, kind, format string, args ...any) {
+	j.Warnings = append(j.Warnings, Finding{id, kind, fmt.Sprintf(format, args...)})
+}
+
+func (j *judge) judgeGroup() {
+	s := j.Status
+	j.confirm(j.ID, j.Seen.Commit.CaughtUp && j.Seen.Apply.CaughtUp)
+	j.judgeClock(j.ID, j.Seen.Skew)
+	for i := range s.Peers {
+		if _, member := s.Configuration.Peer(s.Peers[i].ID); member {
+			j.judgeFollower(&s.Peers[i], &j.Seen.Peers[i])
+		}
+	}
+	if why := j.whyNoCommit(); why != "" {
+		j.problem("", Blocked, "the group can't commit commands: %s", why)
+	} else {
+		j.CanCommit = j.Seen.Commit.CaughtUp
+	}
+	if j.CanCommit {
+		j.Spare = j.spare(s.Configuration.Voters)
+		if s.Configuration.Joint() {
+			j.Spare = min(j.Spare, j.spare(s.Configuration.Outgoing))
+		}
+	}
+	if s.Changing != nil {
+		j.problem("", Changing, "the members are being changed to: %v", s.Changing)
+	}
+	if s.Transferring != "" {
+		j.problem("", Changing, "leadership is being handed to %s", s.Transferring)
+	}
+	if d := j.Seen.TimeAhead; d > 0 {
+		j.warn("", TimeAhead, "the time of entries is %v ahead of the clocks: a clock was ahead, or the "+
+			"clocks are behind now. It runs a tenth slower until they have caught up", rounded(d))
+	}
+}
+
+// whyNoCommit returns why a command that the leader gets now would have no result; empty: it would.
+func (j *judge) whyNoCommit() string {
+	s := j.Status
+	stores := func(id raft.PeerID) bool { return !slices.Contains(j.notStoring, id) }
+	switch {
+	case s.DiskFull:
+		return "the leader's disk is full"
+	case !ballotbox.Agreed(&s.Configuration, stores):
+		return "fewer than a majority of the voters store entries"
+	case j.Seen.Commit.Stalled >= j.patience:
+		return fmt.Sprintf("entries have waited for %v", rounded(j.Seen.Commit.Stalled))
+	case s.LacksState || max(j.Seen.Apply.Stalled, j.Age) >= j.patience:
+		return "the leader makes no progress"
+	}
+	return ""
+}
+
+// spare returns how many of the voters may fail, whichever they are, so that a healthy majority is
+// left, of which one may lead.
+func (j *judge) spare(voters []raft.Peer) int {
+	healthy, electable := 0, 0
+	for _, p := range voters {
+		if j.impaired(p.ID) || slices.Contains(j.Unconfirmed, p.ID) {
+			continue
+		}
+		healthy++
+		if p.Priority != raft.NeverLeader {
+			electable++
+		}
+	}
+	return max(min(healthy-(len(voters)/2+1), electable-1), 0)
+}
+
+// impaired reports whether a problem keeps a member from doing its part now. A certificate or a
+// stranger that does so shows as another problem, too.
+func (j *judge) impaired(id raft.PeerID) bool {
+	return slices.ContainsFunc(j.Problems, func(f Finding) bool {
+		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched
+	})
+}
+
+// confirm lists a member as unconfirmed unless it was seen to work, or not to.
+func (j *judge) confirm(id raft.PeerID, seen bool) {
+	if !seen && !j.impaired(id) {
+		j.Unconfirmed = append(j.Unconfirmed, id)
+	}
+}
+
+// rounded returns d as people want to read it.
+func rounded(d time.Duration) time.Duration {
+	if d < time.Second {
+		return d.Round(time.Millisecond)
+	}
+	return d.Round(time.Second)
+}

@@ -1,0 +1,129 @@
+package health
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// leaderOf returns the facts of member a, which leads a healthy group. Each letter is a voter.
+func leaderOf(voters string) *Facts {
+	lag, stream := core.Lag{CaughtUp: true}, core.Stream{Worked: true}
+	s, seen := &core.Status{}, &core.Observations{Apply: lag, Commit: lag}
+	s.Role, s.Leader, s.Configuration.Voters = core.Leader, "a", peers(voters)
+	for _, p := range s.Configuration.Voters[1:] {
+		s.Peers = append(s.Peers, core.PeerStatus{ID: p.ID})
+		seen.Peers = append(seen.Peers, core.PeerObservations{
+			Applied: 1, Log: lag, Apply: lag, Entries: stream, Forwards: stream,
+		})
+	}
+	return &Facts{ID: "a", ElectionTimeout: time.Second, Status: s, Seen: seen, Now: time.Unix(9, 0)}
+}
+
+func peers(letters string) (list []raft.Peer) {
+	for _, id := range letters {
+		list = append(list, raft.Peer{ID: raft.PeerID(id)})
+	}
+	return list
+}
+
+func TestOwnProblems(t *testing.T) {
+	for want, change := range map[string]func(*Facts){
+		"has failed: EIO":    func(f *Facts) { f.Fault, f.Stopped = errors.New("EIO"), true },
+		"was stopped":        func(f *Facts) { f.Stopped = true },
+		"was removed":        func(f *Facts) { f.Status.Removed = true },
+		"waits until the":    func(f *Facts) { f.Status = &core.Status{} },
+		"no leader is known": func(f *Facts) { f.Status.Leader = "" },
+		"waits for [b]":      func(f *Facts) { f.Status.Awaited = []raft.PeerID{"b"} },
+		"without a vote":     func(f *Facts) { f.Status.NoVote = []raft.PeerID{"a"} },
+		"first peers":        func(f *Facts) { f.Status.MismatchedPeers = []raft.PeerID{"c"} },
+		"state is lost":      func(f *Facts) { f.Status.LacksState = true },
+		"copies a snapshot":  func(f *Facts) { f.Status.Installing.Last.Index = 9 },
+		"disk is full":       func(f *Facts) { f.Status.DiskFull = true },
+		"anything: why":      func(f *Facts) { f.Status.Blocked = errors.New("why") },
+		"has taken 1m0s":     func(f *Facts) { f.Seen.Writing = time.Minute },
+		"has done nothing":   func(f *Facts) { f.Age = time.Minute },
+		"applied nothing":    func(f *Facts) { f.Seen.Apply.Stalled = time.Minute },
+		"has caught up":      func(f *Facts) { f.Seen.Apply = core.Lag{Behind: time.Second} },
+		"expires soon":       func(f *Facts) { f.CertificateExpires = f.Now.Add(time.Second) },
+		"has expired":        func(f *Facts) { f.CertificateExpires = f.Now.Add(-time.Second) },
+	} {
+		f := leaderOf("abc")
+		f.Status.Role, f.Status.Leader = core.Follower, "b"
+		require.Zero(t, Judge(f))
+		change(f)
+		v := Judge(f)
+		require.Len(t, v.Problems, 1, want)
+		require.Contains(t, v.Problems[0].Text, want)
+	}
+}
+
+func TestProblemsOfAFollower(t *testing.T) {
+	for _, test := range []struct {
+		kind   string
+		stores bool
+		change func(*Facts)
+	}{
+		{Silent, false, func(f *Facts) { f.Status.Peers[0].LastHeard = 2 * time.Second }},
+		{DiskFull, false, func(f *Facts) { f.Status.Peers[0].DiskFull = true }},
+		{NoVote, false, func(f *Facts) { f.Status.Peers[0].NoVote = true }},
+		{Behind, false, func(f *Facts) { f.Status.Peers[0].Snapshot.Last.Index = 9 }},
+		{Unreachable, false, func(f *Facts) { f.Unreachable = map[raft.PeerID]error{"b": raft.ErrBusy} }},
+		{Unreachable, false, func(f *Facts) { f.Seen.Peers[0].Entries.Quiet = time.Minute }},
+		{Unreachable, true, func(f *Facts) { f.Seen.Peers[0].Forwards.Quiet = time.Minute }},
+		{Behind, true, func(f *Facts) { f.Seen.Peers[0].Log.Behind = time.Minute }},
+		{Behind, true, func(f *Facts) { f.Seen.Peers[0].Apply.Behind = time.Minute }},
+		{Stalled, true, func(f *Facts) { f.Seen.Peers[0].Apply.Stalled = time.Minute }},
+	} {
+		for _, voters := range []string{"ab", "abc"} {
+			f := leaderOf(voters)
+			test.change(f)
+			v := Judge(f)
+			require.Equal(t, Finding{"b", test.kind, v.Problems[0].Text}, v.Problems[0])
+			require.Equal(t, test.stores || voters == "abc", v.CanCommit, v)
+			require.Zero(t, v.Spare, v)
+		}
+	}
+}
+
+func TestSpare(t *testing.T) {
+	for voters, want := range map[string]int{"a": 0, "ab": 0, "abc": 1, "abcd": 1, "abcde": 2} {
+		require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: want}, Judge(leaderOf(voters)))
+	}
+	for name, change := range map[string]func(*raft.Configuration){
+		"learners": func(c *raft.Configuration) { c.Voters, c.Learners = peers("abc"), peers("de") },
+		"joint":    func(c *raft.Configuration) { c.Outgoing = peers("abc") },
+		"two may lead": func(c *raft.Configuration) {
+			for i := 2; i < 5; i++ {
+				c.Voters[i].Priority = raft.NeverLeader
+			}
+		},
+	} {
+		f := leaderOf("abcde")
+		change(&f.Status.Configuration)
+		require.Equal(t, 1, Judge(f).Spare, name)
+	}
+}
+
+func TestNoNewsIsNotGoodNews(t *testing.T) {
+	f := leaderOf("abc")
+	f.Seen.Peers[0] = core.PeerObservations{}
+	require.Equal(t, Verdict{Leads: true, CanCommit: true, Unconfirmed: []raft.PeerID{"b"}}, Judge(f))
+}
+
+func TestWarningsCostNoSpare(t *testing.T) {
+	f := leaderOf("abc")
+	b := &f.Seen.Peers[0]
+	b.Applied, b.Apply, b.Forwards = 0, core.Lag{}, core.Stream{Quiet: time.Hour}
+	f.Seen.Skew, f.Seen.TimeAhead = -time.Minute, time.Hour
+	v := Judge(f)
+	require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: 1, Warnings: v.Warnings}, v)
+	for i, want := range []string{"is 1m0s behind", "ask it directly", "is 1h0m0s ahead"} {
+		require.Contains(t, v.Warnings[i].Text, want)
+	}
+}

@@ -1,0 +1,138 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// judgeSelf finds the problems that a member sees in itself, in any role.
+func (j *judge) judgeSelf() {
+	s := j.Status
+	add := func(is bool, kind, format string, args ...any) {
+		if is {
+			j.problem(j.ID, kind, format, args...)
+		}
+	}
+	waits := len(s.Configuration.Voters) == 0
+	add(s.Removed, Removed, "this member was removed from the group: stop it, or add it again")
+	add(waits && !s.Removed, NoLeader, "this member waits until the leader of its group reaches it. "+
+		"If it is new, add it to the group")
+	leaderless := s.Leader == "" && !s.Removed && !waits
+	add(leaderless && j.WhyNoLeader == "", NoLeader,
+		"no leader is known: a majority of the voters must run and reach each other")
+	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
+		j.WhyNoLeader)
+	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
+	// Other voters without a vote are the leader's to report, if there is one.
+	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
+		"without a vote until the leader has brought them up to date, because they have lost their "+
+			"log: %s", s.NoVote)
+	add(len(s.MismatchedPeers) > 0, Mismatched, "started with other first peers than this member: %s",
+		s.MismatchedPeers)
+	add(s.DiskFull, DiskFull, "the disk is full: make room")
+	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
+	add(j.Seen.Writing >= j.patience, Stalled, "a write to the log has taken %v so far: check the disk",
+		rounded(j.Seen.Writing))
+	add(j.Age >= j.patience && s.Leader != "", Stalled, "this member has done nothing for %v: look "+
+		"for a logger or a transport that blocks", rounded(j.Age))
+
+	installs := s.Installing.Last.Index > 0
+	add(s.LacksState, LacksState,
+		"a part of the state is lost: this member waits for a snapshot of the leader")
+	add(installs, Behind, "this member copies a snapshot: %d of %d bytes", s.InstalledBytes,
+		s.Installing.Bytes)
+	if !s.LacksState && !installs {
+		j.judgeApply(j.ID, s.Applied, j.Seen.Apply)
+	}
+
+	if at := j.CertificateExpires; !at.IsZero() {
+		add(j.Now.After(at), Certificate, "its certificate has expired: renew it")
+		add(!j.Now.After(at), Certificate, "its certificate expires soon, at %v: renew it",
+			at.Format(time.RFC3339))
+	}
+}
+
+// judgeFollower finds the problems that a leader sees in another member.
+func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
+	if !j.judgeStorage(p, seen) {
+		j.notStoring = append(j.notStoring, p.ID)
+		return
+	}
+	reports := seen.Applied != 0
+	switch {
+	case j.lags(seen.Log):
+		j.problem(p.ID, Behind, "has %d of %d entries: wait until it has caught up", p.Match,
+			j.Status.Last.Index)
+	case reports:
+		j.judgeApply(p.ID, seen.Applied, seen.Apply)
+	case seen.Log.CaughtUp:
+		j.warn(p.ID, Unreported, "does not tell the leader how far it has applied, because it runs an "+
+			"earlier release or another library: ask it directly")
+	}
+	if reports && seen.Forwards.Quiet >= j.patience {
+		j.problem(p.ID, Unreachable, "answers heartbeats, but its stream for commands has not reached "+
+			"the leader for %v: look at its log and the network", rounded(seen.Forwards.Quiet))
+	}
+	j.judgeClock(p.ID, seen.Skew)
+	j.confirm(p.ID, seen.Entries.Worked && seen.Log.CaughtUp &&
+		(!reports || seen.Forwards.Worked && seen.Apply.CaughtUp))
+}
+
+// judgeStorage finds what keeps a follower from helping to commit, and reports whether it helps.
+func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
+	before := len(j.Problems)
+	switch quiet := seen.Entries.Quiet; {
+	case p.LastHeard >= core.SilentAfter*j.ElectionTimeout:
+		j.problem(p.ID, Silent, "not heard by the leader for %v: see that it runs and can be reached",
+			rounded(p.LastHeard))
+	case p.DiskFull:
+		j.problem(p.ID, DiskFull, "the disk is full: make room")
+	case p.Snapshot.Last.Index > 0:
+		j.problem(p.ID, Behind, "copies a snapshot: %d of %d bytes", p.SnapshotBytes, p.Snapshot.Bytes)
+	case quiet >= j.patience && p.Match < j.Status.Last.Index:
+		j.problem(p.ID, Stalled, "answers heartbeats, but has stored no entry for %v: check its disk, "+
+			"and whether entries reach it", rounded(quiet))
+	case quiet >= j.patience:
+		j.problem(p.ID, Unreachable, "answers heartbeats, but the stream for entries has not reached it "+
+			"for %v: look at the leader's log and the network", rounded(quiet))
+	}
+	if err := j.Unreachable[p.ID]; err != nil {
+		j.problem(p.ID, Unreachable, "the leader can't reach it: %v", err)
+	}
+	if p.NoVote {
+		j.problem(p.ID, NoVote, "it has lost its log, and has no vote until it is up to date")
+	}
+	return len(j.Problems) == before
+}
+
+func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag core.Lag) {
+	switch {
+	case lag.Stalled >= j.patience:
+		j.problem(id, Stalled, "has applied nothing for %v, and is at entry %d of %d: unless it "+
+			"restores a snapshot, look at its state machine", rounded(lag.Stalled), applied,
+			j.Status.Committed)
+	case j.lags(lag):
+		j.problem(id, Behind, "has applied %d of %d entries: wait until it has caught up", applied,
+			j.Status.Committed)
+	}
+}
+
+// lags reports whether a lag is a problem. A member that has never caught up gets less patience.
+func (j *judge) lags(l core.Lag) bool {
+	return l.Behind >= j.patience || !l.CaughtUp && l.Behind >= j.ElectionTimeout
+}
+
+func (j *judge) judgeClock(id raft.PeerID, skew time.Duration) {
+	if skew == 0 {
+		return
+	}
+	direction := "ahead of"
+	if skew < 0 {
+		direction = "behind"
+	}
+	j.warn(id, Clock, "its clock is %v %s the group's: synchronize the clocks", rounded(skew.Abs()),
+		direction)
+}

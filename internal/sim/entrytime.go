@@ -1,0 +1,69 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// I51: a leader's clock alone does not move the time of entries ahead, and that time never stands
+// still, whatever the clocks have shown before.
+const groupTime = "I51 time is the group's, and moves on"
+
+// ceiling bounds what a clock can show that was once set to any of some times.
+type ceiling struct{ atStart time.Time }
+
+// fastest returns how far the fastest simulated clock has advanced at a virtual time.
+func fastest(now time.Duration) time.Duration { return now + now/10 }
+
+func (c *ceiling) raise(now time.Duration, shown time.Time) {
+	if t := shown.Add(-fastest(now)); t.After(c.atStart) {
+		c.atStart = t
+	}
+}
+
+func (c *ceiling) covers(now time.Duration, t time.Time) bool {
+	return !t.After(c.atStart.Add(fastest(now)))
+}
+
+// checkEntryTimes requires that another machine's clock, or an earlier entry, vouches for the time
+// of each entry that a member writes as the leader of several voters.
+func (m *member) checkEntryTimes(entries []raft.Entry) {
+	c := m.c
+	for i := range entries {
+		e := &entries[i]
+		t := e.Time.Add(-time.Second - c.swarm.Election) // clocks this close count as equal
+		vouched := m.Status.Role != core.Leader || len(m.Status.Configuration.Voters) < 2 ||
+			c.entryTimes.covers(c.now, t)
+		for _, other := range c.members {
+			vouched = vouched || other.everReportedNothing || other != m && other.shown.covers(c.now, t)
+		}
+		c.check(vouched, groupTime, "m%d gives entry %d a time that only its own clock shows: %v",
+			m.Index, e.Index, e.Time)
+		c.entryTimes.raise(c.now, e.Time)
+	}
+}
+
+// checkTimeMoves compares the time that the state machine sees for two writes to a healed group.
+func (c *Cluster) checkTimeMoves() {
+	if c.swarm.Limits.Foreign {
+		return // its entries have no time
+	}
+	write := func() time.Time {
+		var l *member
+		c.retryUntilAcked("a write is acknowledged", c.now+c.convergenceBound(), func() *op {
+			if l = c.leader(); l != nil {
+				return c.writeOne(l)
+			}
+			return nil
+		})
+		seen := l.snapshots.Applier.Time()
+		c.await("all members agree and nothing is pending", c.allAgree, c.now+c.convergenceBound())
+		return seen
+	}
+	before, pause := write(), c.swarm.Heartbeat
+	c.runUntil(c.now + pause)
+	passed := write().Sub(before)
+	c.check(passed >= pause*3/4, groupTime, "in more than %v it advances by %v", pause, passed)
+}

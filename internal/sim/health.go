@@ -1,0 +1,104 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// I50 holds the verdict on health against what the simulator knows: which writes are acknowledged,
+// and which links, disks and state machines it has broken. A verdict may be late, but not for long.
+const truthfulVerdict = "I50 the verdict on health is true"
+
+// verdict returns what a running member would tell an operator now.
+func (m *member) verdict() health.Verdict {
+	status, seen := m.core.Status(), m.core.Observations()
+	return health.Judge(&health.Facts{
+		ID: m.ID, ElectionTimeout: m.c.swarm.Election, Status: &status, Seen: &seen,
+	})
+}
+
+// verdictDelay is for how long a verdict may be wrong.
+func (c *Cluster) verdictDelay() time.Duration {
+	return (health.Patience+4)*c.swarm.Election + 20*c.roundTime()
+}
+
+// claim is one statement of a verdict.
+type claim struct {
+	what  string
+	about raft.PeerID
+}
+
+// dispute fails the run if a claim has been wrong at every look for too long.
+func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
+	since, disputed := c.disputed[k]
+	switch {
+	case !wrong:
+		delete(c.disputed, k)
+	case !disputed:
+		c.disputed[k] = c.now
+	default:
+		c.check(c.now-since <= c.verdictDelay(), truthfulVerdict, "for %v the verdict %s %s: %+v",
+			c.now-since, k.what, k.about, *v)
+	}
+}
+
+// checkVerdict is called after each of a steady series of writes, under faults that last.
+func (c *Cluster) checkVerdict(l *member, acked bool) {
+	if l != c.leader() {
+		clear(c.disputed)
+		return
+	}
+	v := l.verdict()
+	c.dispute(claim{"is green while writes fail at", l.ID}, v.CanCommit && !acked, &v)
+	c.dispute(claim{"is red while writes succeed at", l.ID}, !v.CanCommit && acked, &v)
+	conf := &l.Status.Configuration
+	working := 0
+	for _, p := range conf.Members() {
+		m := c.member(p.ID)
+		broken := !m.Hostile && c.brokenFor(l, m)
+		passes := !blames(&v, p.ID) && !slices.Contains(v.Unconfirmed, p.ID)
+		c.dispute(claim{"misses the fault of", p.ID}, acked && broken && passes, &v)
+		if !broken && conf.IsVoter(p.ID) {
+			working++
+		}
+	}
+	c.dispute(claim{"has too many voters to spare at", l.ID},
+		v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2, &v)
+}
+
+// brokenFor reports whether a member has a lasting fault that its leader can know of.
+func (c *Cluster) brokenFor(l, m *member) bool {
+	n := len(c.members)
+	out, in := c.links[l.Index*n+m.Index], c.links[m.Index*n+l.Index]
+	reports := m == l || !m.reportsNothing && !l.reportsNothing
+	return m.core == nil || m.disk.Held || out.dead[control] || out.dead[bulk] || in.dead[control] ||
+		reports && (m.hung || in.dead[bulk])
+}
+
+func blames(v *health.Verdict, id raft.PeerID) bool {
+	return slices.ContainsFunc(v.Problems, func(f health.Finding) bool {
+		return f.Member == id && f.Kind != health.Mismatched // that one is about strangers, see I40
+	})
+}
+
+// checkGreen requires that soon nobody finds fault with a member of a healed group.
+func (c *Cluster) checkGreen() {
+	for deadline := c.now + c.verdictDelay(); ; c.runUntil(c.now + c.swarm.Heartbeat) {
+		at := slices.IndexFunc(c.group(), c.seesRed)
+		if at < 0 {
+			return
+		}
+		m := c.group()[at]
+		c.check(c.now < deadline, truthfulVerdict, "all is well, but m%d says %+v", m.Index, m.verdict())
+	}
+}
+
+func (c *Cluster) seesRed(judge *member) bool {
+	v := judge.verdict()
+	return v.Leads && !v.CanCommit || slices.ContainsFunc(c.group(), func(m *member) bool {
+		return blames(&v, m.ID) || slices.Contains(v.Unconfirmed, m.ID)
+	})
+}

@@ -1,0 +1,114 @@
+package node
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Health is the verdict of a leader on its whole group, or of any other member on itself. The admin
+// API, raftctl and the metrics all show it. It rests on progress that was seen: a healthy member
+// answers on every stream, keeps up with the log, and applies it. A fault takes some seconds to
+// show: two election timeouts for a silent member, and five for a stalled one.
+//
+// Any one member may be stopped if the leader's verdict is OK, and Spare is at least 1.
+type Health struct {
+	// Leads: this member is the leader. If not, CanCommit, Spare and Unconfirmed are zero.
+	Leads bool
+	// CanCommit: a majority of the voters stores entries, and the leader commits and applies them.
+	CanCommit bool
+	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
+	Spare int
+	// Unconfirmed lists the members that have no problem, but were not seen to work yet either, as in
+	// the first moments after an election or a restart. They don't count for Spare.
+	Unconfirmed []raft.PeerID
+	// Problems should be solved, or waited out, before a member is stopped.
+	Problems []Finding
+	// Warnings don't affect the group's availability: a wrong clock, for instance.
+	Warnings []Finding
+}
+
+// OK reports whether there is no problem, and no member is unconfirmed.
+func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) == 0 }
+
+// Finding is one problem or warning in a [Health].
+type Finding struct {
+	Member raft.PeerID // whom it is about; empty: the whole group
+	// Kind is for programs, such as "silent", "behind" or "disk-full". docs/OPERATIONS.md lists the
+	// kinds. Later releases may add some.
+	Kind string
+	Text string // for people: what is wrong, and what to do
+}
+
+// String returns the text, after the id of the member if there is one.
+func (f Finding) String() string {
+	if f.Member == "" {
+		return f.Text
+	}
+	return string(f.Member) + ": " + f.Text
+}
+
+// evidence is what the core knew when a status was published.
+type evidence struct {
+	at     time.Duration
+	status *core.Status
+	seen   core.Observations
+}
+
+// Health returns this member's verdict. It sends no message, and does not wait.
+func (n *Node) Health() Health {
+	s := n.Status()
+	f := n.facts(&s)
+	f.Stopped, f.Fault = n.life.Err() != nil, n.Err()
+	if n.longLeaderless(&s) {
+		f.WhyNoLeader = n.whyNoLeader(&s)
+	}
+	v := health.Judge(f)
+	return Health{
+		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,
+		Problems: findings(v.Problems), Warnings: findings(v.Warnings),
+	}
+}
+
+// facts returns what a status contributes to a verdict.
+func (n *Node) facts(s *Status) *health.Facts {
+	f := &health.Facts{
+		ID: s.ID, ElectionTimeout: n.opts.ElectionTimeout,
+		Status: s.evidence.status, Seen: &s.evidence.seen, Age: n.now() - s.evidence.at,
+		CertificateExpires: s.CertificateExpires, Now: time.Now(),
+		Unreachable: map[raft.PeerID]error{},
+	}
+	for i := range s.Peers {
+		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable
+	}
+	return f
+}
+
+func findings(list []health.Finding) (out []Finding) {
+	for _, f := range list {
+		out = append(out, Finding(f))
+	}
+	return out
+}
+
+// A leader looks for wrong clocks every clockCheckInterval. When it has logged some, it pauses.
+const (
+	clockCheckInterval = time.Second
+	clockLogPause      = time.Hour
+)
+
+// reportClocks logs wrong clocks, and a time of entries that is ahead.
+func (l *loop) reportClocks(now time.Duration, s *Status) {
+	if s.Role != Leader || now < l.clockCheckAt {
+		return
+	}
+	l.clockCheckAt = now + clockCheckInterval
+	for _, f := range health.Judge(l.node.facts(s)).Warnings {
+		if f.Kind == health.Clock || f.Kind == health.TimeAhead {
+			l.node.log.Warn("raft: " + Finding(f).String())
+			l.clockCheckAt = now + clockLogPause
+		}
+	}
+}
