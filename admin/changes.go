@@ -28,7 +28,7 @@ func (h *handler) changeMembers(
 	}
 	s := h.node.Status()
 	s.Configuration = c // this member may not know it yet
-	return groupOf(&s), nil
+	return groupOf(&s, h.node.Health()), nil
 }
 
 var changeNames = []string{

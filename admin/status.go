@@ -1,13 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
@@ -26,8 +24,8 @@ func (h *handler) judge(w http.ResponseWriter, err error) {
 		reply(w, http.StatusOK, verdict{OK: true})
 		return
 	}
-	s := h.node.Status()
-	reply(w, http.StatusServiceUnavailable, verdict{Error: err.Error(), Problems: problems(&s)})
+	own := problemsOf(h.node.Status().ID, h.node.Health())
+	reply(w, http.StatusServiceUnavailable, verdict{Error: err.Error(), Problems: own})
 }
 
 // healthz says whether the process should be restarted. A member without a leader works: a restart
@@ -82,6 +80,7 @@ type status struct {
 	Snapshot *snapshot `json:"snapshot,omitempty"`
 	ReadTime string    `json:"read_time,omitempty"`
 	group
+	Health health `json:"health"`
 }
 
 // snapshot is the newest snapshot of a member.
@@ -108,6 +107,7 @@ type member struct {
 	Priority int         `json:"priority,omitempty"`
 	// The rest is only known to the leader.
 	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
+	Applied   raft.Index `json:"applied,omitempty"`
 	LastHeard string     `json:"last_heard,omitempty"`
 	Problems  []string   `json:"problems,omitempty"`
 }
@@ -118,39 +118,21 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 		readTime = h.readTime(r.Context())
 	}
 	s := h.node.Status()
-	out := statusOf(&s)
+	out := statusOf(&s, h.node.Health())
 	out.ReadTime = readTime
-	if i := slices.Index(out.Problems, leaderless); i >= 0 {
-		out.Problems[i] = cmp.Or(h.whyNoLeader(), leaderless)
-	}
 	reply(w, http.StatusOK, out)
-}
-
-// leaderless is the problem of a member that knows no leader.
-const leaderless = "no leader is known: a majority of the voters must run and reach each other"
-
-// whyNoLeader names the voters that don't answer, and why. It is empty while an election may still
-// be under way.
-func (h *handler) whyNoLeader() string {
-	ended, end := context.WithCancel(context.Background())
-	end()
-	_, err := h.node.WaitLeader(ended)
-	if err == nil {
-		return ""
-	}
-	_, why, _ := strings.Cut(err.Error(), "; ") // the node adds it to the error of the context
-	return why
 }
 
 func (h *handler) members(w http.ResponseWriter, _ *http.Request) {
 	s := h.node.Status()
-	reply(w, http.StatusOK, groupOf(&s))
+	reply(w, http.StatusOK, groupOf(&s, h.node.Health()))
 }
 
-func statusOf(s *node.Status) status {
+func statusOf(s *node.Status, h node.Health) status {
 	out := status{
 		ID: s.ID, Group: s.Group, Role: s.Role.String(), Leader: s.Leader.ID, Term: s.Term,
-		Problems: problems(s), Snapshot: snapshotOf(&s.Snapshot), group: groupOf(s),
+		Problems: problemsOf(s.ID, h), Snapshot: snapshotOf(&s.Snapshot), group: groupOf(s, h),
+		Health: healthOf(h),
 	}
 	out.Log.First, out.Log.Last, out.Log.Durable = s.First, s.Last, s.Durable
 	out.Log.Committed, out.Log.Applied = s.Commit, s.Applied
@@ -164,7 +146,7 @@ func snapshotOf(m *raft.SnapshotMeta) *snapshot {
 	return &snapshot{m.Last.Index, m.Time, m.Bytes}
 }
 
-func groupOf(s *node.Status) group {
+func groupOf(s *node.Status, h node.Health) group {
 	c := &s.Configuration
 	out := group{
 		Leader: s.Leader.ID, Index: c.Index, Members: []member{}, TransferTo: s.TransferTarget,
@@ -180,65 +162,15 @@ func groupOf(s *node.Status) group {
 			m.Role = "leaving voter"
 		}
 		if p.ID == s.ID {
-			m.Durable = s.Durable
+			m.Durable, m.Applied = s.Durable, s.Applied
 		}
 		for i := range s.Peers {
 			if other := &s.Peers[i]; other.ID == p.ID {
-				m.Durable, m.Problems = other.Match, peerProblems(other)
+				m.Durable, m.Applied, m.Problems = other.Match, other.Applied, problemsOf(p.ID, h)
 				m.LastHeard = other.LastHeard.Round(time.Millisecond).String()
 			}
 		}
 		out.Members = append(out.Members, m)
-	}
-	return out
-}
-
-// problems says in words what keeps a member from working as it should. docs/OPERATIONS.md has what
-// to do about each.
-func problems(s *node.Status) []string {
-	out := []string{}
-	add := func(is bool, format string, args ...any) {
-		if is {
-			out = append(out, fmt.Sprintf(format, args...))
-		}
-	}
-	waits := len(s.Configuration.Voters) == 0
-	add(s.Fault != nil, "this member has failed: %v", s.Fault)
-	add(s.Removed, "this member was removed from the group: stop it, or add it again")
-	add(waits && !s.Removed, "this member waits until the leader of its group reaches it. If it is "+
-		"new, add it to the group")
-	add(s.Leader.ID == "" && s.Fault == nil && !s.Removed && !waits, leaderless)
-	add(len(s.AwaitedVoters) > 0, "the first election waits for %s: start them", s.AwaitedVoters)
-	add(len(s.NoVote) > 0, "without a vote until the leader has brought them up to date, because "+
-		"they have lost their log: %s", s.NoVote)
-	add(len(s.MismatchedPeers) > 0, "started with other first peers than this member: %s",
-		s.MismatchedPeers)
-	add(s.LacksState, "a part of the state is lost: this member waits for a snapshot of the leader")
-	add(s.Installing.Last.Index > 0, "this member copies a snapshot: %d of %d bytes",
-		s.InstallingBytes, s.Installing.Bytes)
-	add(s.DiskFull, "the disk is full: make room")
-	add(s.Blocked != nil, "the leader can't commit or apply anything: %v", s.Blocked)
-	if at := s.CertificateExpires; !at.IsZero() && time.Now().After(at) {
-		add(true, "its certificate has expired: renew it")
-	} else {
-		add(!at.IsZero(), "its certificate expires soon, at %v: renew it", at.Format(time.RFC3339))
-	}
-	return out
-}
-
-func peerProblems(p *node.PeerStatus) (out []string) {
-	if p.State == node.StateSnapshot {
-		out = append(out, fmt.Sprintf("copies a snapshot: %d of %d bytes", p.InstallingBytes,
-			p.Installing.Bytes))
-	}
-	if p.Unreachable != nil {
-		out = append(out, fmt.Sprintf("the leader can't reach it: %v", p.Unreachable))
-	}
-	if p.DiskFull {
-		out = append(out, "the disk is full: make room")
-	}
-	if p.NoVote {
-		out = append(out, "it has lost its log, and has no vote until it is up to date")
 	}
 	return out
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"net/http/httptest"
 	"testing"
 	"time"
@@ -37,6 +36,12 @@ func TestStatusOfALeader(t *testing.T) {
 			Voters: []raft.Peer{{ID: "n1", Addr: "10.0.0.1:7000"}},
 		}, CatchingUp: []raft.PeerID{"n4"}},
 		TransferTarget: "n2",
+	}, node.Health{
+		Leads: true, CanCommit: true, Unconfirmed: []raft.PeerID{"n2"},
+		Problems: []node.Finding{
+			{Member: "n3", Kind: "behind", Text: "copies a snapshot: 1024 of 4096 bytes"},
+		},
+		Warnings: []node.Finding{{Kind: "time-ahead", Text: "why"}},
 	}))
 	require.Equal(t, `{
   "id": "n1",
@@ -64,7 +69,8 @@ func TestStatusOfALeader(t *testing.T) {
       "addr": "10.0.0.1:7000",
       "role": "voter",
       "priority": 5,
-      "durable": 1000
+      "durable": 1000,
+      "applied": 997
     },
     {
       "id": "n3",
@@ -87,45 +93,29 @@ func TestStatusOfALeader(t *testing.T) {
   "catching_up": [
     "n4"
   ],
-  "transfer_to": "n2"
+  "transfer_to": "n2",
+  "health": {
+    "ok": false,
+    "leads": true,
+    "can_commit": true,
+    "spare": 0,
+    "unconfirmed": [
+      "n2"
+    ],
+    "problems": [
+      {
+        "member": "n3",
+        "kind": "behind",
+        "text": "copies a snapshot: 1024 of 4096 bytes"
+      }
+    ],
+    "warnings": [
+      {
+        "kind": "time-ahead",
+        "text": "why"
+      }
+    ]
+  }
 }
 `, out.Body.String())
-}
-
-func TestProblemsInWords(t *testing.T) {
-	healthy := node.Status{
-		Leader: raft.Peer{ID: "n1"}, Configuration: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}},
-	}
-	require.Empty(t, problems(&healthy))
-	for _, c := range []struct {
-		change func(*node.Status)
-		want   string
-	}{
-		{func(s *node.Status) { s.Fault = errors.New("EIO") }, "this member has failed: EIO"},
-		{func(s *node.Status) { s.Removed = true }, "was removed from the group"},
-		{func(s *node.Status) { *s = node.Status{} }, "waits until the leader of its group reaches it"},
-		{func(s *node.Status) { s.Leader.ID = "" }, "no leader is known"},
-		{func(s *node.Status) { s.AwaitedVoters = []raft.PeerID{"n2"} }, "waits for [n2]: start them"},
-		{func(s *node.Status) { s.NoVote = []raft.PeerID{"n2"} }, "without a vote until the leader"},
-		{func(s *node.Status) { s.MismatchedPeers = []raft.PeerID{"n3"} }, "other first peers"},
-		{func(s *node.Status) { s.LacksState = true }, "a part of the state is lost"},
-		{func(s *node.Status) { s.Installing.Last.Index = 9 }, "copies a snapshot: 0 of 0 bytes"},
-		{func(s *node.Status) { s.DiskFull = true }, "the disk is full: make room"},
-		{func(s *node.Status) { s.Blocked = errors.New("why") }, "can't commit or apply anything: why"},
-		{func(s *node.Status) { s.CertificateExpires = time.Now().Add(time.Hour) }, "expires soon"},
-		{func(s *node.Status) { s.CertificateExpires = time.Now().Add(-time.Hour) }, "has expired"},
-	} {
-		s := healthy
-		c.change(&s)
-		got := problems(&s)
-		require.Len(t, got, 1)
-		require.Contains(t, got[0], c.want)
-	}
-	require.Equal(t, []string{
-		"the leader can't reach it: why",
-		"the disk is full: make room",
-		"it has lost its log, and has no vote until it is up to date",
-	}, peerProblems(&node.PeerStatus{
-		Unreachable: errors.New("why"), DiskFull: true, NoVote: true,
-	}))
 }

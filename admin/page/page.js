@@ -5,7 +5,6 @@
 const $ = id => document.getElementById(id);
 const number = n => Math.round(n).toLocaleString("en");
 const minute = 60_000;
-const silence = 2000; // ms without a message, after which a member is shown as down
 
 function show(element, text) {
   if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
@@ -26,6 +25,16 @@ function millis(text = "") {
   return sum;
 }
 
+// about returns the texts that verdicts have about a member, by their kinds. Without an id it
+// returns those about the whole group.
+function about(id, ...verdicts) {
+  const all = verdicts.flatMap(v => [...(v?.problems ?? []), ...(v?.warnings ?? [])]);
+  return new Map(all.filter(f => f.member === id).map(f => [f.kind, f.text]));
+}
+
+const sentences = findings => [...findings.values()]
+  .map(text => `${text[0].toUpperCase()}${text.slice(1)}.`).join(" ");
+
 // understand makes one picture of the group from all reports.
 function understand(body) {
   const reports = body.reports ?? [body];
@@ -33,13 +42,15 @@ function understand(body) {
   const best = reports.length ? reports.reduce(newest) : { members: [], term: 0 };
   const processes = new Map((body.processes ?? []).map(p => [p.id, p]));
   const group = new Map(best.members.map(m => [m.id, m]));
+  const health = best.health?.leads ? best.health : undefined; // the verdict on the whole group
   const ids = new Set([...group.keys(), ...reports.map(r => r.id), ...processes.keys()]);
   const members = [...ids].map(id => {
     const m = group.get(id) ?? { id, role: "not a member" };
     const own = reports.find(r => r.id === id);
     const process = processes.get(id);
     const old = before?.members.find(o => o.id === id);
-    let state = !own && millis(m.last_heard) > silence ? "no answer" : "";
+    const findings = about(id, own?.health, health);
+    let state = !own && findings.has("silent") ? "no answer" : "";
     if (process && process.state !== "running") state = process.state;
     else if (process && !own) state = /^(killed|starts)$/.test(old?.state) ? "starts" : "no answer";
     const role = id === best.leader ? "leader" : own?.role ?? m.role;
@@ -52,13 +63,13 @@ function understand(body) {
       label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes" : role),
       term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
       total: body.load?.totals[id],
-      problems: [...new Set([...(own?.problems ?? []), ...(m.problems ?? [])])],
+      findings,
       snapshot: own?.snapshot?.index, follows: !own || own.leader,
     };
   });
   const alive = members.some(m => m.id === best.leader && m.look === "leader");
   return {
-    members, outsider: !body.reports && !group.has(body.id) ? body.id : "", load: body.load, group: best.group, term: best.term, leader: alive ? best.leader : "",
+    health, members, outsider: !body.reports && !group.has(body.id) ? body.id : "", load: body.load, group: best.group, term: best.term, leader: alive ? best.leader : "",
     committed: Math.max(0, ...reports.map(r => r.log.committed)),
     newest: Math.max(1, ...members.map(m => m.durable ?? 0)),
     delay: (body.load ? body.load.median_ms : millis(best.read_time)) || NaN, // NaN: no answer
@@ -179,7 +190,7 @@ function showMember(m, view, window) {
     : !m.durable ? "Only the leader knows how far its log is."
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
       (m.total === undefined ? "" : ` · counter ${number(m.total)}`));
-  show(c.problems, m.problems.join(". "));
+  show(c.problems, sentences(m.findings));
   buttons.forEach((b, i) => {
     const e = c.buttons[i], text = b.text(m) || "";
     e.hidden = !text;
@@ -193,12 +204,19 @@ function summary(view) {
   const down = view.members.filter(m => m.look === "down").map(m => m.id);
   if (view.outsider) return `${view.outsider} is not a member of a group.`;
   if (!view.leader) return "No leader. A majority of the voters must run and reach each other.";
-  if (view.members.some(m => m.look === "unknown")) {
-    return `${view.leader} leads. Open this page there to see how the others are.`;
-  }
-  const others = !down.length ? "All members answer."
-    : `${down.join(" and ")} ${down.length > 1 ? "are" : "is"} down, the group works on.`;
-  return `${view.leader} leads. ${others}`;
+  const { health, leader } = view;
+  if (!health) return `${leader} leads. Open this page there to see how the others are.`;
+  if (!health.can_commit) return `${leader} leads, but commits nothing.`;
+  const troubled = new Set((health.problems ?? []).map(f => f.member).filter(Boolean));
+  const names = (ids, one, many) => `${ids.join(" and ")} ${ids.length > 1 ? many : one}`;
+  const others = down.length ? `${names(down, "is", "are")} down, the group works on.`
+    : troubled.size ? `${names([...troubled], "has", "have")} a problem, the group works on.`
+    : health.unconfirmed ? `${names(health.unconfirmed, "was", "were")} not seen to work yet.`
+    : "All members answer.";
+  // A program that watches the processes knows of a failure before the leader does.
+  if (down.some(id => !troubled.has(id))) return `${leader} leads. ${others}`;
+  const spare = ["No voter", "1 voter"][health.spare] ?? `${health.spare} voters`;
+  return `${leader} leads. ${others} ${spare} to spare.`;
 }
 
 function showLoad(load) {
@@ -246,8 +264,8 @@ function noteChanges(view) {
     if (old?.snapshot && m.snapshot > old.snapshot) {
       note(`${m.id} has a snapshot up to entry ${number(m.snapshot)}`);
     }
-    for (const p of m.problems) {
-      if (old && m.follows && !old.problems.includes(p)) note(`${m.id}: ${p}`, "down");
+    for (const [kind, text] of m.findings) {
+      if (old && m.follows && !m.state && !old.findings.has(kind)) note(`${m.id}: ${text}`, "down");
     }
   }
   if (view.leader && (view.leader !== before?.leader || view.term !== before?.term)) {
@@ -352,6 +370,7 @@ function update(view) {
   show($("title"), title);
   document.title = `${view.leader || "no leader"} · ${title}`;
   show($("summary"), summary(view));
+  show($("findings"), sentences(about(undefined, view.health)));
   const lag = Math.max(0, ...view.members.map(m => (m.durable ? view.newest - m.durable : 0)));
   window = Math.max(100, view.rate, lag * 1.3);
   for (const m of view.members) showMember(m, view, window);

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -34,6 +33,7 @@ type status struct {
 	ChangingTo string   `json:"changing_to"`
 	CatchingUp []string `json:"catching_up"`
 	TransferTo string   `json:"transfer_to"`
+	Health     *health  `json:"health"` // nil: the member runs a release that gives no verdict
 
 	raw json.RawMessage
 }
@@ -51,6 +51,7 @@ type member struct {
 	Addr      string   `json:"addr"`
 	Role      string   `json:"role"`
 	Durable   uint64   `json:"durable"`
+	Applied   uint64   `json:"applied"`
 	LastHeard string   `json:"last_heard"`
 	Problems  []string `json:"problems"`
 }
@@ -70,6 +71,7 @@ type view struct {
 	Silent  map[string]string `json:"silent"` // the addresses without an answer, and why
 	// Problems has one line for each thing that an operator should know.
 	Problems []string `json:"problems"`
+	Health   *health  `json:"health,omitempty"` // the verdict of the leader
 }
 
 // look asks all members. It fails if none answers.
@@ -98,7 +100,11 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	if len(v.Answers) == 0 {
 		return v, noAnswer(errors.Join(errs...))
 	}
-	v.Problems = v.problems(v.best())
+	best := v.best()
+	if best.Health != nil && best.Health.Leads {
+		v.Health = best.Health
+	}
+	v.Problems = v.problems(best)
 	return v, nil
 }
 
@@ -143,14 +149,7 @@ func (v *view) String() string {
 		fmt.Fprintln(w, strings.Join(v.row(best, &m), "\t"))
 	}
 	w.Flush()
-	found := v.Problems
-	if len(found) == 0 {
-		found = []string{"no problems found"}
-		if best.Role != "leader" {
-			found[0] += ", but only the leader knows how the others are: name its address, too"
-		}
-	}
-	for _, line := range found {
+	for _, line := range v.conclusion() {
 		fmt.Fprintf(&b, "\n%s", line)
 	}
 	return strings.TrimRight(b.String(), "\n")
@@ -162,6 +161,9 @@ func (v *view) row(best *status, m *member) []string {
 		role = "leader"
 	}
 	term, committed, applied, durable := "-", "-", "-", m.Durable
+	if m.Applied > 0 {
+		applied = fmt.Sprint(m.Applied)
+	}
 	if s := v.of(m.ID); s != nil {
 		if m.Role == "voter" {
 			role = s.Role
@@ -179,103 +181,30 @@ func (v *view) row(best *status, m *member) []string {
 	return []string{m.ID, m.Addr, role, term, position, committed, applied, lag, heard}
 }
 
-// silence is for how long a leader hears nothing from a member before that is worth a line. Leaders
-// usually hear from everybody ten times a second.
-const silence = 2 * time.Second
-
-func (v *view) problems(best *status) []string {
-	out := []string{}
-	add := func(format string, args ...any) {
-		line := fmt.Sprintf(format, args...)
-		if !slices.Contains(out, line) { // a member and the leader may say the same
-			out = append(out, line)
-		}
-	}
-	if best.Leader == "" {
-		v.whyLeaderless(best, add)
-	}
-	for _, s := range v.Answers {
-		for _, p := range s.Problems {
-			add("%s: %s", s.ID, p)
-		}
-		if s.Log.Applied == 0 && best.Log.Applied > 0 {
-			add("%s: has applied nothing yet: wait until it has", s.ID)
-		}
-	}
-	for _, m := range best.Members {
-		if d, err := time.ParseDuration(m.LastHeard); err == nil && d >= silence {
-			add("%s: not heard by the leader for %v: see that it runs and can be reached", m.ID,
-				d.Round(time.Second))
-		}
-		for _, p := range m.Problems {
-			add("%s: %s", m.ID, p)
-		}
-	}
-	for _, addr := range slices.Sorted(maps.Keys(v.Silent)) {
-		add("no answer from %s: %s", addr, v.Silent[addr])
-	}
-	if best.ChangingTo != "" {
-		add("the members are being changed to: %s", best.ChangingTo)
-	}
-	if len(best.CatchingUp) > 0 {
-		add("catching up before they become voters: %s", strings.Join(best.CatchingUp, ", "))
-	}
-	if best.TransferTo != "" {
-		add("leadership is being handed to %s", best.TransferTo)
-	}
-	return out
-}
-
-// whyLeaderless counts the voters that answer: without a majority nobody can lead.
-func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
-	voters, silent := 0, []string{}
-	for _, m := range best.Members {
-		if m.Role != "voter" {
-			continue
-		}
-		if voters++; v.of(m.ID) == nil {
-			silent = append(silent, m.ID)
-		}
-	}
-	need, here := voters/2+1, voters-len(silent)
-	if here >= need {
-		add("nobody leads, although %d of %d voters answer: they may be electing a leader, or not "+
-			"reach each other", here, voters)
-		return
-	}
-	add("nobody leads: %d of %d voters answer, and %d are needed. Start %s, or ask them with --addr",
-		here, voters, need, strings.Join(silent, ", "))
-}
-
-// check makes the exit code tell scripts about problems, which are explained in the output.
-func (v *view) check() error {
-	if len(v.Problems) > 0 {
-		return failed(fmt.Errorf("problems found: %d", len(v.Problems)), "see the output")
-	}
-	if v.best().Role != "leader" {
-		return failed(errors.New("the leader was not asked, and only it knows how the others are"),
-			"name its address, too")
-	}
-	return nil
-}
-
 func (t *tool) membersCommand() *cobra.Command {
 	var check bool
+	var spare uint
 	c := &cobra.Command{Use: "members", Short: "Show who is a member, who leads, and what is wrong",
+		Long: `With --check the exit code says whether a member may be stopped now: 0 if the group commits,
+and every member is reachable, caught up and applying. Name the addresses of all members.
+
+A group of one or two voters never has a voter to spare, so waiting would not help. It passes
+when all is well, unless you add --spare 1.`,
 		Args: cobra.NoArgs,
 		RunE: action(func(ctx context.Context, _ []string) error {
-			v, err := t.look(ctx)
+			v, err := t.lookUntilConfirmed(ctx)
 			if err != nil {
 				return err
 			}
 			err = t.print(v, v.String())
-			if check {
-				err = errors.Join(err, v.check())
+			if check || spare > 0 {
+				err = errors.Join(err, v.check(spare))
 			}
 			return err
 		})}
-	c.Flags().BoolVar(&check, "check", false, "for scripts: exit with 1 unless all is well. Name the "+
-		"addresses of all members")
+	c.Flags().BoolVar(&check, "check", false, "for scripts: exit with 1 unless a member may be stopped")
+	c.Flags().UintVar(&spare, "spare", 0, "like --check, and the group must tolerate the failure of "+
+		"this many voters")
 	return c
 }
 
@@ -301,7 +230,7 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		v, err := t.look(ctx)
+		v, err := t.lookUntilConfirmed(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -166,7 +166,7 @@ func TestOperateRunningMembers(t *testing.T) {
 	var out string
 	require.Eventually(t, func() bool { // its last entry reaches n3 after the answer
 		out = ctl(t, 0, "members", "-a", g.urls["n1"], "-a", g.urls["n2"])
-		return regexp.MustCompile(`(?m)^n3 +n3:7000 +voter +- +\d+ +- +- +0 +\S+$`).MatchString(out)
+		return regexp.MustCompile(`(?m)^n3 +n3:7000 +voter +- +\d+ +- +\d+ +0 +\S+$`).MatchString(out)
 	}, 10*time.Second, time.Millisecond)
 	require.Regexp(t, `(?m)^group default, leader n2, term \d+$`, out)
 	require.Regexp(t, `(?m)^n1 +n1:7000 +follower `, out)
