@@ -15,31 +15,22 @@ func (p comparison) busy(c cell, system string) float64 {
 	})
 }
 
-// fullyBusy is less than 1, because who has to wait for a processor has not yet used it.
-const fullyBusy = 0.8
-
-// bounds says what keeps jraft from more in each cell.
+// bounds compares the latency of a single client with what the machine allows.
 func (p comparison) bounds() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nWhat bounds `%s`:\n\n", nameJraft)
 	limits := only(p.all, func(m measurement) bool { return m.Type == typeLimits })
 	parts := median(limits, func(m measurement) float64 { return m.Free.Overwrite + m.IdleRoundTrip })
 	for _, one := range p.cells {
-		busy := p.busy(one, nameJraft)
-		switch {
-		case one.Clients == 1:
-			fmt.Fprintf(&b, "- %s: waiting. One sync next to those of the other members, and one round "+
-				"trip between processes that sleep, take %.0f us; a write takes %.0f.\n", one.label(), parts,
-				p.median(one, nameJraft, p50))
-		case busy >= fullyBusy:
-			fmt.Fprintf(&b, "- %s: the processors, of which it uses %.0f %%.\n", one.label(), 100*busy)
-		default:
-			fmt.Fprintf(&b, "- %s: waiting for the disk, and for whoever else uses the machine. It uses "+
-				"%.0f %% of the processors.\n", one.label(), 100*busy)
+		if one.Clients == 1 {
+			fmt.Fprintf(&b, "\nAt %s a write of `%s` takes %.0f us. One sync on the shared disk and one "+
+				"round trip take %.0f us.\n", one.label(), nameJraft, p.median(one, nameJraft, p50), parts)
 		}
 	}
 	return b.String()
 }
+
+// tie is the largest difference that counts as noise: 5 %, after rounding.
+const tie = 0.055
 
 // losses lists the cells in which another library did better than jraft.
 func (p comparison) losses() string {
@@ -52,7 +43,7 @@ func (p comparison) losses() string {
 		{"more writes per second", opsPerSecond, true},
 		{"a lower median latency", p50, false},
 		{"a lower p99", p99, false},
-		{"less processor time for a write", cpu, false},
+		{"less CPU time per write", cpu, false},
 		{"a smaller heap", heap, false},
 	} {
 		for _, system := range p.systems {
@@ -62,7 +53,7 @@ func (p comparison) losses() string {
 			var cells []string
 			for _, one := range p.cells {
 				r := p.ratio(one, system, nameJraft, by.f)
-				if r != 0 && (by.higher && r >= 1.005 || !by.higher && r < 0.995) {
+				if r != 0 && (by.higher && r >= 1+tie || !by.higher && r < 1-tie) {
 					cells = append(cells, fmt.Sprintf("%s (%.2f x)", one.label(), r))
 				}
 			}

@@ -77,7 +77,7 @@ type Options struct {
 	// MaxCommandBytes is the size of the largest command. Larger ones fail with [raft.ErrTooLarge].
 	// Use the same value on all members. Default 4 MiB.
 	MaxCommandBytes int
-	// MaxPendingBytes limits the commands that were accepted and not applied yet. Each counts with 25
+	// MaxPendingBytes limits the commands that were accepted and not applied yet. Each counts with 33
 	// bytes more than its data. Beyond that, or beyond 32,768 commands, new ones fail with
 	// [raft.ErrBusy] at once. Default 16 MiB.
 	MaxPendingBytes int64
