@@ -18,7 +18,7 @@ import (
 // Equal values have equal texts, also in different places of memory. Locks, functions and channels
 // are left out, and so are empty maps and slices.
 func text(v any) string {
-	w := &textWriter{seen: map[uintptr]bool{}}
+	w := &textWriter{seen: map[reference]bool{}}
 	w.value("", reflect.ValueOf(v))
 	return strings.Join(w.lines, "\n")
 }
@@ -28,7 +28,13 @@ var plainError = reflect.TypeOf(errors.New("")).Elem()
 
 type textWriter struct {
 	lines []string
-	seen  map[uintptr]bool // pointers that lead here
+	seen  map[reference]bool // those that lead here
+}
+
+// reference identifies a pointer, map or slice.
+type reference struct {
+	typ     reflect.Type
+	address uintptr
 }
 
 func (w *textWriter) add(path string, v any) {
@@ -43,20 +49,22 @@ func (w *textWriter) value(path string, v reflect.Value) {
 	if len(w.lines) > enough {
 		return
 	}
+	if k := v.Kind(); k == reflect.Pointer || k == reflect.Map || k == reflect.Slice {
+		ref := reference{v.Type(), v.Pointer()}
+		if w.seen[ref] {
+			return
+		}
+		w.seen[ref] = true
+		defer delete(w.seen, ref)
+	}
 	switch v.Kind() {
 	case reflect.Invalid:
 		w.add(path, "nil")
 	case reflect.Func, reflect.Chan, reflect.UnsafePointer:
 	case reflect.String:
 		w.add(path, fmt.Sprintf("%q", v.String()))
-	case reflect.Interface:
+	case reflect.Interface, reflect.Pointer:
 		w.value(path, v.Elem())
-	case reflect.Pointer:
-		if at := v.Pointer(); !w.seen[at] {
-			w.seen[at] = true
-			w.value(path, v.Elem())
-			delete(w.seen, at)
-		}
 	case reflect.Struct:
 		w.fields(path, v)
 	case reflect.Map:
