@@ -56,7 +56,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, erro
 //
 // This member first verifies the backup, and has its state machine try it, see fsm.BackupChecker.
 // Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore
-// wraps that, and the group keeps its state.
+// wraps that and [raft.ErrFormat], and the group keeps its state.
 //
 // Then the backup is sent through the log, which grows by its size on every member. Commands
 // that are committed before the last part of it are lost with the old state, although their callers

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -102,7 +103,9 @@ func TestUnreadableBackupChangesNothing(t *testing.T) {
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.onBackup(func(raft.PeerID) error { return errOtherVersion })
 		for _, n := range []*node.Node{g.leader(), g.follower()} {
-			refused(t, g.restore(n.Status().ID), errOtherVersion, raft.NotAppended)
+			err := g.restore(n.Status().ID)
+			refused(t, err, errOtherVersion, raft.NotAppended)
+			require.ErrorIs(t, err, raft.ErrFormat)
 			require.Len(t, g.converge(), 5)
 		}
 		g.write(g.leader(), 5, 6)
@@ -115,6 +118,22 @@ func TestUnreadableBackupChangesNothing(t *testing.T) {
 		require.NoError(t, g.restore("n1"))
 		require.Len(t, g.converge(), 3)
 		require.True(t, g.machine["n1"].inOrder(), "the indexes that it sees keep rising")
+	})
+}
+
+func TestTrialAmongCommandsLosesNone(t *testing.T) {
+	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
+		g.onBackup(func(raft.PeerID) error { return errOtherVersion })
+		n := g.follower()
+		var writers sync.WaitGroup
+		for w := 1; w <= 8; w++ {
+			writers.Go(func() { g.write(n, 20*w, 20*w+20) })
+		}
+		for range 3 {
+			refused(t, g.restore(n.Status().ID), errOtherVersion, raft.NotAppended)
+		}
+		writers.Wait()
+		require.Len(t, g.converge(), 5+8*20)
 	})
 }
 

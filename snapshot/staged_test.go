@@ -115,3 +115,15 @@ func TestStagedIsDamaged(t *testing.T) {
 	_, err := io.ReadAll(staged)
 	require.ErrorIs(t, err, raft.ErrCorrupt)
 }
+
+func TestBackupThatDoesNotFitIsNotReceived(t *testing.T) {
+	backup := bytes.NewReader(exported(t, state{"": noise(1, 10_000)}))
+	files := mem(1)
+	staged := stage(t, open(t, files, "snap"), nil, 1).(interface {
+		Receive(io.Reader) (int64, error)
+	})
+	files.SetSpace(15_000)
+	_, err := staged.Receive(backup)
+	require.ErrorIs(t, err, raft.ErrDiskFull)
+	require.Greater(t, backup.Len(), 10_000, "only the head was read")
+}

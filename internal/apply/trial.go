@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -29,7 +28,7 @@ type Verdict struct {
 }
 
 // ErrUnreadable means that the state machine has refused a backup in a [Trial].
-var ErrUnreadable = errors.New("the state machine can't read the backup")
+var ErrUnreadable = fmt.Errorf("%w: the state machine can't read the backup", raft.ErrFormat)
 
 // abort applies the chunk that aborts the staged restore, and offers a trial where one is possible.
 func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
