@@ -8,13 +8,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/netproxy"
 )
 
 // cluster is three processes of one system.
 type cluster struct {
 	system  string
 	members []*process
+	network *netproxy.Network
 }
 
 const members = 3
@@ -31,19 +35,18 @@ type process struct {
 
 // startCluster starts the processes and waits for a leader.
 func startCluster(system string, o options) (*cluster, error) {
-	c := &cluster{system: system}
+	c := &cluster{system: system, network: netproxy.New()}
 	var peers []peer
-	for i := range members {
-		p, err := startMember(system, fmt.Sprintf("n%d", i+1), o)
+	for range members {
+		p, err := c.launch(o, o.delay/2, o.delay/2)
 		if err != nil {
 			return nil, errors.Join(err, c.stop())
 		}
-		c.members = append(c.members, p)
-		peers = append(peers, peer{ID: p.id, Addr: p.addr})
+		peers = append(peers, p)
 	}
 	// All members listen by now. The first member of ideal connects to the others when it starts.
 	for _, p := range c.members {
-		if _, err := p.ask(request{Op: opStart, Peers: peers}); err != nil {
+		if _, err := p.ask(request{Op: opStart, Peers: peers, Leases: o.leases}); err != nil {
 			return nil, errors.Join(err, c.stop())
 		}
 	}
@@ -51,6 +54,24 @@ func startCluster(system string, o options) (*cluster, error) {
 		return nil, errors.Join(err, c.stop())
 	}
 	return c, nil
+}
+
+// launch starts the process of one more member. Connections to it get the delays, in their two
+// directions.
+func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
+	p, err := startMember(c.system, fmt.Sprintf("n%d", len(c.members)+1), o)
+	if err != nil {
+		return peer{}, err
+	}
+	c.members = append(c.members, p)
+	if there+back == 0 {
+		return peer{ID: p.id, Addr: p.addr}, nil
+	}
+	const others = "others"
+	c.network.SetDelay(others, p.id, there)
+	c.network.SetDelay(p.id, others, back)
+	addr, err := c.network.Listen(others, p.id, p.addr)
+	return peer{ID: p.id, Addr: addr}, err
 }
 
 func startMember(system, id string, o options) (*process, error) {
@@ -173,21 +194,29 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 
 func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, err error) {
 	m = measurement{Type: typeCell, System: c.system, Leader: leader.id, Cell: one}
-	load := request{Op: opLoad, Cell: one, For: o.warm, Timeline: o.timeline}
-	if _, err = leader.ask(load); err != nil {
+	host := leader
+	if o.follower {
+		host = c.members[(slices.Index(c.members, leader)+1)%len(c.members)]
+	}
+	load := request{Op: opLoad, Cell: one, For: o.warm, Timeline: o.timeline, Forward: o.follower,
+		Spread: 2 * o.delay}
+	if _, err = host.ask(load); err != nil {
 		return m, err
 	}
 	before, err := c.usage()
 	if err != nil {
 		return m, err
 	}
-	a, err := leader.ask(request{Op: opMeasure, For: o.time})
+	a, err := host.ask(request{Op: opMeasure, For: o.time, Forward: o.follower})
 	if err != nil {
 		return m, err
 	}
 	after, err := c.usage()
 	if err != nil {
 		return m, err
+	}
+	if state, err := leader.ask(request{Op: opState}); err != nil || !state.Leads {
+		return m, errors.Join(errNotLeader, err)
 	}
 	m.sample, m.Timeline = a.Sample, a.Timeline
 	m.HeapBytes = after.Heap
@@ -261,5 +290,6 @@ func (c *cluster) stop() (err error) {
 		_, stopped := p.ask(request{Op: opStop})
 		err = errors.Join(err, stopped, p.end())
 	}
+	c.network.Close()
 	return err
 }

@@ -17,6 +17,7 @@ import (
 type jraft struct {
 	id        raft.PeerID
 	dir       string
+	leases    bool
 	files     *countingFS
 	store     *logmanager.Segments
 	transport *grpctransport.Transport
@@ -51,7 +52,7 @@ func (s *jraft) start(peers []peer) (err error) {
 	s.node, err = node.Start(node.Options{
 		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters,
 		StateMachine: jraftMachine{machine: &s.machine}, Transport: s.transport, Store: s.store,
-		Snapshot: node.SnapshotPolicy{Entries: -1, Bytes: -1},
+		Snapshot: node.SnapshotPolicy{Entries: -1, Bytes: -1}, LeaseReads: s.leases,
 	})
 	return err
 }
@@ -66,6 +67,11 @@ func (s *jraft) apply(cmd []byte) error {
 
 func (s *jraft) read() error {
 	_, err := s.node.Read(context.Background())
+	return err
+}
+
+func (s *jraft) readByLease() error {
+	_, err := s.node.Read(context.Background(), node.Mode(node.Lease))
 	return err
 }
 

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// load runs the clients of a cell, in the leader's process.
+// load runs the clients of a cell, in a member's process.
 type load struct {
 	cell    cell
 	system  system
+	spread  time.Duration // see request
 	phase   atomic.Int32
 	clients []*client
 	running sync.WaitGroup
@@ -37,8 +38,8 @@ type client struct {
 	err     error // why it stopped
 }
 
-func startLoad(s system, c cell, overTime bool) *load {
-	l := &load{cell: c, system: s, over: make(chan struct{})}
+func startLoad(s system, c cell, overTime bool, spread time.Duration) *load {
+	l := &load{cell: c, system: s, spread: spread, over: make(chan struct{})}
 	if overTime {
 		l.timeline = &timeline{}
 	}
@@ -62,15 +63,20 @@ func (l *load) run(c *client, seed uint64) {
 	for i := range command {
 		command[i] = byte(chance.Uint32())
 	}
+	read := l.system.read
+	if s, ok := l.system.(*jraft); ok && l.cell.Kind == kindLease {
+		read = s.readByLease
+	}
+	l.await(time.Duration(chance.Float64() * float64(l.spread)))
 	for {
 		phase := l.phase.Load()
 		if phase == phaseOver {
 			return
 		}
-		reads := l.cell.Kind == kindRead || l.cell.Kind == kindMixed && chance.IntN(10) > 0
+		reads := l.cell.onlyReads() || l.cell.Kind == kindMixed && chance.IntN(10) > 0
 		begin := time.Now()
 		if reads {
-			c.err = l.system.read()
+			c.err = read()
 		} else {
 			c.err = l.system.apply(command)
 		}
@@ -137,7 +143,7 @@ func (l *load) measure(d time.Duration) (sample, error) {
 	s := sample{OpsPerSecond: float64(ops) / took.Seconds()}
 	s.P50, s.P99 = micros(writes.percentile(50)), micros(writes.percentile(99))
 	s.ReadP50, s.ReadP99 = micros(reads.percentile(50)), micros(reads.percentile(99))
-	if l.cell.Kind == kindRead {
+	if l.cell.onlyReads() {
 		s.P50, s.P99, s.ReadP50, s.ReadP99 = s.ReadP50, s.ReadP99, 0, 0
 	}
 	return s, nil

@@ -49,6 +49,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.overload {
 		return runOverload(o, out, progress)
 	}
+	if o.regions {
+		return runRegions(o, out, progress)
+	}
 	return runAll(o, out, progress)
 }
 
@@ -72,6 +75,10 @@ type options struct {
 	json       string
 	cpuProfile string
 	memProfile string
+	delay      time.Duration // of a round trip between two members
+	follower   bool          // the clients are in a follower's process
+	leases     bool
+	regions    bool
 	overload   bool
 	peers      bool
 	timeline   bool
@@ -84,7 +91,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(usage)
 	cells := f.String("cells", defaultCells, "what to measure: BYTESxCLIENTS (writes), "+
-		"rCLIENTS (reads), mBYTESxCLIENTS (nine reads to one write)")
+		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write)")
 	systems := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
 		"what to compare")
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
@@ -98,6 +105,12 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		nameJraft+"; the member's id is added to the name")
 	f.StringVar(&o.memProfile, "memprofile", "", "profile of the allocations of each member of "+
 		nameJraft+"; the member's id is added to the name")
+	f.DurationVar(&o.delay, "delay", 0, "round trip between two members, added by a proxy; "+
+		nameJraft+" only")
+	f.BoolVar(&o.follower, "follower", false, "run the clients in a follower's process; "+
+		nameJraft+" only")
+	f.BoolVar(&o.regions, "regions", false, "instead, count the round trips of reads and writes, and "+
+		"add a far voter: at 40 and 150 ms, or at -delay")
 	f.BoolVar(&o.overload, "overload", false, "instead, offer "+nameJraft+" ten times what it can "+
 		"take, and fail if it does not keep its promises")
 	f.BoolVar(&o.peers, "peers", false, "compare with other libraries: other defaults for "+
@@ -106,7 +119,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		"a minute of "+timelineCell+" in "+nameJraft+", if nothing else is asked for")
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
-	f.StringVar(&o.write, "write", "", "with -peers or -timeline: write the report and its "+
+	f.StringVar(&o.write, "write", "", "with -peers, -timeline or -regions: write the report and its "+
 		"picture into PERFORMANCE.md in this `directory`")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -117,11 +130,16 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if f.NArg() > 0 || o.rounds < 1 || o.time <= 0 || o.warm < 0 {
 		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
 	}
-	if o.peers && o.timeline || o.write != "" && !o.peers && !o.timeline {
-		return o, errors.New("-write needs either -peers or -timeline, not both")
+	if o.peers && o.timeline || o.write != "" && !o.peers && !o.timeline && !o.regions {
+		return o, errors.New("-write needs either -peers or -timeline, not both, or -regions")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
+	}
+	o.leases = slices.ContainsFunc(o.cells, func(c cell) bool { return c.Kind == kindLease })
+	if o.delay < 0 || (o.delay > 0 || o.follower) && *systems != nameJraft {
+		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
+			", and -delay can't be negative")
 	}
 	o.systems, err = parseSystems(*systems)
 	return o, err
@@ -135,7 +153,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 		given[one.Name] = true
 		switch one.Name {
 		case "dir", "json", "before": // paths say nothing to other readers
-		case "peers", "timeline":
+		case "peers", "timeline", "regions", "follower":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -149,6 +167,10 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{
 			"systems": nameJraft, "cells": timelineCell, "rounds": "1", "time": "1m",
 		}
+	case o.regions:
+		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
+	case o.delay > 0 || o.follower:
+		defaults = map[string]string{"systems": nameJraft}
 	}
 	for name, value := range defaults {
 		if !given[name] {

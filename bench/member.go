@@ -15,14 +15,18 @@ import (
 // input ends the process ends, so that no member is left when the benchmark dies.
 type request struct {
 	Op    string        `json:"op"`
-	Peers []peer        `json:"peers,omitempty"` // of opStart
+	Peers []peer        `json:"peers,omitempty"` // of opStart and opAdd
 	Cell  cell          `json:"cell"`            // of opLoad, opFlood and opAlone
 	For   time.Duration `json:"for,omitempty"`   // of opLoad: to warm up; of the others: to measure
-	Rate  float64       `json:"rate,omitempty"`  // of opFlood: commands in a second
+	Rate  float64       `json:"rate,omitempty"`  // of opFlood and opAdd: commands in a second
 	// Of opLoad: opMeasure also answers with the latencies over time.
 	Timeline bool `json:"timeline,omitempty"`
 	// Of opLoad and opMeasure: this member may be a follower, which forwards the load.
 	Forward bool `json:"forward,omitempty"`
+	// Of opLoad: the clients begin within this time. In lockstep they would all share one request.
+	Spread time.Duration `json:"spread,omitempty"`
+	// Of opStart: jraft runs with LeaseReads.
+	Leases bool `json:"leases,omitempty"`
 }
 
 const (
@@ -34,6 +38,7 @@ const (
 	opPeak    = "peak"  // see memoryWatch
 	opFlood   = "flood" // see jraft.flood
 	opAlone   = "alone" // see jraft.alone
+	opAdd     = "add"   // see jraft.add
 	opStop    = "stop"
 )
 
@@ -50,7 +55,8 @@ type answer struct {
 	Written uint64  `json:"written,omitempty"`
 	Unknown uint64  `json:"unknown,omitempty"` // failed, but may have been written
 
-	Timeline []slot `json:"timeline,omitempty"` // of opMeasure
+	Timeline []slot        `json:"timeline,omitempty"` // of opMeasure
+	Took     time.Duration `json:"took,omitempty"`     // of opAdd
 
 	// Of jraft, for -overload.
 	Term    uint64   `json:"term,omitempty"`    // of opState
@@ -109,6 +115,9 @@ func runMember(o memberOptions, in io.Reader, out io.Writer) error {
 func (m *member) do(r request) (a answer, err error) {
 	switch r.Op {
 	case opStart:
+		if s, ok := m.system.(*jraft); ok {
+			s.leases = r.Leases
+		}
 		if err = m.beginProfile(); err == nil {
 			err = m.system.start(r.Peers)
 		}
@@ -150,6 +159,12 @@ func (m *member) do(r request) (a answer, err error) {
 		} else {
 			a.Singles, err = s.alone(r.Cell.Bytes, r.For)
 		}
+	case opAdd:
+		s, ok := m.system.(*jraft)
+		if !ok {
+			return a, fmt.Errorf("%s can't add members", m.options.system)
+		}
+		a.Took, err = s.add(r.Peers[0], r.Rate)
 	case opStop:
 		err = errors.Join(m.endProfiles(), m.system.stop())
 	default:
@@ -174,7 +189,7 @@ func (m *member) begin(r request) error {
 	if !r.Forward && !m.system.leads() {
 		return errNotLeader
 	}
-	m.load = startLoad(m.system, r.Cell, r.Timeline)
+	m.load = startLoad(m.system, r.Cell, r.Timeline, r.Spread)
 	m.load.await(r.For)
 	return nil
 }

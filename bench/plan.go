@@ -10,6 +10,7 @@ import (
 const (
 	kindWrite = "write"
 	kindRead  = "read"
+	kindLease = "lease" // reads with node.Lease
 	kindMixed = "mixed" // nine reads to one write
 )
 
@@ -21,11 +22,13 @@ type cell struct {
 }
 
 func (c cell) String() string {
-	if c.Kind == kindRead {
-		return fmt.Sprintf("read x %d", c.Clients)
+	if c.onlyReads() {
+		return fmt.Sprintf("%s x %d", c.Kind, c.Clients)
 	}
 	return fmt.Sprintf("%s %s x %d", c.Kind, formatSize(c.Bytes), c.Clients)
 }
+
+func (c cell) onlyReads() bool { return c.Kind == kindRead || c.Kind == kindLease }
 
 // label is String without "write", for tables that have nothing else.
 func (c cell) label() string { return strings.TrimPrefix(c.String(), kindWrite+" ") }
@@ -62,6 +65,9 @@ func parseCell(text string) (cell, error) {
 	if r, ok := strings.CutPrefix(text, "r"); ok {
 		c.Kind, rest = kindRead, "0x"+r
 	}
+	if l, ok := strings.CutPrefix(text, "l"); ok {
+		c.Kind, rest = kindLease, "0x"+l
+	}
 	if m, ok := strings.CutPrefix(text, "m"); ok {
 		c.Kind, rest = kindMixed, m
 	}
@@ -73,7 +79,7 @@ func parseCell(text string) (cell, error) {
 	if bad || c.Clients < 1 || c.Clients > 1<<16 {
 		return cell{}, fmt.Errorf("%q is not a cell; "+
 			"examples are 128x64 (writes of 128 bytes by 64 clients), "+
-			"r64 (64 readers) and m128x64 (nine reads to one write)", text)
+			"r64 (64 readers), l64 (the same by lease) and m128x64 (nine reads to one write)", text)
 	}
 	return c, nil
 }

@@ -60,7 +60,7 @@ func report(o options, out io.Writer, all []measurement, c circumstances) (err e
 	return err
 }
 
-// section is a generated part of docs/PERFORMANCE.md, and its picture.
+// section is a generated part of docs/PERFORMANCE.md, and its picture if it has one.
 type section struct {
 	name, text, picture string
 }
@@ -79,9 +79,11 @@ func (s section) write(docs string) error {
 	if !ok || !closed {
 		return fmt.Errorf("%s has no lines %q and %q to write between", file, begin, end)
 	}
-	picture := filepath.Join(docs, "images", s.name+".svg")
-	if err := os.WriteFile(picture, []byte(s.picture), 0o644); err != nil {
-		return err
+	if s.picture != "" {
+		picture := filepath.Join(docs, "images", s.name+".svg")
+		if err := os.WriteFile(picture, []byte(s.picture), 0o644); err != nil {
+			return err
+		}
 	}
 	return os.WriteFile(file, []byte(before+begin+s.text+end+after), 0o644)
 }
