@@ -14,9 +14,10 @@ import (
 type readCall struct {
 	call
 	until raft.Index // only rises until the call is complete
+	lease bool       // the leader may answer from its lease
 	err   error
 	at    int           // its position in a readHeap plus one; 0: in none
-	since time.Duration // when the leader was asked; only in the first one of a group
+	since time.Duration // when the leader was asked
 }
 
 func newReadCall() *readCall { return &readCall{call: newCall()} }

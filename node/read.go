@@ -18,8 +18,8 @@ const (
 	// It costs a round of heartbeats, which reads at the same time share (thesis §6.4).
 	ReadIndex ReadMode = iota
 	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads,
-	// while the clocks are right within [Options].ClockDrift. Without a lease, for instance on
-	// another member, it is a ReadIndex.
+	// while the clocks are right within [Options].ClockDrift. On another member it costs one round trip
+	// to the leader, instead of two. While the leader has no lease it is a ReadIndex.
 	Lease
 	// Stale reads what this member has applied, without any message. It may be arbitrarily old; see
 	// [MaxStale] for a bound.
@@ -110,11 +110,17 @@ func (n *Node) awaitFresh(ctx context.Context, opts []ReadOption) (raft.Index, e
 		}
 	}
 	bounded := o.mode != Stale || o.maxStale > 0
+	confirm := ReadIndex
+	if alone {
+		confirm = Stale
+	} else if o.mode == Lease {
+		confirm = Lease
+	}
 	for {
 		if err := n.removed(); err != nil && bounded {
 			return 0, n.wrap("read", raft.NotAppended, err)
 		}
-		i, err := n.awaitApplied(ctx, from, !alone)
+		i, err := n.awaitApplied(ctx, from, confirm)
 		if err == nil {
 			return i, nil
 		}
@@ -158,7 +164,7 @@ func (n *Node) readable(o *ReadOption) (from raft.Index, alone bool) {
 func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 	var err error
 	if i > n.applied.load() {
-		_, err = n.awaitApplied(ctx, i, false)
+		_, err = n.awaitApplied(ctx, i, Stale)
 	}
 	if err == nil {
 		_, err = n.snapshotter.AwaitState(ctx)
@@ -172,10 +178,10 @@ func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 // maxPendingReads is how many callers may wait in awaitApplied.
 const maxPendingReads = 1 << 16
 
-// awaitApplied waits until this member has applied an index, and returns that: until or, if the
-// read must be confirmed by the leader, the index that the leader names if it is higher.
+// awaitApplied waits until this member has applied an index, and returns that: until or, unless
+// confirm is Stale, the index that the leader names if it is higher.
 func (n *Node) awaitApplied(
-	ctx context.Context, until raft.Index, confirmed bool,
+	ctx context.Context, until raft.Index, confirm ReadMode,
 ) (raft.Index, error) {
 	defer n.pendingReads.Add(-1)
 	if n.pendingReads.Add(1) > maxPendingReads {
@@ -185,9 +191,9 @@ func (n *Node) awaitApplied(
 	if !ok {
 		r = newReadCall()
 	}
-	r.until, r.err = until, nil
+	r.until, r.err, r.lease = until, nil, confirm == Lease
 	var err error
-	if confirmed {
+	if confirm != Stale {
 		err = n.inbox.read(r)
 	} else {
 		err = n.applied.add(r)

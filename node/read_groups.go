@@ -55,17 +55,31 @@ func (g *readGroups) drain() (all []*readCall) {
 	return all
 }
 
-// feedReads gives the core the reads of this turn, for it to confirm.
+// feedReads gives the core the reads of this turn, for it to confirm: those that may rest on a lease
+// as one group, and the others as another.
 func (l *loop) feedReads(now time.Duration) {
-	group := l.work.reads
-	if len(group) == 0 {
-		return
+	all, leased := l.work.reads, 0
+	for i, r := range all {
+		if r.since = now; r.lease {
+			all[i], all[leased] = all[leased], r
+			leased++
+		}
 	}
-	group[0].since = now
-	id := l.reads.add(group)
-	clear(group)
-	l.work.reads = group[:0] // l.reads has them now
-	l.core.Read(now, id)
+	var byLease, byQuorum uint64
+	if leased > 0 {
+		byLease = l.reads.add(all[:leased])
+	}
+	if leased < len(all) {
+		byQuorum = l.reads.add(all[leased:])
+	}
+	clear(all)
+	l.work.reads = all[:0] // l.reads has them now, also if the core fails
+	if leased > 0 {
+		l.core.LeaseRead(now, byLease)
+	}
+	if leased < len(all) {
+		l.core.Read(now, byQuorum)
+	}
 }
 
 // finishReads lets a group continue: each read now waits until its index is applied here.

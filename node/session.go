@@ -207,7 +207,7 @@ func (n *Node) awaitRetryOf(
 		pause, cancel := context.WithTimeout(ctx, n.opts.HeartbeatInterval)
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))
-		if _, err := n.awaitApplied(pause, until, false); errors.Is(err, raft.ErrBusy) {
+		if _, err := n.awaitApplied(pause, until, Stale); errors.Is(err, raft.ErrBusy) {
 			<-pause.Done()
 		}
 		return ctx.Err()

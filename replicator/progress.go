@@ -92,6 +92,7 @@ type Progress struct {
 	received        raft.Index    // the last index that the follower has received, durable or not
 	movedAt         time.Duration // when received last rose, was asked for, or began to be awaited
 	announcedCommit raft.Index    // the highest commit index that it was sent
+	announcedEarly  raft.Index    // the same, but maybe ahead of the entries
 }
 
 // sent is a message in flight.
@@ -359,6 +360,18 @@ func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	return i, true
 }
 
+// AnnounceOverdue is like [Progress.AnnounceCommit] for a follower that should know the commit index
+// overdue by now, whether or not it has acknowledged the entries. The message may overtake them, so
+// it does not replace the one that follows the acknowledgement.
+func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok bool) {
+	if p.State != Replicate || min(overdue, p.Next-1) <= max(p.announcedCommit, p.announcedEarly) {
+		return 0, false
+	}
+	p.announcedEarly = min(commit, p.Next-1)
+	p.announcedCommit = max(p.announcedCommit, min(commit, p.Match))
+	return p.announcedEarly, true
+}
+
 // Inflight returns the number of unanswered messages with entries, and the bytes of these entries.
 func (p *Progress) Inflight() (messages, bytes int) { return len(p.window), p.bytes }
 
@@ -369,6 +382,6 @@ func (p *Progress) begin(s State, next raft.Index) {
 	p.probeInFlight, p.probeEmpty = false, false
 	p.Installing, p.InstalledBytes = raft.SnapshotMeta{}, 0
 	if s == Probe {
-		p.announcedCommit, p.firstProbe = 0, p.ProbeNumber()
+		p.announcedCommit, p.announcedEarly, p.firstProbe = 0, 0, p.ProbeNumber()
 	}
 }

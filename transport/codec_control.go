@@ -64,7 +64,8 @@ type wireMembers struct {
 }
 
 type wireReadIndex struct {
-	ID uint64 `codec:"id,omitempty"`
+	ID    uint64 `codec:"id,omitempty"`
+	Lease bool   `codec:"lease,omitempty"`
 }
 
 type wireReadIndexReply struct {
@@ -124,7 +125,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index)}
 	case *message.ReadIndex:
-		w = &wireReadIndex{b.ID}
+		w = &wireReadIndex{b.ID, b.Lease}
 	case *message.ReadIndexReply:
 		w = &wireReadIndexReply{b.ID, uint64(b.Index), b.Refused}
 	case *message.InstallSnapshot:
@@ -190,7 +191,7 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	case kindReadIndex:
 		var w wireReadIndex
 		err := decodeMap(body, &w)
-		return &message.ReadIndex{ID: w.ID}, err
+		return &message.ReadIndex{ID: w.ID, Lease: w.Lease}, err
 	case kindReadIndexReply:
 		var w wireReadIndexReply
 		err := decodeMap(body, &w, &w.Index)

@@ -39,6 +39,8 @@ func envelopeFields(f *fields, e *envelope.Envelope) {
 // bodyFields lists the fields that binary bodies have gained.
 func bodyFields(f *fields, body raft.Body) {
 	switch b := body.(type) {
+	case *message.Propose:
+		field(f, &b.Unanswered)
 	case *message.Heartbeat:
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)

@@ -3,9 +3,9 @@
 package backupfile
 
 import (
-	"compress/flate"
 	"bufio"
 	"bytes"
+	"compress/flate"
 	"compress/gzip"
 	"errors"
 	"fmt"

@@ -36,7 +36,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	}
 	proven := b.Prev.Index + raft.Index(accepted)
 	c.verified = max(c.verified, proven)
-	c.learnCommit(min(b.Commit, proven))
+	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
 	c.wasCurrent = c.wasCurrent || proven >= b.Commit && c.tail.Last().Term == c.term()
 	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
 	if proven <= c.durableInTerm() {

@@ -164,10 +164,10 @@ func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
 	}
 	require.Equal(t, raft.Term(1), a.term())
 	require.LessOrEqual(t, len(a.leading.batches), 2*len(c.members))
-	require.Len(t, a.leading.batches[0].replies, maxStarts)
+	require.Len(t, a.leading.batches[0].starts, maxStarts)
 	last := a.tail.Last()
 	a.from("b", a.term(), &message.Propose{
-		Sender: a.leading.batches[0].replies[0].Sender, Seq: 1, Commands: []message.Command{{}},
+		Sender: a.leading.batches[0].starts[0][0].Sender, Seq: 1, Commands: []message.Command{{}},
 	})
 	require.Equal(t, last, a.tail.Last(), "a batch from an earlier start is not taken again")
 }

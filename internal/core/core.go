@@ -282,8 +282,8 @@ func (c *Core) NextDeadline() time.Duration {
 	at := c.electionDeadline()
 	if l := c.leading; l != nil {
 		at = min(l.heartbeatAt, l.checkAt)
-		if l.commitUnannounced {
-			at = min(at, l.committedAt+announceAfter)
+		if l.announce.commit != 0 {
+			at = min(at, l.announce.at)
 		}
 		if l.transfer.until != 0 {
 			at = min(at, l.transfer.until)
@@ -292,13 +292,7 @@ func (c *Core) NextDeadline() time.Duration {
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)
 	}
-	if c.forwards.sent != nil {
-		at = min(at, c.forwards.repeatAt)
-	}
-	if c.reads.asked != nil {
-		at = min(at, c.reads.repeatAt)
-	}
-	return at
+	return min(at, c.requestDeadline())
 }
 
 // Written reports that every write up to number seq is durable.

@@ -5,39 +5,38 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// forwards are the commands that a follower sends on to its leader. One batch is in flight at a
-// time, and the next one takes all commands that have come since. So the leader can drop
-// repetitions by remembering only the last batch of each sender, and batches grow with the load.
+// forwards are the commands that a follower sends on to its leader, in numbered batches. Several are
+// in flight (see pipeline.go), unless the leader is of a release that remembers only one. The leader's
+// side is in forwarded.go.
 //
-// While there is no answer, the follower asks the leader whether it has the batch, with a message
-// that has no commands and keeps its place behind the batch. Only if the leader does not have it is
-// the batch sent again: on a slow link each copy would take as long as the first. Docs:
-// docs/decisions/0002-forwarding-is-stop-and-wait.md.
+// While there is no answer, the follower asks the leader whether it has a batch, with a message that
+// has no commands and keeps its place behind the batch. Only if the leader does not have it is the
+// batch sent again: on a slow link each copy would take as long as the first. Docs:
+// docs/decisions/0002-forwarding.md.
 type forwards struct {
-	queue    []Proposal // not sent yet; the data is a copy
-	sent     *message.Propose
-	sentIDs  []uint64 // of its commands
-	bytes    int64    // of its commands
-	repeatAt time.Duration
-	asked    bool // the leader was asked whether it has the batch
+	queue     []Proposal // not sent yet; the data is a copy
+	sent      []batch    // with consecutive numbers; the first one has no reply
+	sentBytes int
+	roundTrip time.Duration // of the last batch that was answered
+	repeatAt  time.Duration
+	lossy     bool // since the leader was last asked, a batch or a reply has turned out to be missing
 }
 
-// forwardedBatch is the last batch that a leader took from a member in this term. After a restart a
-// member forwards under another Sender. Batches of its earlier self may still be in flight, and
-// arrive in any order, so the last one of each start is remembered.
-type forwardedBatch struct {
-	from    raft.PeerID
-	replies []*message.ProposeReply // have Sender and Seq of the batches; the last one taken is last
-	waiting *message.Propose        // the next batch, for which there was no room yet; nil: none
+// batch is a batch in flight.
+type batch struct {
+	seq      uint64
+	commands []message.Command
+	ids      []uint64 // of the commands
+	bytes    int
+	sentAt   time.Duration
+	asked    bool                  // the leader was asked whether it has it
+	reply    *message.ProposeReply // that came before the reply to an earlier batch
 }
-
-// maxStarts is how many starts of a member are remembered. Messages of still earlier ones were lost
-// with their connections.
-const maxStarts = 64
 
 // enqueue keeps a command for the leader, or returns why it can't.
 func (c *Core) enqueue(p *Proposal) error {
@@ -57,188 +56,143 @@ func (c *Core) enqueue(p *Proposal) error {
 	return nil
 }
 
-// forward sends the next batch, if none is in flight.
+// pipelines reports whether the leader keeps several batches in order.
+func (c *Core) pipelines() bool { return c.understands(c.leader, envelope.Revision1) }
+
+// nextBatchAt returns when the next batch may be sent.
+func (c *Core) nextBatchAt() time.Duration {
+	f, limits := &c.forwards, &c.o.Replication
+	switch {
+	case len(f.queue) == 0:
+		return notDue
+	case len(f.sent) == 0:
+		return c.now
+	case len(f.sent) >= min(maxInFlight, limits.WindowMessages),
+		f.sentBytes >= limits.WindowBytes, !c.pipelines():
+		return notDue
+	case c.pendingBytes-int64(f.sentBytes) >= int64(limits.BatchBytes):
+		return c.now // it is full, so a pause would not make it larger
+	}
+	oldest := f.sent[0].sentAt
+	at := max(c.now, afterPause(oldest, f.sent[len(f.sent)-1].sentAt))
+	if at-oldest > 2*f.roundTrip {
+		return notDue // the leader may be dead, and only what it was not sent is safe to retry
+	}
+	return at
+}
+
+// forward sends the batches that are due.
 func (c *Core) forward() {
 	f := &c.forwards
-	if c.leader == "" || f.sent != nil || len(f.queue) == 0 {
-		return
+	for c.now >= c.nextBatchAt() {
+		if len(f.sent) == 0 {
+			f.repeatAt = c.repeatTime()
+		}
+		c.lastForward++
+		b := f.cut(c.o.Replication.BatchBytes)
+		b.seq, b.sentAt = c.lastForward, c.now
+		f.sent, f.sentBytes = append(f.sent, b), f.sentBytes+b.bytes
+		c.sendBatch(len(f.sent)-1, b.commands)
 	}
-	n, size := 0, 0
-	for n < len(f.queue) {
+}
+
+// cut takes a batch from the front of the queue, with at least one command.
+func (f *forwards) cut(maxBytes int) (b batch) {
+	n := 0
+	for ; n < len(f.queue); n++ {
 		more := raft.FrameHead + len(f.queue[n].Data)
-		if n > 0 && size+more > c.o.Replication.BatchBytes {
+		if n > 0 && b.bytes+more > maxBytes {
 			break
 		}
-		size += more
-		n++
+		b.bytes += more
 	}
-	c.lastForward++
-	f.sent = &message.Propose{
-		Sender: c.o.Sender, Seq: c.lastForward, Commands: make([]message.Command, n),
-	}
-	f.sentIDs = f.sentIDs[:0]
+	b.commands, b.ids = make([]message.Command, n), make([]uint64, n)
 	for i := range n {
 		p := &f.queue[i]
-		f.sent.Commands[i] = message.Command{Data: p.Data, ExpectTerm: p.ExpectTerm, Kind: p.Kind}
-		f.sentIDs = append(f.sentIDs, p.ID)
+		b.commands[i] = message.Command{Data: p.Data, ExpectTerm: p.ExpectTerm, Kind: p.Kind}
+		b.ids[i] = p.ID
 	}
 	f.queue = slices.Delete(f.queue, 0, n)
-	f.bytes = int64(size)
-	f.repeatAt, f.asked = c.now+2*c.o.HeartbeatInterval, false
-	c.send(c.leader, f.sent)
+	return b
 }
 
-// repeatForwards asks the leader again if it has not answered for long: for the batch of commands,
-// and for the read index.
-func (c *Core) repeatForwards() {
-	again := c.now + 2*c.o.HeartbeatInterval
-	if f := &c.forwards; f.sent != nil && c.now >= f.repeatAt {
-		f.repeatAt, f.asked = again, true
-		c.send(c.leader, &message.Propose{Sender: f.sent.Sender, Seq: f.sent.Seq})
+// sendBatch sends batch i of those in flight or, without commands, asks for it.
+func (c *Core) sendBatch(i int, commands []message.Command) {
+	if i > 0 && !c.pipelines() {
+		return // the message could not say that others come first
 	}
-	if r := &c.reads; r.asked != nil && c.now >= r.repeatAt {
-		r.repeatAt = again
-		c.send(c.leader, r.asked)
-	}
-}
-
-// onPropose takes a batch that a follower forwarded, once.
-func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
-	if _, member := c.configuration().Peer(from); c.role != Leader || !member {
-		return // not refused: this member may have taken it when it led this term before
-	}
-	t := c.lastBatch(from)
-	start := slices.IndexFunc(t.replies, func(r *message.ProposeReply) bool {
-		return r.Sender == b.Sender
+	b := &c.forwards.sent[i]
+	b.asked = commands == nil
+	c.send(c.leader, &message.Propose{
+		Sender: c.o.Sender, Seq: b.seq, Unanswered: uint32(i), Commands: commands,
 	})
-	if start >= 0 && b.Seq <= t.replies[start].Seq {
-		if last := t.replies[start]; b.Seq == last.Seq {
-			c.send(from, last)
-		}
-		return
-	}
-	if len(b.Commands) == 0 { // it asks for a batch that may have been lost
-		if w := t.waiting; w == nil || w.Sender != b.Sender || w.Seq != b.Seq {
-			c.send(from, &message.ProposeReply{Sender: b.Sender, Seq: b.Seq})
-		}
-		return
-	}
-	if t.waiting = nil; !c.roomForBatch(b) {
-		t.waiting = b
-		return
-	}
-	if start < 0 && len(t.replies) == maxStarts {
-		start = 0
-	}
-	if start >= 0 {
-		t.replies = slices.Delete(t.replies, start, start+1)
-	}
-	reply := c.appendForwarded(from, b)
-	t.replies = append(t.replies, reply)
-	c.send(from, reply)
 }
 
-// roomForBatch reports whether a batch can be answered now. In an overload it has to wait: were it
-// refused, the follower would send the next one at once, and most of what is sent would be in vain.
-// As it is, commands are refused where they come from.
-func (c *Core) roomForBatch(b *message.Propose) bool {
-	if c.holdsCommands() {
-		return false
-	}
-	bytes := int64(0)
-	for i := range b.Commands {
-		bytes += int64(raft.FrameHead + len(b.Commands[i].Data))
-	}
-	return c.pendingBytes == 0 || c.pendingBytes+bytes <= c.o.MaxPendingBytes ||
-		c.leading.transfer.to != "" // all are refused, and can be tried elsewhere
-}
-
-// takeWaiting takes the batches for which there is room now.
-func (c *Core) takeWaiting() {
-	for _, t := range c.leading.batches {
-		if t.waiting != nil && c.roomForBatch(t.waiting) {
-			c.onPropose(t.from, t.waiting)
+// repeatForwards asks the leader again if it has not answered for long: for batches of commands, and
+// for a read index. The link may only be slow, so it asks for all batches only after a loss. The
+// oldest and the newest one reveal that.
+func (c *Core) repeatForwards() {
+	if f := &c.forwards; len(f.sent) > 0 && c.now >= f.repeatAt {
+		for i := range f.sent {
+			if f.sent[i].reply == nil && (f.lossy || i == 0 || i == len(f.sent)-1) {
+				c.sendBatch(i, nil)
+			}
 		}
+		f.repeatAt, f.lossy = c.repeatTime(), false
 	}
+	c.repeatQuestion(&c.reads.byQuorum)
+	c.repeatQuestion(&c.reads.byLease)
 }
 
-// lastBatch returns the last batch of a member, which is empty if there was none. Batches of
-// removed members are forgotten only when there are as many as members: a removed member may come
-// back, and repeat what it sent before.
-func (c *Core) lastBatch(from raft.PeerID) *forwardedBatch {
-	l := c.leading
-	at := slices.IndexFunc(l.batches, func(b forwardedBatch) bool { return b.from == from })
-	if at >= 0 {
-		return &l.batches[at]
-	}
-	if members := len(c.configuration().Members()); len(l.batches) >= 2*members {
-		l.batches = slices.DeleteFunc(l.batches, func(b forwardedBatch) bool {
-			_, member := c.configuration().Peer(b.from)
-			return !member
-		})
-	}
-	l.batches = append(l.batches, forwardedBatch{from: from})
-	return &l.batches[len(l.batches)-1]
-}
-
-// appendForwarded appends a forwarded batch and returns the answer.
-func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
-	reply := &message.ProposeReply{
-		Sender: b.Sender, Seq: b.Seq,
-		At: make([]raft.LogID, len(b.Commands)), Refused: make([]message.Refusal, len(b.Commands)),
-	}
-	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
-	r := run{data: make([][]byte, 0, len(b.Commands))}
-	for i := range b.Commands {
-		cmd := &b.Commands[i]
-		err := c.admit(len(cmd.Data), cmd.ExpectTerm)
-		if err == nil {
-			err = c.admitKind(from, cmd.Kind, cmd.Data)
-		}
-		if err != nil {
-			reply.Refused[i] = message.RefusalOf(err)
-			continue
-		}
-		reply.At[i] = next
-		next.Index++
-		c.gather(&r, cmd.Data, cmd.Kind)
-	}
-	c.place(&r)
-	return reply
-}
-
-// onProposeReply learns where the commands of the forwarded batch are in the log.
-func (c *Core) onProposeReply(from raft.PeerID, b *message.ProposeReply) {
+// onProposeReply learns where the commands of a forwarded batch are in the log, or that it was lost.
+func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
 	f := &c.forwards
-	if f.sent == nil || from != c.leader || b.Sender != c.o.Sender || b.Seq != f.sent.Seq {
+	at := slices.IndexFunc(f.sent, func(b batch) bool { return b.seq == r.Seq && b.reply == nil })
+	if at < 0 || from != c.leader || r.Sender != c.o.Sender {
 		return
 	}
-	if len(b.At) == 0 && f.asked { // the leader does not have the batch
-		f.asked, f.repeatAt = false, c.now+2*c.o.HeartbeatInterval
-		c.send(c.leader, f.sent)
+	b := &f.sent[at]
+	if len(r.At) == 0 && b.asked { // the leader does not have the batch
+		f.lossy, f.repeatAt = true, c.repeatTime()
+		c.sendBatch(at, b.commands)
 		return
 	}
-	if len(b.At) != len(f.sentIDs) || len(b.Refused) != len(f.sentIDs) {
+	if len(r.At) != len(b.ids) || len(r.Refused) != len(b.ids) {
 		return
 	}
-	for i := range b.At {
-		if (b.At[i] == raft.LogID{}) == (b.Refused[i] == message.RefusedNot) {
+	for i := range r.At {
+		if (r.At[i] == raft.LogID{}) == (r.Refused[i] == message.RefusedNot) {
 			c.refuse(from, "its reply to forwarded commands contradicts itself")
 			return
 		}
 	}
-	for i, id := range f.sentIDs {
-		c.out.Placed = append(c.out.Placed, Placed{ID: id, At: b.At[i], Err: b.Refused[i].Err()})
+	b.reply = r
+	c.placeAnswered()
+}
+
+// placeAnswered reports the places of commands, in the order in which they were proposed.
+func (c *Core) placeAnswered() {
+	f := &c.forwards
+	done := 0
+	for ; done < len(f.sent) && f.sent[done].reply != nil; done++ {
+		b := &f.sent[done]
+		for i, id := range b.ids {
+			c.out.Placed = append(c.out.Placed,
+				Placed{ID: id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
+		}
+		c.pendingBytes -= int64(b.bytes)
+		f.sentBytes -= b.bytes
+		f.roundTrip, f.repeatAt = c.now-b.sentAt, c.repeatTime()
 	}
-	c.pendingBytes -= f.bytes
-	f.sent = nil
+	f.sent = slices.Delete(f.sent, 0, done)
+	f.lossy = f.lossy || done == 0
 }
 
 // failForwards answers the commands that wait for a leader that is no longer heard, or no longer
 // leads.
 func (c *Core) failForwards(f *forwards) {
-	if f.sent != nil {
-		for _, id := range f.sentIDs {
+	for i := range f.sent {
+		for _, id := range f.sent[i].ids {
 			c.out.Placed = append(c.out.Placed, Placed{ID: id, Err: raft.ErrLeadershipLost, Unknown: true})
 		}
 	}

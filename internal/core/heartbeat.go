@@ -110,6 +110,7 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 // is in the leader's term now, which needs no disk, and how much of its log is durable already.
 func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.acceptLeader(from, false)
+	c.leaderCommit = max(c.leaderCommit, b.Commit) // it may have overtaken the entries
 	c.learnCommit(min(b.Commit, c.verified))
 	if b.Round == 0 { // it only tells the commit index
 		return

@@ -4,47 +4,98 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // reads are linearizable reads that wait for an index (thesis §6.4). A leader confirms that it
-// still leads with a round of heartbeats that begins after the read came. One round is in flight at
-// a time, and the next one serves all reads that have come since. A follower asks its leader for
-// the index, in the same manner.
+// still leads with a round of heartbeats that begins after the read came. A follower asks its leader
+// for the index. Rounds and questions are pipelined, see pipeline.go.
 type reads struct {
-	waiting []read // for the next round or, on a follower, for the next question
+	// On a leader:
+	waiting []read // for the next round
 	inRound []read // of heartbeats that was sent, oldest round first
 
-	asked    *message.ReadIndex // a follower's question in flight
-	askedAt  time.Duration      // when it was first sent
-	askedIDs []uint64           // of the reads that it serves
-	repeatAt time.Duration
+	// On a follower. The two are kept apart, so that no read depends on clocks unless it says so.
+	byQuorum, byLease questions
 }
 
 type read struct {
 	id    uint64
 	from  raft.PeerID // the follower that asked; empty: a read of this member
+	lease bool        // it would have been content with the lease
 	round uint64
 	index raft.Index
 }
 
+// questions are a follower's requests for a read index. An index is good for every read that came
+// before it was asked for, so one answer settles all earlier questions, too.
+type questions struct {
+	ids      []uint64   // of reads, oldest first
+	asked    int        // how many of them the questions in flight are for
+	sent     []question // oldest first
+	repeatAt time.Duration
+}
+
+type question struct {
+	*message.ReadIndex
+	askedAt time.Duration // when it was first sent
+	reads   int           // that came between the question before and this one
+}
+
+// nextAt returns when the next question may be sent.
+func (q *questions) nextAt() time.Duration {
+	switch {
+	case q.asked == len(q.ids) || len(q.sent) == maxInFlight:
+		return notDue
+	case len(q.sent) == 0:
+		return 0
+	}
+	return afterPause(q.sent[0].askedAt, q.sent[len(q.sent)-1].askedAt)
+}
+
+func (q *questions) deadline() time.Duration {
+	if len(q.sent) == 0 {
+		return notDue
+	}
+	return min(q.nextAt(), q.repeatAt)
+}
+
 func (c *Core) pendingReads() int {
-	return len(c.reads.waiting) + len(c.reads.inRound) + len(c.reads.askedIDs)
+	r := &c.reads
+	return len(r.waiting) + len(r.inRound) + len(r.byQuorum.ids) + len(r.byLease.ids)
 }
 
 // Read asks for an index to read at. It is answered once in [Output.Reads], unless this member
 // stops.
 func (c *Core) Read(now time.Duration, id uint64) {
 	c.advance(now)
+	c.addRead(id, &c.reads.byQuorum)
+}
+
+// LeaseRead is [Core.Read] for a read that may rest on a lease, and has found none in [Readable]. If
+// another member leads and has a lease, it answers without asking a quorum.
+func (c *Core) LeaseRead(now time.Duration, id uint64) {
+	c.advance(now)
+	if c.understands(c.leader, envelope.Revision1) {
+		c.addRead(id, &c.reads.byLease)
+	} else {
+		c.addRead(id, &c.reads.byQuorum)
+	}
+}
+
+func (c *Core) addRead(id uint64, q *questions) {
 	switch {
 	case c.leader == "":
 		c.readReady(id, 0, raft.ErrNoLeader)
 	case c.pendingReads() >= c.o.MaxPendingReads:
 		c.readReady(id, 0, raft.ErrBusy)
-	default:
+	case c.role == Leader:
 		c.reads.waiting = append(c.reads.waiting, read{id: id})
+	default:
+		q.ids = append(q.ids, id)
 	}
 }
 
@@ -52,29 +103,59 @@ func (c *Core) readReady(id uint64, i raft.Index, err error) {
 	c.out.Reads = append(c.out.Reads, ReadReady{ID: id, Index: i, Err: err})
 }
 
-// startReads sends what waiting reads need, unless a round or question is in flight.
+// startReads sends the round or the questions that are due.
 func (c *Core) startReads() {
+	if c.now >= c.nextRoundAt() {
+		c.sendReadRound()
+	}
+	c.ask(&c.reads.byQuorum, false)
+	c.ask(&c.reads.byLease, true)
+}
+
+// nextRoundAt returns when a leader may send the next round for reads.
+func (c *Core) nextRoundAt() time.Duration {
 	r := &c.reads
-	if len(r.waiting) == 0 {
-		return
+	switch {
+	case len(r.waiting) == 0 || !c.box.OwnTermCommitted():
+		return notDue
+	case len(r.inRound) == 0:
+		return c.now
 	}
-	if c.role == Leader {
-		if len(r.inRound) == 0 && c.box.OwnTermCommitted() {
-			c.broadcast()
+	return afterPause(time.Duration(r.inRound[0].round), time.Duration(r.inRound[len(r.inRound)-1].round))
+}
+
+// sendReadRound sends a round of heartbeats to the voters: nobody else can confirm a read. The
+// regular rounds, which go to all, keep their times.
+func (c *Core) sendReadRound() {
+	l, conf := c.leading, c.configuration()
+	regular := l.heartbeatAt
+	c.beginRound()
+	l.heartbeatAt = regular
+	for _, p := range l.peers {
+		if conf.IsVoter(p.ID) {
+			c.sendHeartbeat(p)
 		}
-		return
 	}
-	if r.asked != nil {
+	c.readRoundSent()
+}
+
+// ask sends the next question, if it is due.
+func (c *Core) ask(q *questions, lease bool) {
+	if c.now < q.nextAt() {
 		return
 	}
 	c.lastQuestion++
-	r.asked = &message.ReadIndex{ID: c.lastQuestion}
-	for i := range r.waiting {
-		r.askedIDs = append(r.askedIDs, r.waiting[i].id)
+	next := question{&message.ReadIndex{ID: c.lastQuestion, Lease: lease}, c.now, len(q.ids) - q.asked}
+	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()
+	c.send(c.leader, next.ReadIndex)
+}
+
+// repeatQuestion sends the newest question again, if it is overdue.
+func (c *Core) repeatQuestion(q *questions) {
+	if len(q.sent) > 0 && c.now >= q.repeatAt {
+		q.repeatAt = c.repeatTime()
+		c.send(c.leader, q.sent[len(q.sent)-1].ReadIndex)
 	}
-	r.waiting = r.waiting[:0]
-	r.askedAt, r.repeatAt = c.now, c.now+2*c.o.HeartbeatInterval
-	c.send(c.leader, r.asked)
 }
 
 // readRoundSent lets waiting reads rest on the heartbeat round that was just sent. They keep
@@ -114,8 +195,8 @@ func (c *Core) confirmReads(answered uint64) {
 
 // onReadIndex serves a follower's question like a read of this member. A non-member gets no answer:
 // it may have been removed, and reads must not outlive membership. Nor does a question that comes
-// when too many are pending: the follower will repeat it. A follower has one question at a time, so
-// a new one replaces one that still waits.
+// when too many are pending: the follower will repeat it. A new question replaces one of its kind
+// that still waits, because its answer settles both.
 func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.role != Leader {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Refused: true})
@@ -126,7 +207,13 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		slices.ContainsFunc(c.reads.inRound, asked) {
 		return
 	}
-	waits := slices.IndexFunc(c.reads.waiting, func(r read) bool { return r.from == from })
+	if b.Lease && c.now < c.leaseEnd() { // the clock was read after the question was sent
+		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
+		return
+	}
+	waits := slices.IndexFunc(c.reads.waiting, func(r read) bool {
+		return r.from == from && r.lease == b.Lease
+	})
 	if waits >= 0 {
 		c.reads.waiting[waits].id = b.ID
 		return
@@ -134,23 +221,35 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.pendingReads() >= c.o.MaxPendingReads {
 		return
 	}
-	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from})
+	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from, lease: b.Lease})
 }
 
 func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
-	r := &c.reads
-	if r.asked == nil || from != c.leader || b.ID != r.asked.ID {
-		return
+	for _, q := range [...]*questions{&c.reads.byQuorum, &c.reads.byLease} {
+		at := slices.IndexFunc(q.sent, func(sent question) bool { return sent.ID == b.ID })
+		switch {
+		case at < 0 || from != c.leader:
+		case b.Refused:
+			c.setRole(Follower, "", nil) // it no longer leads this term, so nobody does
+		default:
+			c.settleQuestions(q, at, b.Index)
+		}
 	}
-	if b.Refused {
-		c.setRole(Follower, "", nil) // it no longer leads this term, so nobody does
-		return
+}
+
+// settleQuestions answers the reads of the questions up to the given one.
+func (c *Core) settleQuestions(q *questions, last int, i raft.Index) {
+	if r := q.sent[last]; !r.Lease {
+		c.learnFresh(Fresh{r.askedAt, i})
 	}
-	for _, id := range r.askedIDs {
-		c.readReady(id, b.Index, nil)
+	n := 0
+	for _, sent := range q.sent[:last+1] {
+		n += sent.reads
 	}
-	c.learnFresh(Fresh{r.askedAt, b.Index})
-	r.asked, r.askedIDs = nil, r.askedIDs[:0]
+	for _, id := range q.ids[:n] {
+		c.readReady(id, i, nil)
+	}
+	q.ids, q.asked, q.sent = slices.Delete(q.ids, 0, n), q.asked-n, slices.Delete(q.sent, 0, last+1)
 }
 
 // failReads answers the reads that still wait when a role ends. Followers that have asked this
@@ -160,7 +259,7 @@ func (c *Core) failReads(old *roleState) {
 	if old.role == Leader {
 		err = raft.ErrLeadershipLost
 	}
-	for _, id := range r.askedIDs {
+	for _, id := range slices.Concat(r.byQuorum.ids, r.byLease.ids) {
 		c.readReady(id, 0, err)
 	}
 	for _, list := range [...][]read{r.inRound, r.waiting} {

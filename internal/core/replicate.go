@@ -178,7 +178,8 @@ func (c *Core) countCommit() {
 	})
 	if rose {
 		l := c.leading
-		l.committedAt, l.waitingSince, l.commitUnannounced = c.now, c.now, true
+		l.committedAt, l.waitingSince = c.now, c.now
+		c.planAnnouncement()
 		commit := c.box.Commit()
 		term, ok := c.tail.TermAt(commit)
 		invariant.Check(ok && term == c.term(),

@@ -24,7 +24,8 @@ type roleState struct {
 	pendingBytes int64 // of commands to be forwarded, or appended and not yet durable and applied
 
 	// While another member leads:
-	forwards forwards
+	forwards     forwards
+	leaderCommit raft.Index // the highest commit index in its heartbeats
 }
 
 // leadership is what a member keeps while it leads.
@@ -42,12 +43,12 @@ type leadership struct {
 
 	released uint64 // up to this round no promise counts, see lease.go
 
-	committedAt       time.Duration // when the commit index last rose
-	waitingSince      time.Duration // when it last rose, or entries began to wait, or last moved
-	commitUnannounced bool          // idle followers don't know the commit index yet
+	committedAt  time.Duration // when the commit index last rose
+	waitingSince time.Duration // when it last rose, or entries began to wait, or last moved
+	announce     announcement
 
 	pending []span // commands appended and not yet durable and applied, oldest first
-	batches []forwardedBatch
+	batches []*forwarder
 
 	change   *change // of the membership; nil: none
 	leavers  []leaver

@@ -2,10 +2,8 @@ package core
 
 import (
 	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/invariant"
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -61,33 +59,14 @@ func (c *Core) flush() {
 	c.advanceChange()
 	c.advanceTransfer()
 	if l := c.leading; l != nil {
-		commit := c.announceableCommit()
-		l.commitUnannounced = l.commitUnannounced && commit < c.box.Commit()
 		for _, p := range l.peers {
 			c.replicate(p)
-			if i, ok := p.AnnounceCommit(commit); ok {
-				c.send(p.ID, &message.Heartbeat{Commit: i})
-			}
 		}
+		c.announceCommit()
 	}
 	c.forward()
 	c.tail.Release(c.dispatched)
 	c.check()
-}
-
-// announceAfter is how long a slow state machine of the leader may keep a new commit index from the
-// followers.
-const announceAfter = time.Millisecond
-
-// announceableCommit returns the commit index that idle followers are sent in a message of its own.
-// The leader waits until it has applied the entries. By then the callers that waited for them may
-// have proposed more, and the message with the new entries has the commit index anyway.
-func (c *Core) announceableCommit() raft.Index {
-	commit := c.box.Commit()
-	if c.now-c.leading.committedAt >= announceAfter {
-		return commit
-	}
-	return min(c.applied, commit)
 }
 
 // dispatchCommitted hands out committed entries for applying, up to MaxApplyBytes at a time.

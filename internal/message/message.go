@@ -64,7 +64,7 @@ type AppendEntriesReply struct {
 // that round.
 type Heartbeat struct {
 	Round  uint64
-	Commit raft.Index // at most what this follower is known to have
+	Commit raft.Index // at most what this follower was sent
 	// Addr is the leader's address, if the follower has not replied for a while; else empty. A joining
 	// member has no configuration that contains it.
 	Addr   string
@@ -137,7 +137,10 @@ type HeartbeatReply struct {
 }
 
 // ReadIndex asks the leader for a read index (thesis §6.4). Every request has its own ID.
-type ReadIndex struct{ ID uint64 }
+type ReadIndex struct {
+	ID    uint64
+	Lease bool // a leader that has a lease need not ask a quorum
+}
 
 // ReadIndexReply answers [ReadIndex]. Refused means that the receiver can't serve it now: retry, or
 // ask another member.
@@ -147,14 +150,20 @@ type ReadIndexReply struct {
 	Refused bool
 }
 
-// Propose forwards commands to the leader of Term. A member has one batch in flight at a time, and
-// repeats it until it gets a reply. The leader recognizes a repetition by Sender, which is random
+// Propose forwards commands to the leader of Term. Without commands it asks what became of the
+// batch with that number. The leader recognizes a repetition by Sender, which is random
 // and new at each start of a member, and by Seq, which increases with each batch.
 type Propose struct {
 	Sender   uint64
 	Seq      uint64
 	Commands []Command
+	// Unanswered is how many batches before this one the sender still waits for. They must be appended
+	// first. It is always 0 in revision 0.
+	Unanswered uint32
 }
+
+// Oldest returns the Seq of the oldest batch that the sender still waits for.
+func (p *Propose) Oldest() uint64 { return p.Seq - uint64(p.Unanswered) }
 
 // Command is one command on its way into the log.
 type Command struct {

@@ -140,6 +140,7 @@ func (m *member) propose(ops []*op, ps []core.Proposal) {
 	m.call(func(now time.Duration) {
 		for i, o := range ops {
 			ps[i].ID = m.commands.Propose(o)
+			m.c.history.Proposed(&o.Op)
 		}
 		m.core.Propose(now, ps)
 	})

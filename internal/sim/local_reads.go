@@ -57,6 +57,10 @@ func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Ti
 		i, ok = m.readable.Within(by.maxStale, now, wall)
 	}
 	switch {
+	case !ok && by.lease:
+		n.Asked++
+		m.call(func(now time.Duration) { m.core.LeaseRead(now, o.Serial) })
+		return
 	case !ok:
 		n.Asked++
 		m.call(func(now time.Duration) { m.core.Read(now, o.Serial) })

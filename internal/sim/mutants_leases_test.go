@@ -26,7 +26,7 @@ var leaseScripted = []mutant{
 	{"a lease goes by an earlier configuration", "internal/core/heartbeat.go", [][2]string{
 		{"conf := c.configuration()\n\treturn", "conf := c.tail.ConfigurationAt(1)\n\treturn"}}},
 	{"a state is as fresh as the reply about it", "internal/core/read.go", [][2]string{
-		{"c.learnFresh(Fresh{r.askedAt, b.Index})", "c.learnFresh(Fresh{c.now, b.Index})"}}},
+		{"c.learnFresh(Fresh{r.askedAt, i})", "c.learnFresh(Fresh{c.now, i})"}}},
 	{"a state is as fresh as the last reply of the follower", "internal/core/fresh.go", [][2]string{
 		{"p.FreshClock, p.FreshIndex = p.Inquiry,", "p.FreshClock, p.FreshIndex = p.Clock,"}}},
 }

@@ -121,5 +121,6 @@ func everyMutant() []mutant {
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
 	return slices.Concat(scripted, memberScripted, lostScripted, claimScripted, requestScripted,
+		pipelineScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
 }

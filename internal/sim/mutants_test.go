@@ -61,10 +61,10 @@ var mutants = []mutant{
 	{"a leader does not step down for a higher term", "internal/core/receive.go", [][2]string{
 		{"if m.Term > c.term() {", "if m.Term > c.term() && c.role != Leader {"}}},
 	{"a repeated batch of forwarded commands is appended twice",
-		"internal/core/forward.go", [][2]string{
-			{"b.Seq <= t.replies[start].Seq {", "b.Seq < t.replies[start].Seq {"}}},
-	{"an old batch of forwarded commands is appended again", "internal/core/forward.go", [][2]string{
-		{"b.Seq <= t.replies[start].Seq {", "b.Seq == t.replies[start].Seq {"}}},
+		"internal/core/forwarded.go", [][2]string{
+			{"b.Seq <= taken:", "b.Seq < taken:"}}},
+	{"an old batch of forwarded commands is appended again", "internal/core/forwarded.go", [][2]string{
+		{"b.Seq <= taken:", "b.Seq == taken:"}}},
 	{"a forwarded command without a reply is reported as not appended", "internal/core/forward.go",
 		[][2]string{
 			{"Err: raft.ErrLeadershipLost, Unknown: true}", "Err: raft.ErrLeadershipLost}"}}},
@@ -121,7 +121,8 @@ var scripted = []mutant{
 		{"return Agreed(c, func", "return len(b.answers) > len(c.Voters)/2 || Agreed(c, func"}}},
 	{"a follower commits entries that the leader has not verified",
 		"internal/core/append.go", [][2]string{
-			{"c.learnCommit(min(b.Commit, proven))", "c.box.Learn(min(b.Commit, c.tail.Last().Index))"}}},
+			{"c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))",
+				"c.box.Learn(min(b.Commit, c.tail.Last().Index))"}}},
 	{"an installed snapshot replaces committed entries", "internal/core/snapshot.go", [][2]string{
 		{"if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {", "if false {"}}},
 	{"entries are compacted before they are applied", "internal/core/snapshot.go", [][2]string{

@@ -23,6 +23,8 @@ type Member struct {
 	Lost      bool                    // its disk was damaged: others may report that it lost its log
 	mayRefuse bool                    // it was busy before its last step
 	replies   []*message.ProposeReply // the last ones that it sent
+	refusals  [256]bool               // the reasons in replies since it last had no command pending
+	proposals proposals
 
 	ballot         ballots
 	proved         proof

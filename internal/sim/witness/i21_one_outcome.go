@@ -37,5 +37,6 @@ func (h *History) loggedOnce(serial uint64, i raft.Index) {
 		o.Logged, i)
 	h.Check(o.Fate != NotAppended, "I21 one outcome",
 		"write %d was reported as not appended, and is committed at %d", serial, i)
+	h.loggedInOrder(o, i)
 	o.Logged = i
 }

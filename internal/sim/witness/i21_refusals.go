@@ -13,7 +13,7 @@ const (
 	refusals = "I21 refusals have a reason"
 
 	// repliesKept is how many replies of a member are remembered, to recognize repeated ones.
-	repliesKept = 32
+	repliesKept = 512
 )
 
 // forwarded notes the commands that a member sends to its leader. Only of those it may report later
@@ -37,12 +37,14 @@ func (h *History) forwarded(msg *raft.Message) {
 // The reason is looked for in the member's status before and after the step. Where a step had
 // several inputs, or the leader may have refused, any reason is accepted.
 func (h *History) refusedForAReason(s *step) {
+	replied := s.noteRefusals()
 	for i := range s.out.Placed {
 		if p := &s.out.Placed[i]; p.Err != nil && p.ID > 0 && p.ID <= uint64(len(h.ops)) {
 			o := h.ops[p.ID-1]
 			h.Check(!p.Unknown || o.Forwarded || o.Chunk, refusals,
 				"m%d reports an unknown outcome for %d, and has never forwarded it", s.m.Index, o.Serial)
-			h.Check(h.mayRefuse(s, o, p.Err), refusals,
+			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
+			h.Check(byLeader || h.mayRefuse(s, o, p.Err), refusals,
 				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
 				s.m.Index, o.Serial, o.Bytes, p.Err, s.before.Leader, s.after.Leader, s.after.Term,
 				s.before.PendingBytes, s.after.PendingBytes)
@@ -62,8 +64,8 @@ func (s *step) changesLeader() bool { return s.before.Situation != s.after.Situa
 
 // mayRefuse reports whether the error agrees with the state of the member.
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
-	if !s.singleInput || s.changesLeader() || s.refusedBy(message.RefusalOf(err)) {
-		return true // several things happened, or the leader has refused
+	if !s.singleInput || s.changesLeader() {
+		return true // several things happened
 	}
 	switch {
 	case errors.Is(err, raft.ErrBusy):
@@ -89,18 +91,21 @@ func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// refusedBy reports whether the leader has just refused a forwarded command for that reason.
-func (s *step) refusedBy(reason message.Refusal) bool {
+// noteRefusals notes why the leader has refused forwarded commands, and reports whether it has
+// replied in this step. A reply may release later ones, which had overtaken it.
+func (s *step) noteRefusals() (replied bool) {
+	if s.before.PendingBytes == 0 {
+		clear(s.m.refusals[:])
+	}
 	for _, msg := range s.received {
 		if b, ok := msg.Body.(*message.ProposeReply); ok {
+			replied = true
 			for _, r := range b.Refused {
-				if r == reason {
-					return true
-				}
+				s.m.refusals[r] = true
 			}
 		}
 	}
-	return false
+	return replied
 }
 
 // busyIsTrue checks a leader that refuses forwarded commands because it is busy: it is, or was when

@@ -42,6 +42,7 @@ type Op struct {
 	Value      uint64     // a read's answer
 	Logged     raft.Index // where the write was committed; 0: not committed
 	Lost       bool       // it was acknowledged, and then lost together with a majority
+	turn       uint64     // among the writes of its member
 }
 
 // Begin numbers an operation that a client begins now.

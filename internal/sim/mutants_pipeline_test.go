@@ -1,0 +1,18 @@
+package sim
+
+// pipelineScripted are defects of pipelined requests and of catching up, which a scenario finds.
+var pipelineScripted = []mutant{
+	{"a forwarded batch overtakes an earlier one", "internal/core/forwarded.go", [][2]string{
+		{"return b.Unanswered == 0 || b.Seq == taken+1", "return b.Seq != taken"},
+		{"case at >= 0 && b.Seq <= taken:", "case at >= 0 && slices.ContainsFunc(t.starts[at],\n" +
+			"func(r *message.ProposeReply) bool { return r.Seq == b.Seq && taken > 0 }):"}}},
+	{"a leader remembers only its last reply to a follower", "internal/core/forwarded.go", [][2]string{
+		{"return r.Seq < b.Oldest() })", "return true })"}}},
+	{"a read index also serves reads that came after the question", "internal/core/read.go",
+		[][2]string{{"c.settleQuestions(q, at, b.Index)",
+			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
+	{"a lease that has run out serves a follower's read", "internal/core/read.go", [][2]string{
+		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
+	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
+		{"case c.lacksState():", "case true:"}}},
+}
