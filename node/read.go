@@ -17,9 +17,9 @@ const (
 	// ReadIndex is linearizable: the read sees every command that completed before it, on any member.
 	// It costs a round of heartbeats, which reads at the same time share (thesis §6.4).
 	ReadIndex ReadMode = iota
-	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads,
-	// while the clocks are right within [Options].ClockDrift. On another member it costs one round trip
-	// to the leader, instead of two. While the leader has no lease it is a ReadIndex.
+	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads, while
+	// the clocks are right within [Options].ClockDrift. On another member it costs one round trip to
+	// the leader, instead of two. While the leader has no lease it is a ReadIndex.
 	Lease
 	// Stale reads what this member has applied, without any message. It may be arbitrarily old; see
 	// [MaxStale] for a bound.

@@ -55,8 +55,8 @@ func (g *readGroups) drain() (all []*readCall) {
 	return all
 }
 
-// feedReads gives the core the reads of this turn, for it to confirm: those that may rest on a lease
-// as one group, and the others as another.
+// feedReads gives the core the reads of this turn, for it to confirm: those that may rest on a
+// lease as one group, and the others as another.
 func (l *loop) feedReads(now time.Duration) {
 	all, leased := l.work.reads, 0
 	for i, r := range all {

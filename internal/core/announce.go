@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Followers learn the commit index from the next entries. If none come, it is announced in a message
-// of its own:
+// Followers learn the commit index from the next entries. If none come, it is announced in a
+// message of its own:
 //
 //   - To an idle follower once the leader has applied the entries. By then the callers that waited
 //     for them may have proposed more, which makes the message needless.

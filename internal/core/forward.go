@@ -10,13 +10,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// forwards are the commands that a follower sends on to its leader, in numbered batches. Several are
-// in flight (see pipeline.go), unless the leader is of a release that remembers only one. The leader's
-// side is in forwarded.go.
+// forwards are the commands that a follower sends on to its leader, in numbered batches. Several
+// are in flight (see pipeline.go), unless the leader is of a release that remembers only one. The
+// leader's side is in forwarded.go.
 //
-// While there is no answer, the follower asks the leader whether it has a batch, with a message that
-// has no commands and keeps its place behind the batch. Only if the leader does not have it is the
-// batch sent again: on a slow link each copy would take as long as the first. Docs:
+// While there is no answer, the follower asks the leader whether it has a batch, with a message
+// that has no commands and keeps its place behind the batch. Only if the leader does not have it is
+// the batch sent again: on a slow link each copy would take as long as the first. Docs:
 // docs/decisions/0002-forwarding.md.
 type forwards struct {
 	queue     []Proposal // not sent yet; the data is a copy
@@ -128,9 +128,9 @@ func (c *Core) sendBatch(i int, commands []message.Command) {
 	})
 }
 
-// repeatForwards asks the leader again if it has not answered for long: for batches of commands, and
-// for a read index. The link may only be slow, so it asks for all batches only after a loss. The
-// oldest and the newest one reveal that.
+// repeatForwards asks the leader again if it has not answered for long: for batches of commands,
+// and for a read index. The link may only be slow, so it asks for all batches only after a loss.
+// The oldest and the newest one reveal that.
 func (c *Core) repeatForwards() {
 	if f := &c.forwards; len(f.sent) > 0 && c.now >= f.repeatAt {
 		for i := range f.sent {
@@ -144,7 +144,8 @@ func (c *Core) repeatForwards() {
 	c.repeatQuestion(&c.reads.byLease)
 }
 
-// onProposeReply learns where the commands of a forwarded batch are in the log, or that it was lost.
+// onProposeReply learns where the commands of a forwarded batch are in the log, or that it was
+// lost.
 func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
 	f := &c.forwards
 	at := slices.IndexFunc(f.sent, func(b batch) bool { return b.seq == r.Seq && b.reply == nil })

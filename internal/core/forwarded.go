@@ -9,7 +9,8 @@ import (
 )
 
 // forwarder is what a leader knows of the batches that a member has forwarded in this term. It
-// appends each at most once, and in the order of their numbers. The follower's side is in forward.go.
+// appends each at most once, and in the order of their numbers. The follower's side is in
+// forward.go.
 type forwarder struct {
 	from raft.PeerID
 	// After a restart a member forwards under another Sender. Batches of its earlier self may still be
@@ -26,6 +27,10 @@ type batchReplies []*message.ProposeReply
 // maxStarts is how many starts of a member are remembered. Messages of still earlier ones were lost
 // with their connections.
 const maxStarts = 64
+
+// maxUnanswered bounds the commands in the earlier replies to one Sender. It is twice what a member
+// accepts at a time, so only a sender that breaks the protocol loses any.
+const maxUnanswered = 1 << 16
 
 // start returns the place of a sender in starts, and the last batch taken from it; -1 and 0: none.
 func (t *forwarder) start(sender uint64) (at int, taken uint64) {
@@ -77,6 +82,13 @@ func (t *forwarder) remember(b *message.Propose, reply *message.ProposeReply) {
 		t.starts = slices.Delete(t.starts, 0, 1)
 	}
 	list = slices.DeleteFunc(list, func(r *message.ProposeReply) bool { return r.Seq < b.Oldest() })
+	commands := 0
+	for _, r := range list {
+		commands += len(r.At)
+	}
+	if commands > maxUnanswered {
+		list = nil
+	}
 	t.starts = append(t.starts, append(list, reply))
 }
 

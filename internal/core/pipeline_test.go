@@ -26,8 +26,8 @@ func intercept[B raft.Body](c *cluster) *[]raft.Message {
 	return held
 }
 
-// Batches and replies are lost, repeated and reordered, between members of any two releases, and the
-// leader is short of room.
+// Batches and replies are lost, repeated and reordered, between members of any two releases, and
+// the leader is short of room.
 func TestForwardedCommandsAreAppendedOnceAndInOrder(t *testing.T) {
 	for seed := range uint64(24) {
 		old := [...]raft.PeerID{"", "", "a", "b"}[seed%4]
@@ -90,8 +90,8 @@ func TestLostWindowOfBatchesIsRecoveredTogether(t *testing.T) {
 	}
 }
 
-// A follower that has lost the leader for a moment reports its batches as unknown. They neither hold
-// up later ones, nor are they appended after them.
+// A follower that has lost the leader for a moment reports its batches as unknown. They neither
+// hold up later ones, nor are they appended after them.
 func TestAbandonedBatchesAreSkipped(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) { o.Replication.BatchBytes = 1 }, "a", "b")
 	a, b := c.elect("a"), c.member("b")
@@ -183,4 +183,20 @@ func TestCommitIndexMayOvertakeItsEntries(t *testing.T) {
 	far.Receive(c.now, entries)
 	far.pump()
 	require.Equal(t, []string{"x"}, far.commands())
+}
+
+func TestLeaderKeepsLittleForASenderThatIgnoresTheWindow(t *testing.T) {
+	c := newClusterOf(t, func(o *Options) { o.Replication.WindowBytes = 1000 }, "a", "b")
+	a := c.elect("a")
+	refused := slices.Repeat([]message.Command{{ExpectTerm: 99}}, maxUnanswered/2)
+	for i := range uint32(8) {
+		a.from("b", a.term(),
+			&message.Propose{Sender: 1, Seq: 1 + uint64(i), Unanswered: i, Commands: refused})
+	}
+	require.LessOrEqual(t, len(a.forwarderOf("b").starts[0]), 3)
+	for i := range uint64(8) { // after a gap
+		a.from("b", a.term(),
+			&message.Propose{Sender: 1, Seq: 100 + i, Unanswered: 50, Commands: refused})
+	}
+	require.Len(t, a.forwarderOf("b").waiting, 1)
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // reads are linearizable reads that wait for an index (thesis §6.4). A leader confirms that it
-// still leads with a round of heartbeats that begins after the read came. A follower asks its leader
-// for the index. Rounds and questions are pipelined, see pipeline.go.
+// still leads with a round of heartbeats that begins after the read came. A follower asks its
+// leader for the index. Rounds and questions are pipelined, see pipeline.go.
 type reads struct {
 	// On a leader:
 	waiting []read // for the next round
@@ -75,8 +75,8 @@ func (c *Core) Read(now time.Duration, id uint64) {
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// LeaseRead is [Core.Read] for a read that may rest on a lease, and has found none in [Readable]. If
-// another member leads and has a lease, it answers without asking a quorum.
+// LeaseRead is [Core.Read] for a read that may rest on a lease, and has found none in [Readable].
+// If another member leads and has a lease, it answers without asking a quorum.
 func (c *Core) LeaseRead(now time.Duration, id uint64) {
 	c.advance(now)
 	if c.understands(c.leader, envelope.Revision1) {
@@ -121,7 +121,8 @@ func (c *Core) nextRoundAt() time.Duration {
 	case len(r.inRound) == 0:
 		return c.now
 	}
-	return afterPause(time.Duration(r.inRound[0].round), time.Duration(r.inRound[len(r.inRound)-1].round))
+	oldest, newest := r.inRound[0].round, r.inRound[len(r.inRound)-1].round
+	return afterPause(time.Duration(oldest), time.Duration(newest)) // see beginRound
 }
 
 // sendReadRound sends a round of heartbeats to the voters: nobody else can confirm a read. The

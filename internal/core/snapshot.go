@@ -99,8 +99,8 @@ func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 	return max(to, least)
 }
 
-// largestInstall returns the size of the largest snapshot from which a peer is catching up. A log of
-// that size is cheaper to send than another snapshot.
+// largestInstall returns the size of the largest snapshot from which a peer is catching up. A log
+// of that size is cheaper to send than another snapshot.
 func (c *Core) largestInstall() (bytes int64) {
 	for _, p := range c.peers() {
 		if p.CatchingUp {
