@@ -1,5 +1,11 @@
 package node
 
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
 // BootstrapMode says whether a member without data may found a group from [Options].Peers.
 //
 // An empty directory does not show whether the group is new, or a volume is missing. If a majority
@@ -33,5 +39,16 @@ func (n *Node) reportEmptyStart() {
 	case len(o.Peers) > 0 && !o.founds():
 		n.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
 			"to the group; if it is one of the first members, correct its ID")
+	}
+}
+
+// reportStrangers warns if Options.Peers was edited in the hope of adding members.
+func (n *Node) reportStrangers(stored raft.Configuration) {
+	given := n.opts.firstConfiguration()
+	unknown := func(p raft.Peer) bool { _, member := stored.Peer(p.ID); return !member }
+	if stored.Origin != 0 && stored.Origin != given.Origin &&
+		slices.ContainsFunc(given.Members(), unknown) {
+		n.log.Warn("raft: Options.Peers and Options.Learners are not the group's first members, nor " +
+			"its present ones; the log says who the members are, and only ChangePeers changes that")
 	}
 }

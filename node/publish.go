@@ -37,7 +37,7 @@ func (l *loop) statusOf(e evidence) *Status {
 		RefusedRequests: c.Refusals,
 		Blocked:         c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
 		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited,
-		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded,
+		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded, doubting: c.Doubting,
 	}
 	if w := l.leaderless; w != nil {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}

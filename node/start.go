@@ -131,6 +131,7 @@ func (n *Node) start() error {
 	if err != nil {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
+	n.reportStrangers(c.Status().Configuration)
 	n.applied.start(meta.Last.Index)
 	n.readables.Start(c.ClockTolerance())
 	n.snapshotter = snapshotter.New(n.life, snapshotter.Options{

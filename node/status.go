@@ -114,6 +114,7 @@ type Status struct {
 	// Fault is why the member failed. It is nil while the member runs, and after Stop.
 	Fault error
 
+	doubting   bool // see whyDoubting
 	superseded bool // see whySuperseded
 	leaderless *leaderless
 	evidence   evidence

@@ -16,19 +16,39 @@ func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, e
 	if err := errors.Join(raft.ValidateCluster(cluster), group.Validate()); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
+	return editExport(r, func(m *manifest) bool {
+		changed := cluster != m.cluster || group != m.group
+		m.cluster, m.group = cluster, group
+		return changed
+	})
+}
+
+// ReconfigureExport returns the backup in r with the configuration that next returns for it. That
+// is how node.Import makes it the first snapshot of another group. It reads r as [RenameExport]
+// does.
+func ReconfigureExport(
+	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
+) (io.Reader, error) {
+	return editExport(r, func(m *manifest) bool {
+		m.configuration = next(m.meta())
+		return true
+	})
+}
+
+// editExport returns the backup in r with another manifest.
+func editExport(r io.Reader, edit func(*manifest) (changed bool)) (io.Reader, error) {
 	m, err := readExportHead(r)
 	if err != nil {
 		return nil, err
 	}
-	renamed := *m
-	if cluster != m.cluster || group != m.group {
-		renamed.cluster, renamed.group = cluster, group
-		if err := renamed.encode(); err != nil {
+	edited := *m
+	if edit(&edited) {
+		if err := edited.encode(); err != nil {
 			return nil, err
 		}
 	}
-	return io.MultiReader(bytes.NewReader(renamed.exportHead()), io.LimitReader(r, m.meta().Bytes),
-		endChecker{r, m}, bytes.NewReader(renamed.exportEnd()), r), nil
+	return io.MultiReader(bytes.NewReader(edited.exportHead()), io.LimitReader(r, m.meta().Bytes),
+		endChecker{r, m}, bytes.NewReader(edited.exportEnd()), r), nil
 }
 
 // endChecker is an empty reader that consumes the end of an export, and fails if that is wrong.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -527,6 +528,12 @@ func TestDecodeAllocatesLittleForHostileLengths(t *testing.T) {
 
 // golden returns one fixed message of each kind and its name.
 func golden() map[string]raft.Message {
+	all := goldenOfRevision0()
+	maps.Copy(all, goldenOfRevision1())
+	return all
+}
+
+func goldenOfRevision0() map[string]raft.Message {
 	prev := raft.LogID{Term: 6, Index: 41}
 	first, _ := raft.MakeEntry(nil, 6, 42, raft.EntryCommand, []byte("set x 1"))
 	second, _ := raft.MakeEntry(nil, 7, 43, raft.EntryNoop, nil)
@@ -707,7 +714,7 @@ func batchOf64() raft.Message {
 }
 
 func TestEncodeOfHotMessagesDoesNotAllocate(t *testing.T) {
-	hot := golden()
+	hot := goldenOfRevision0()
 	hot["64 entries"] = batchOf64()
 	for name, m := range hot {
 		switch m.Body.(type) {
@@ -716,6 +723,7 @@ func TestEncodeOfHotMessagesDoesNotAllocate(t *testing.T) {
 			*message.TimeoutNow:
 			continue // control messages: rare, and msgpack
 		}
+		m.Envelope = fullEnvelope
 		buf := make([]byte, 0, EncodedBytes(&m))
 		require.Zero(t, testing.AllocsPerRun(100, func() { Encode(buf, &m) }), name)
 	}

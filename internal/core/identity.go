@@ -116,7 +116,9 @@ func (c *Core) identify(m *raft.Message) {
 		b.Origin, asks = conf.Origin, true
 	}
 	if e := &m.Envelope; e.Understands > envelope.Revision0 {
-		e.Incarnation = c.incarnation()
+		if _, located := m.Body.(*message.Located); located || originOf(m.Body) != 0 {
+			e.Incarnation = c.incarnation()
+		}
 		_, e.Member = conf.Peer(m.To)
 		if e.Tentative = c.tentativeFrom() != 0; asks || !e.Tentative {
 			e.Life = conf.Life
@@ -173,12 +175,17 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 // withholdsLife reports whether a leader could have named its life, but did not know that this
 // member would understand. A member that belongs to a group follows only once it is told.
 func (c *Core) withholdsLife(m *raft.Message) bool {
-	switch m.Body.(type) {
-	case *message.AppendEntries, *message.Heartbeat:
-		return m.Envelope.Revision == envelope.Revision0 && c.understands(m.From, envelope.Revision1) &&
-			(c.founded() || c.life() != 0)
+	switch b := m.Body.(type) {
+	case *message.Heartbeat:
+	case *message.AppendEntries:
+		if b.Probe == 0 && m.From == c.leader && m.Term == c.term() {
+			return false // it has taken a probe of this very leadership
+		}
+	default:
+		return false
 	}
-	return false
+	return m.Envelope.Revision == envelope.Revision0 && c.understands(m.From, envelope.Revision1) &&
+		(c.founded() || c.life() != 0)
 }
 
 // onHello repeats what a follower did not take without this leader's life.

@@ -200,14 +200,18 @@ func (c *Core) loneFounder() bool {
 }
 
 // meetsOldGroup reports whether a message of another group shows that this member should not have
-// founded its own: that group counts it as a member, and has a leader or the same origin. A leader
-// of revision 0 does not say whom it counts.
+// founded its own: that group counts it as a member. A leader of revision 0 does not say whom it
+// counts. After an import it takes a leader: survivors of a lost quorum must not stop the repair.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false
 	}
-	sameOrigin := originOf(m.Body) == c.configuration().Origin
-	return m.Envelope.Member && (sameOrigin || claimsToLead(m)) || sameOrigin && claimsToLead(m)
+	origin := c.configuration().Origin
+	sameOrigin, imported := originOf(m.Body) == origin, origin != c.o.Peers.Origin
+	if claimsToLead(m) {
+		return m.Envelope.Member || sameOrigin
+	}
+	return m.Envelope.Member && m.Envelope.Life != 0 && (sameOrigin || !imported)
 }
 
 // superseded reports whether this member has met its old group, and has given up its own.

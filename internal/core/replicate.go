@@ -50,6 +50,9 @@ func (c *Core) sendEntries(p *replicator.Progress, entries []raft.Entry) {
 	if len(entries) > 0 && !c.admitLarge(p, &entries[0]) {
 		return
 	}
+	if p.State == replicator.Probe && c.fillMessage(entries) {
+		entries = nil // a probe needs its envelope, see withholdsLife
+	}
 	prev := raft.LogID{Index: p.Next - 1}
 	term, ok := c.tail.TermAt(prev.Index)
 	invariant.Check(ok, "the leader knows the term before what it sends", uint64(prev.Index))

@@ -96,10 +96,23 @@ func (c *Core) noteRevision(m *raft.Message) {
 	}
 }
 
+// fillMessage reports whether entries leave no room for an envelope. The limits of commands and
+// batches are older than envelopes, and stay.
+func (c *Core) fillMessage(entries []raft.Entry) bool {
+	bytes := envelope.MaxBytes
+	for i := range entries {
+		bytes += entries[i].FrameBytes()
+	}
+	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
+}
+
 // post puts a message into its envelope, and into the output.
 func (c *Core) post(m raft.Message) {
 	c.reportWallClock(m.Body)
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
+	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillMessage(b.Entries) {
+		m.Envelope.Revision = envelope.Revision0
+	}
 	c.identify(&m)
 	c.out.Messages = append(c.out.Messages, m)
 }

@@ -134,7 +134,8 @@ func (c *Core) becomeLeader() {
 	invariant.Check(c.electable() && c.won(), "a leader may lead, and has won", uint64(c.term()))
 	invited := c.invited
 	c.setRole(Leader, c.o.ID, nil)
-	c.invited, c.wasCurrent = invited, true
+	c.invited = invited
+	c.wasCurrent, c.doubtedAt = true, 0
 	c.leaderless = leaderless{}
 	c.adjustPatience()
 	c.beginRound()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -91,6 +92,15 @@ func (d Dir) importInto(
 		}
 		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
 	}
+	// Members that join later install this snapshot, so it must not name the old group.
+	var old raft.Configuration
+	r, err = snapshot.ReconfigureExport(r, func(backup raft.SnapshotMeta) raft.Configuration {
+		old, first = backup.Configuration, message.Imported(first, backup)
+		return first
+	})
+	if err != nil {
+		return meta, err
+	}
 	meta, found := s.Snapshots.Newest()
 	if !found {
 		meta, err = s.Snapshots.(importer).Import(r)
@@ -100,6 +110,7 @@ func (d Dir) importInto(
 	if err != nil {
 		return meta, err
 	}
+	meta.Configuration = old // the caller is told about the backup
 	return meta, d.importLog(s.Log, first, meta)
 }
 

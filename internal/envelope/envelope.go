@@ -16,6 +16,9 @@ const (
 	Newest = Revision1
 )
 
+// MaxBytes bounds what an Envelope adds to a message with entries.
+const MaxBytes = 64
+
 // Envelope is the part of a message that does not depend on its kind. A member of Revision0 sends
 // the zero Envelope.
 type Envelope struct {
@@ -27,7 +30,7 @@ type Envelope struct {
 	Revision Revision
 
 	Life        uint64 // of the sender's group; 0: it has none
-	Incarnation uint64 // of the sender's data directory
+	Incarnation uint64 // of the sender's data directory; 0: the receiver has no use for it
 	Member      bool   // the receiver is in the sender's configuration
 	Tentative   bool   // Life is not known to be committed
 

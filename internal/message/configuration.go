@@ -19,6 +19,20 @@ func WithOrigin(first raft.Configuration) raft.Configuration {
 	return first
 }
 
+// Imported returns the first configuration of a group that is made from a backup. Its origin is the
+// same on all members that are given the same peers and the same backup, and is not that of the old
+// group: members of any release refuse it.
+func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
+	first.Index, first.Origin = backup.Configuration.Index, 0
+	old := raft.Configuration{ // what all members have in their backups of that index
+		Origin: backup.Configuration.Origin, Incarnations: backup.Configuration.Incarnations,
+	}
+	sum := slices.Concat(raft.EncodeConfiguration(first), raft.EncodeConfiguration(old),
+		[]byte(backup.Last.String()))
+	first.Origin = max(1, raft.Checksum(sum))
+	return first
+}
+
 // SetIncarnations lists for each voter the number that number returns. If that is 0 the voter has
 // no vote.
 func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {

@@ -92,6 +92,9 @@ func Run(cfg Config) (r record.Report) {
 	if cfg.Finish != nil {
 		cfg.Finish(c)
 	}
+	if cfg.User == nil && cfg.Protocol == nil {
+		c.mistakes()
+	}
 	return
 }
 

@@ -169,6 +169,7 @@ func (m *member) boot() {
 	newest := state.Snapshot
 	o := m.c.swarm.Limits
 	o.ID = m.ID
+	o.Revision0 = o.Revision0 || m.runsOldRelease()
 	twin := uint64(m.Index)
 	if m.c.swarm.SameJitter && m.Index == 1 {
 		twin = 0

@@ -120,7 +120,8 @@ func everyMutant() []mutant {
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
-	return slices.Concat(scripted, memberScripted, lostScripted, claimScripted, requestScripted,
+	return slices.Concat(identityScripted,
+		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
 		pipelineScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
 }

@@ -73,7 +73,10 @@ var mayImport = map[string][]string{
 		"internal/invariant", // a violation is reported with its seed
 		"replicator", "fsm", "snapshot", "transport", "internal/health",
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
-		"internal/sim/storage",
+		"internal/sim/storage", "internal/sim/mistakes",
+	},
+	"internal/sim/mistakes": {
+		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
 	},
 	"internal/sim/storage": {
 		"raft", "internal/core", "internal/apply", "internal/vfs", "logmanager", "fsm", "snapshot",

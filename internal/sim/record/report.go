@@ -35,6 +35,7 @@ type Report struct {
 	Sessions   Sessions
 	Degraded   Degraded
 	Leases     Leases
+	Mistakes   map[string]int // of the operator, and what came of them
 	Fired      [swarm.Classes]int
 	Faults     []swarm.Fault
 	Failure    *Failure // nil: all invariants held

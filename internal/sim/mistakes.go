@@ -1,0 +1,33 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/mistakes"
+	"github.com/jraft-go/jraft/internal/sim/witness"
+)
+
+// mistakes is the last phase of a seed: another group, whose operator makes mistakes. Its time begins
+// anew, so that it does the same with and without the phases before it.
+func (c *Cluster) mistakes() {
+	before := c.now
+	c.queue, c.now = eventQueue{}, 0
+	c.report.Mistakes = mistakes.Run(mistakes.Env{
+		Seed: c.Seed, Now: func() time.Duration { return c.now }, After: c.after, RunUntil: c.runUntil,
+		Note: func(machine int, what string, nums ...uint64) {
+			c.trace.Note(c.now, machine, what, nums...)
+		},
+		Fail: func(invariant, what string) { c.check(false, invariant, "%s", what) },
+	})
+	c.now += before
+}
+
+// runsOldRelease reports whether a member that starts now speaks revision 0. In one seed of eight
+// all begin so, and each restart in the founded group may upgrade a member, or take that back.
+func (m *member) runsOldRelease() bool {
+	c := m.c
+	if c.Script != nil || c.User != nil || witness.Mix(c.Seed^0x01d)%8 != 0 {
+		return false
+	}
+	return c.history.Commit() < 2 || witness.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
+}

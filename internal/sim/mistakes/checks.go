@@ -1,0 +1,160 @@
+package mistakes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The invariants, as docs/INVARIANTS.md has them.
+const (
+	neverMix   = "I45 lives never mix"
+	keepsData  = "I46 no repair erases data"
+	goesOn     = "I47 a majority with its data goes on"
+	namesCause = "I48 who stops names the cause"
+)
+
+// patience is several times what any recovery takes.
+const patience = 60 * election
+
+// position is a place in the log of one life.
+type position struct {
+	life  uint64
+	index raft.Index
+}
+
+func (w *world) check(ok bool, invariant, format string, args ...any) {
+	if ok {
+		return
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, format, args...)
+	for _, m := range w.running() {
+		s := m.core.Status()
+		fmt.Fprintf(&b, "\n    m%d at %s: %+v, last %v, life %x, %v, mismatched %v, refused %v", m.index,
+			m.Addr, s.Situation, s.Last, m.life(), s.Configuration, s.MismatchedPeers, s.Refused)
+	}
+	w.Fail(invariant, b.String())
+}
+
+// checkApplied is I45. A command follows the same one wherever it is applied, so no state is made
+// of two histories, whatever the members believe their lives to be. And members that name the same
+// life have the same command at each index. From here on the command counts as acknowledged.
+func (w *world) checkApplied(m *machine, command uint64) {
+	at, last := position{m.state.Configuration.Life, m.state.Last.Index}, uint64(0)
+	if n := len(m.state.commands); n > 0 {
+		last = m.state.commands[n-1]
+	}
+	before, seen := w.previous[command]
+	w.check(!seen || before == last, neverMix, "m%d applies %d after %d, another member after %d",
+		m.index, command, last, before)
+	other, seen := w.applied[at]
+	w.check(!seen || other == command, neverMix, "m%d applies %d at %v, another member %d", m.index,
+		command, at, other)
+	w.previous[command], w.applied[at], w.acked[command] = last, command, at.life
+}
+
+// checkErased is I46: an acknowledged command leaves a directory only by the operator's own hand.
+func (w *world) checkErased(m *machine, removed []uint64) {
+	for _, command := range removed {
+		_, acked := w.acked[command]
+		w.check(!acked || slices.Contains(m.disk.snapshot.commands, command), keepsData,
+			"m%d erases the acknowledged command %d", m.index, command)
+	}
+}
+
+func (w *world) await(invariant, what string, ok func() bool) {
+	for end := w.Now() + patience; !ok(); w.RunUntil(w.Now() + heartbeat) {
+		w.check(w.Now() < end, invariant, "not within %v: %s", patience, what)
+	}
+}
+
+func (w *world) awaitLeader(life uint64) *machine {
+	w.await(goesOn, "the group has a leader", func() bool { return w.leader(life) != nil })
+	return w.leader(life)
+}
+
+// awaitWhole waits until every voter counts and applies new commands, and returns the members.
+func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
+	var command uint64
+	w.await(goesOn, "every voter counts, and applies commands", func() bool {
+		l := w.awaitLeader(life)
+		conf = l.core.Status().Configuration
+		whole := !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
+			m := w.machine(p.ID)
+			return conf.Incarnation(p.ID) != m.disk.hard.Incarnation ||
+				m.state.Configuration.Index != conf.Index || !slices.Contains(m.state.commands, command)
+		})
+		command = l.write()
+		return whole
+	})
+	return conf
+}
+
+// recover checks what has become of a group that had this configuration, and repairs it as the
+// runbook says. It reports whether there is a group again.
+func (w *world) recover(before *raft.Configuration) bool {
+	w.calm()
+	w.pass(3 * election)
+	intact := 0
+	for _, p := range before.Voters {
+		if before.Counts(p.ID, w.machine(p.ID).disk.hard.Incarnation) {
+			intact++
+		}
+	}
+	life := before.Life
+	if 2*intact <= len(before.Voters) {
+		if w.pass(10 * election); w.leader(0) == nil {
+			w.count("the group stops")
+			w.await(namesCause, "members with data say why nobody leads", func() bool {
+				return w.leader(0) != nil || !slices.ContainsFunc(w.running(), (*machine).unexplained)
+			})
+			return false
+		}
+		w.count("another life begins")
+		life = w.leader(0).life()
+	}
+	w.rebuildOthers(life)
+	w.awaitWhole(life)
+	kept, lost := w.awaitLeader(life).state.commands, 0
+	for command, in := range w.acked {
+		if in == life && !slices.Contains(kept, command) {
+			lost++
+		}
+	}
+	w.check(lost == 0, keepsData, "the group has lost %d acknowledged commands", lost)
+	return true
+}
+
+// unexplained reports whether a member has commands, and no word on why they are not served.
+func (m *machine) unexplained() bool {
+	s := m.core.Status()
+	return s.Configuration.Founded() && len(s.MismatchedPeers)+len(s.NoVote) == 0
+}
+
+// rebuildOthers empties the members of a life that report another one, and takes away the machines
+// that are no members.
+func (w *world) rebuildOthers(life uint64) {
+	conf := w.awaitLeader(life).core.Status().Configuration
+	for _, m := range w.running() {
+		if !conf.IsVoter(m.ID) {
+			w.check(len(conf.Voters) > 1, namesCause, "a lone founder serves beside its old group")
+			m.gone = true
+			m.stop()
+			continue
+		}
+		w.await(namesCause, "a member follows, or stops, and both sides say why", func() bool {
+			s, l := m.core.Status(), w.awaitLeader(life).core.Status()
+			return s.Configuration.Life == life || s.Role != core.Leader && len(s.MismatchedPeers) > 0 &&
+				slices.Contains(l.MismatchedPeers, m.ID)
+		})
+		if m.life() != life {
+			w.count("a member is refused")
+			m.wipe(true)
+			m.start()
+		}
+	}
+}

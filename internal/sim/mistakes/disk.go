@@ -1,0 +1,71 @@
+package mistakes
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// snapshot is a state: the commands that were applied, in order.
+type snapshot struct {
+	raft.SnapshotMeta
+	commands []uint64
+}
+
+// disk is a data directory. A write is durable whole, or not at all.
+type disk struct {
+	hard     raft.HardState
+	base     raft.LogID
+	entries  []raft.Entry // after base
+	snapshot snapshot
+}
+
+func commandOf(e *raft.Entry) uint64 { return binary.BigEndian.Uint64(e.Data) }
+
+func (d *disk) stored() logmanager.Stored {
+	s := logmanager.Stored{HardState: d.hard, Base: d.base, Last: d.base}
+	for i, e := range d.entries {
+		if i == 0 || e.Term != s.Last.Term {
+			s.Runs = append(s.Runs, logmanager.Run{First: e.Index, Term: e.Term})
+		}
+		if s.Last = e.ID(); e.Kind == raft.EntryConfiguration {
+			s.Configurations = append(s.Configurations, e)
+		}
+	}
+	return s
+}
+
+func (d *disk) read(lo, hi raft.Index) []raft.Entry {
+	return slices.Clone(d.entries[lo-d.base.Index-1 : hi-d.base.Index])
+}
+
+// write carries out a write, and returns the commands that it has removed from the log.
+func (d *disk) write(w *logmanager.Write) (removed []uint64) {
+	remove := func(from, to int) {
+		for _, e := range d.entries[from:to] {
+			if e.Kind == raft.EntryCommand {
+				removed = append(removed, commandOf(&e))
+			}
+		}
+		d.entries = slices.Delete(d.entries, from, to)
+	}
+	if w.HardState != nil {
+		d.hard = *w.HardState
+	}
+	if w.Reset.Index != 0 {
+		remove(0, len(d.entries))
+		d.base = w.Reset
+	}
+	if w.Truncate != 0 {
+		remove(int(w.Truncate-d.base.Index-1), len(d.entries))
+	}
+	d.entries = append(d.entries, w.Entries...)
+	if w.Compact > d.base.Index {
+		n := int(w.Compact - d.base.Index)
+		d.base = d.entries[n-1].ID()
+		remove(0, n)
+	}
+	return removed
+}

@@ -1,0 +1,192 @@
+package mistakes
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// machine runs one member. Its state is the list of the commands that it has applied.
+type machine struct {
+	raft.Peer
+	w     *world
+	index int
+	disk  disk
+
+	never    bool // it is started with BootstrapNever
+	older    bool // it speaks revision 0
+	fragile  bool // it is cut off at the moment when it first leads
+	gone     bool
+	cutUntil time.Duration
+
+	core      *core.Core // nil while it is down
+	out       core.Output
+	situation core.Situation
+	timer     time.Duration
+	state     snapshot
+	changed   *core.Changed
+}
+
+func (m *machine) life() uint64 { return m.core.Status().Configuration.Life }
+
+// start starts the member, unless it runs or is gone.
+func (m *machine) start() {
+	if m.core != nil || m.gone {
+		return
+	}
+	w, stored := m.w, m.disk.stored()
+	given := message.WithOrigin(raft.Configuration{Voters: slices.Clone(w.peers)})
+	var first raft.Configuration
+	if given.IsVoter(m.ID) && !m.never {
+		first = given
+	}
+	initial, _ := logmanager.InitialWrite("g", &stored, first, w.draw.Pcg.Uint64()|2)
+	m.disk.write(&initial)
+	const plenty = 1 << 20
+	c, err := core.New(core.Options{
+		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
+		ElectionTimeout: election, HeartbeatInterval: heartbeat,
+		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
+		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
+		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
+		CacheBytes: plenty, TrailingEntries: 4,
+	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
+	w.check(err == nil, goesOn, "m%d does not start: %v", m.index, err)
+	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
+	m.core, m.state, m.timer = c, m.disk.snapshot, -1
+	m.input(c.Tick)
+}
+
+// stop cuts the power: writes in flight are lost.
+func (m *machine) stop() { m.core, m.situation = nil, core.Situation{} }
+
+func (m *machine) restart() {
+	m.stop()
+	m.start()
+}
+
+// wipe stops the member, and empties its directory.
+func (m *machine) wipe(never bool) {
+	m.w.Note(m.index, "loses its disk")
+	m.stop()
+	m.disk, m.never = disk{}, never
+}
+
+func (m *machine) cutOff(d time.Duration) {
+	m.w.Note(m.index, "is cut off", uint64(d))
+	m.cutUntil = m.w.Now() + d
+}
+
+// write proposes a new command, and returns it.
+func (m *machine) write() uint64 {
+	m.w.serial++
+	p := core.Proposal{ID: m.w.serial, Data: binary.BigEndian.AppendUint64(nil, m.w.serial)}
+	m.input(func(now time.Duration) { m.core.Propose(now, []core.Proposal{p}) })
+	return p.ID
+}
+
+// later gives the core an input after d, unless the member has stopped by then.
+func (m *machine) later(d time.Duration, f func(now time.Duration)) {
+	c := m.core
+	m.w.After(d, func() {
+		if m.core == c {
+			m.input(f)
+		}
+	})
+}
+
+// input gives the core an input, and carries out what follows.
+func (m *machine) input(f func(now time.Duration)) {
+	now := m.w.Now()
+	for f(now); m.core.Take(&m.out); {
+		m.carryOut(now, &m.out)
+	}
+	if at := max(m.core.NextDeadline(), now); m.timer < 0 || at < m.timer {
+		m.timer = at
+		m.later(at-now, func(now time.Duration) {
+			if m.timer == at {
+				m.timer = -1
+				m.core.Tick(now)
+			}
+		})
+	}
+	if m.fragile && m.situation.Role == core.Leader {
+		m.fragile = false
+		m.cutOff(12 * election)
+		m.write()
+	}
+}
+
+func (m *machine) carryOut(now time.Duration, o *core.Output) {
+	if m.situation = o.Situation; o.SituationChanged {
+		m.w.Note(m.index, "role "+o.Situation.Role.String(), uint64(o.Situation.Term))
+	}
+	if write := o.Write; write.Seq != 0 {
+		m.later(time.Millisecond, func(now time.Duration) {
+			m.w.checkErased(m, m.disk.write(&write))
+			m.core.Written(now, write.Seq)
+		})
+	}
+	for i := range o.Messages {
+		m.w.send(m, &o.Messages[i])
+	}
+	for i := range o.Apply {
+		m.apply(&o.Apply[i])
+	}
+	if o.Restore != nil {
+		m.state = m.disk.snapshot
+	}
+	if len(o.Apply) > 0 || o.Restore != nil {
+		m.core.Applied(now, m.state.Last.Index)
+	}
+	due := m.w.snapshots && m.state.Last.Index > m.disk.snapshot.Last.Index+30
+	if due || o.Save {
+		m.disk.snapshot = m.cut()
+		m.core.Saved(now, m.state.SnapshotMeta)
+	}
+	for _, f := range o.Fetches {
+		m.core.Fetched(now, f.Peer, m.disk.read(f.Lo, f.Hi))
+	}
+	if o.Install != nil && o.Install.From != "" {
+		m.install(*o.Install)
+	}
+	for _, changed := range o.Changes {
+		m.changed = &changed
+	}
+}
+
+func (m *machine) apply(e *raft.Entry) {
+	s := &m.state
+	switch s.Last = e.ID(); e.Kind {
+	case raft.EntryConfiguration:
+		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // the core has decoded it
+	case raft.EntryCommand:
+		m.w.checkApplied(m, commandOf(e))
+		s.commands = append(s.commands, commandOf(e))
+	}
+}
+
+// cut returns a snapshot of the state.
+func (m *machine) cut() snapshot {
+	return snapshot{m.state.SnapshotMeta, slices.Clip(m.state.commands)}
+}
+
+func (m *machine) install(i core.Install) {
+	m.later(heartbeat/10, func(now time.Duration) {
+		from := m.w.reach(m, i.Addr)
+		ok := from != nil && from.disk.snapshot.Last == i.Meta.Last &&
+			i.Meta.Last.Index > m.state.Last.Index && m.core.Status().Installing.Last == i.Meta.Last
+		if ok {
+			lost := m.disk.snapshot.commands
+			m.disk.snapshot = from.disk.snapshot
+			m.w.checkErased(m, lost)
+		}
+		m.core.Installed(now, i.Meta, ok)
+	})
+}

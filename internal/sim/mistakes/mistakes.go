@@ -1,0 +1,164 @@
+package mistakes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// mistake is something that the operator does to a healthy group with that configuration. One that
+// changes the members first updates the configuration.
+type mistake struct {
+	name   string
+	commit func(*world, *raft.Configuration)
+}
+
+var mistakes = []mistake{
+	{"imports some members", (*world).importSome},
+	{"empties some members", (*world).wipeSome},
+	{"founds again", (*world).foundAgain},
+	{"takes removed machines away", (*world).replaceAll},
+	{"moves to wrong addresses", (*world).moveWrongly},
+	{"changes all addresses", (*world).renumber},
+}
+
+// importSome cuts the power, makes one member or several from a backup, and starts all in any order.
+func (w *world) importSome(conf *raft.Configuration) {
+	if w.draw.Chance(0.7) { // else an older one, which may have been imported before
+		w.backup = w.awaitLeader(0).cut()
+	}
+	w.pass(election)
+	all, b := w.shuffled(conf.Voters), w.backup
+	b.Configuration = message.Imported(raft.Configuration{Voters: conf.Voters}, b.SnapshotMeta)
+	first, _ := raft.MakeEntry(nil, b.Last.Term+1, b.Last.Index+1, raft.EntryConfiguration,
+		raft.EncodeConfiguration(b.Configuration))
+	imported := w.draw.Number(1, len(all))
+	for i, m := range all {
+		if m.stop(); i < imported {
+			m.wipe(false)
+			m.disk = disk{raft.HardState{Term: first.Term, Vote: m.ID}, b.Last, []raft.Entry{first}, b}
+		}
+	}
+	for _, m := range w.shuffled(conf.Voters) {
+		m.start()
+		w.storm(12)
+	}
+}
+
+// wipeSome empties any number of directories while the other members run.
+func (w *world) wipeSome(conf *raft.Configuration) {
+	never := w.draw.Chance(0.3)
+	for _, m := range w.shuffled(conf.Voters)[:w.draw.Number(1, len(conf.Voters))] {
+		m.wipe(never)
+	}
+	w.calm()
+	w.storm(6)
+}
+
+// foundAgain empties a majority of the first peers, and starts them while nobody can object.
+func (w *world) foundAgain(conf *raft.Configuration) {
+	if len(conf.Voters) == 1 {
+		w.replace(conf, nil, 1+w.draw.Pick(2))
+	}
+	for _, m := range w.machines {
+		m.stop()
+	}
+	for _, m := range w.shuffled(w.peers)[:len(w.peers)/2+1] {
+		m.wipe(false)
+		m.start()
+	}
+	w.pass(8 * election)
+	w.storm(20)
+}
+
+// replaceAll moves the group to new machines. Then a voter loses its disk, and is interrupted while
+// it replays a log whose first voters are gone.
+func (w *world) replaceAll(conf *raft.Configuration) {
+	w.pass(4 * election)
+	w.replace(conf, conf.Voters, 3)
+	m := w.shuffled(conf.Voters)[0]
+	m.wipe(w.draw.Chance(0.5))
+	m.start()
+	for end := w.Now() + 5*election; m.life() == 0 && w.Now() < end; {
+		w.RunUntil(w.Now() + 5*time.Millisecond)
+	}
+	if m.cutOff(3 * election); w.draw.Chance(0.5) {
+		m.restart()
+	}
+	w.storm(6)
+}
+
+// replace adds n new machines as voters, and removes some for good.
+func (w *world) replace(conf *raft.Configuration, old []raft.Peer, n int) {
+	add := message.Edit{Kind: message.EditAdd}
+	for range n {
+		m := w.newMachine()
+		m.start()
+		add.Peers = append(add.Peers, m.Peer)
+	}
+	w.mustChange(add, message.Edit{Kind: message.EditRemove, Peers: old})
+	for _, m := range w.shuffled(old) {
+		m.gone = true
+		m.stop()
+	}
+	*conf = w.awaitWhole(0)
+}
+
+// moveWrongly gives voters addresses where nobody is, or each other's, maybe while one is down.
+// Whether that is refused or not, it can be taken back.
+func (w *world) moveWrongly(conf *raft.Configuration) {
+	if len(conf.Voters) > 2 && w.draw.Chance(0.5) {
+		w.shuffled(conf.Voters)[0].stop()
+	}
+	some := w.shuffled(conf.Voters)[:1+w.draw.Pick(len(conf.Voters))]
+	wrong, swap := message.Edit{Kind: message.EditAddr}, w.draw.Chance(0.5)
+	for i, m := range some {
+		p := raft.Peer{ID: m.ID, Addr: w.newAddr()}
+		if swap {
+			p.Addr = some[(i+1)%len(some)].Addr
+		}
+		wrong.Peers = append(wrong.Peers, p)
+	}
+	if !w.change(wrong) {
+		w.count("a move fails")
+	}
+	w.pass(3 * election)
+	w.mustChange(message.Edit{Kind: message.EditAddr, Peers: conf.Voters})
+}
+
+// renumber restarts all members at new addresses, or at each other's, with a new list of peers.
+func (w *world) renumber(conf *raft.Configuration) {
+	w.peers = slices.Clone(conf.Voters)
+	swap := w.draw.Chance(0.5)
+	for i := range w.peers {
+		p := &w.peers[i]
+		if p.Addr = w.newAddr(); swap {
+			p.Addr = conf.Voters[(i+1)%len(w.peers)].Addr
+		}
+		w.machine(p.ID).stop()
+		w.machine(p.ID).Addr = p.Addr
+	}
+	for _, m := range w.shuffled(w.peers) {
+		m.start()
+		w.storm(3)
+	}
+	w.calm()
+	w.awaitWhole(0)
+	w.mustChange(message.Edit{Kind: message.EditAddr, Peers: w.peers})
+}
+
+// change asks the leader for a change, and reports whether that is known to be made.
+func (w *world) change(edits ...message.Edit) bool {
+	l := w.awaitLeader(0)
+	l.changed = nil
+	l.input(func(now time.Duration) { l.core.Change(now, core.Change{ID: 1, Edits: edits}) })
+	w.await(goesOn, "a change is answered", func() bool { return l.changed != nil })
+	return l.changed.Err == nil
+}
+
+func (w *world) mustChange(edits ...message.Edit) {
+	w.await(goesOn, "a sound change is made", func() bool { return w.change(edits...) })
+}

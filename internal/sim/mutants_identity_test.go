@@ -1,0 +1,23 @@
+package sim
+
+// identityScripted are defects that matter when the operator makes mistakes.
+var identityScripted = []mutant{
+	{"every founding draws the same life", "internal/core/identity_founding.go", [][2]string{
+		{"c.rand.Uint64()&^lifeBits |", "4 |"}}},
+	{"an import keeps the origin", "internal/message/configuration.go", [][2]string{
+		{"max(1, raft.Checksum(sum))", "backup.Configuration.Origin + 0*raft.Checksum(sum)"}}},
+	{"a life gives way although it has commands", "internal/core/identity.go", [][2]string{
+		{"case k.Index != i || i <= c.box.Commit():", "case i <= c.box.Commit():"}}},
+	{"commands are appended to a tentative life", "internal/core/identity_founding.go", [][2]string{
+		{"c.role == Leader && c.tentativeFrom() != 0", "false"}}},
+	{"an upgraded group gets no life", "internal/core/identity.go", [][2]string{
+		{"if conf.Life != 0 ||", "if true ||"}}},
+	{"a lone founder serves beside its old group", "internal/core/identity.go", [][2]string{
+		{"if c.meetsOldGroup(m) {", "if false {"}}},
+	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",
+		[][2]string{{" || c.outwaited(id)", ""}}},
+	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
+		{"return slices.Contains(mv.found, id)", "return true"}}},
+	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{
+		{"c.search()", ""}}},
+}

@@ -1,0 +1,34 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes runs, from -from on")
+
+// TestScenarioMistakes runs only the last phase of seeds, and sees that every mistake is made and
+// every outcome occurs.
+func TestScenarioMistakes(t *testing.T) {
+	seen := map[string]int{}
+	for i := range cmp.Or(*mistakesFlag, 120) {
+		r := Run(Config{Seed: *fromFlag + uint64(i), Script: (*Cluster).mistakes})
+		if r.Failure != nil {
+			t.Errorf("%v", r.Failure)
+		}
+		for what, n := range r.Mistakes {
+			seen[what] += n
+		}
+	}
+	t.Log(seen)
+	for _, what := range []string{
+		"upgrades", "imports some members", "empties some members", "founds again",
+		"takes removed machines away", "moves to wrong addresses", "changes all addresses",
+		"a move fails", "a member is refused", "another life begins", "the group stops",
+	} {
+		require.Positive(t, seen[what], what)
+	}
+}

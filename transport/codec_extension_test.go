@@ -1,0 +1,99 @@
+package transport
+
+import (
+	"encoding/binary"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+var fullEnvelope = envelope.Envelope{
+	Understands: envelope.Revision1, Revision: envelope.Revision1,
+	Life: math.MaxUint64, Incarnation: math.MaxUint64 - 1, Member: true, Tentative: true,
+}
+
+func bodyOf(t *testing.T, m *raft.Message) (kind byte, body, frames []byte) {
+	b := Encode(nil, m)
+	head := int(binary.LittleEndian.Uint32(b[headAt:]))
+	_, body, err := decodeEnvelope(b[:head])
+	require.NoError(t, err)
+	return b[kindAt], body, b[head+crcBytes:]
+}
+
+func TestEveryKindCarriesItsEnvelope(t *testing.T) {
+	for name, m := range golden() {
+		m.Envelope = fullEnvelope
+		b := Encode(nil, &m)
+		got, err := Decode(b)
+		require.NoError(t, err, name)
+		requireEqual(t, m, got)
+		require.LessOrEqual(t, len(b), EncodedBytes(&m), name)
+		if m.Body.Bulk() {
+			require.Len(t, b, EncodedBytes(&m), name)
+			require.LessOrEqual(t, extensionBytes(&m), envelope.MaxBytes, name)
+		}
+	}
+}
+
+// A reader of revision 0 is decodeBody alone.
+func TestRevision0IsReadWithoutKnowingExtensions(t *testing.T) {
+	for name, m := range golden() {
+		if m.Envelope.Understands != envelope.Revision0 {
+			continue
+		}
+		m.Envelope = fullEnvelope
+		m.Envelope.Revision = envelope.Revision0
+		kind, body, frames := bodyOf(t, &m)
+		require.LessOrEqual(t, kind, byte(kindMembers), name)
+		got, err := m, error(nil)
+		got.Body, err = decodeBody(kind, body, frames, m.Term)
+		require.NoError(t, err, name)
+		requireEqual(t, m, got)
+	}
+}
+
+func TestExtensionListsMayBeLongerOrShorter(t *testing.T) {
+	beat := &message.Heartbeat{Round: 7}
+	decode := func(lists ...byte) (m raft.Message, err error) {
+		err = decodeExtended(&m, kindExtended, appendBody(append(lists, kindHeartbeat), beat), nil)
+		return m, err
+	}
+	later := append([]byte{40, 9, 1, 5}, make([]byte, 37+1)...)
+	later[40] = 99
+	for _, lists := range [][]byte{later, {3, 9, 1, 5, 0}} {
+		m, err := decode(lists...)
+		require.NoError(t, err)
+		require.Equal(t, envelope.Envelope{Understands: 9, Revision: 1, Life: 5}, m.Envelope)
+		require.Equal(t, beat, m.Body)
+	}
+	for what, lists := range map[string][]byte{
+		"a list beyond the end":      {200, 1},
+		"a number that is cut off":   {3, 1, 1, 0x80, 0},
+		"a number that does not fit": {3, 0x81, 2, 1, 0},
+		"more than is understood":    {2, 1, 2, 0},
+	} {
+		_, err := decode(lists...)
+		require.ErrorIs(t, err, raft.ErrCorrupt, what)
+	}
+}
+
+// goldenOfRevision1 returns a message of each form that revision 1 has added.
+func goldenOfRevision1() map[string]raft.Message {
+	all := map[string]raft.Message{}
+	for name, body := range map[string]raft.Body{
+		"hello":                   &message.Hello{Mismatched: true},
+		"locate":                  &message.Locate{ID: 7, Addr: "a:1"},
+		"located":                 &message.Located{ID: 7},
+		"request_vote_envelope":   &message.RequestVote{Pre: true, Origin: 9},
+		"append_entries_envelope": &message.AppendEntries{Commit: 4, Origin: 9},
+	} {
+		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body,
+			Envelope: fullEnvelope}
+	}
+	return all
+}
