@@ -66,6 +66,8 @@ func (h *handler) isReady(ctx context.Context) error {
 type status struct {
 	ID       raft.PeerID  `json:"id"`
 	Group    raft.GroupID `json:"group"`
+	Life     string       `json:"life,omitempty"` // these two tell groups of the same name apart
+	Origin   string       `json:"origin,omitempty"`
 	Role     string       `json:"role"`
 	Leader   raft.PeerID  `json:"leader,omitempty"`
 	Term     raft.Term    `json:"term"`
@@ -133,10 +135,19 @@ func statusOf(s *node.Status, h node.Health) status {
 		ID: s.ID, Group: s.Group, Role: s.Role.String(), Leader: s.Leader.ID, Term: s.Term,
 		Problems: problemsOf(s.ID, h), Snapshot: snapshotOf(&s.Snapshot), group: groupOf(s, h),
 		Health: healthOf(h),
+		Life:   hex(s.Configuration.Life), Origin: hex(uint64(s.Configuration.Origin)),
 	}
 	out.Log.First, out.Log.Last, out.Log.Durable = s.First, s.Last, s.Durable
 	out.Log.Committed, out.Log.Applied = s.Commit, s.Applied
 	return out
+}
+
+// hex returns a number as text, because JavaScript would round it. It is empty for 0.
+func hex(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%x", n)
 }
 
 func snapshotOf(m *raft.SnapshotMeta) *snapshot {

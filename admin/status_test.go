@@ -18,7 +18,7 @@ func TestStatusOfALeader(t *testing.T) {
 		ID: "n1", Group: "default", Role: node.Leader, Term: 7, Leader: raft.Peer{ID: "n1"},
 		First: 801, Last: 1000, Durable: 1000, Commit: 998, Applied: 997,
 		Configuration: raft.Configuration{
-			Index:    12,
+			Index: 12, Life: 0xfeed, Origin: 0xab,
 			Voters:   []raft.Peer{{ID: "n1", Addr: "10.0.0.1:7000", Priority: 5}},
 			Learners: []raft.Peer{{ID: "n3", Addr: "10.0.0.3:7000"}},
 			Outgoing: []raft.Peer{{ID: "n2", Addr: "10.0.0.2:7000"}},
@@ -46,6 +46,8 @@ func TestStatusOfALeader(t *testing.T) {
 	require.Equal(t, `{
   "id": "n1",
   "group": "default",
+  "life": "feed",
+  "origin": "ab",
   "role": "leader",
   "leader": "n1",
   "term": 7,

@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Health is the verdict of a leader on its whole group, or of any other member on itself. The admin
-// API, raftctl and the metrics all show it. It rests on progress that was seen: a healthy member
-// answers on every stream, keeps up with the log, and applies it. A fault takes some seconds to
-// show: two election timeouts for a silent member, and five for a stalled one.
+// Health is the verdict of a leader on its whole group, or of any other member on itself and its
+// connections. The admin API, raftctl and the metrics all show it. It rests on progress that was
+// seen: a healthy member answers on every stream, keeps up with the log, and applies it. A fault
+// takes two election timeouts to show if the member is silent, and about five if it is stalled.
 //
-// Any one member may be stopped if the leader's verdict is OK, and Spare is at least 1.
+// Any one member may be stopped if the verdicts of all are OK, and the leader's Spare is at least 1.
 type Health struct {
 	// Leads: this member is the leader. If not, CanCommit, Spare and Unconfirmed are zero.
 	Leads bool
@@ -52,9 +52,10 @@ func (f Finding) String() string {
 
 // evidence is what the core knew when a status was published.
 type evidence struct {
-	at     time.Duration
-	status *core.Status
-	seen   core.Observations
+	at        time.Duration
+	status    *core.Status
+	seen      core.Observations
+	connected []raft.Peer // the voters to which the transport tries to stay connected
 }
 
 // Health returns this member's verdict. It sends no message, and does not wait.
@@ -62,7 +63,7 @@ func (n *Node) Health() Health {
 	s := n.Status()
 	f := n.facts(&s)
 	f.Stopped, f.Fault = n.life.Err() != nil, n.Err()
-	if n.longLeaderless(&s) {
+	if n.longLeaderless(&s) || s.superseded && s.leaderless != nil {
 		f.WhyNoLeader = n.whyNoLeader(&s)
 	}
 	v := health.Judge(f)
@@ -82,6 +83,11 @@ func (n *Node) facts(s *Status) *health.Facts {
 	}
 	for i := range s.Peers {
 		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable
+	}
+	if s.Role != Leader {
+		for _, p := range s.evidence.connected {
+			f.Unreachable[p.ID] = n.peerError(p.Addr)
+		}
 	}
 	return f
 }

@@ -38,6 +38,8 @@ func (h halfConnected) PeerError(string) error {
 	return nil
 }
 
+func (halfConnected) KeepConnected(raft.GroupID, []raft.Peer) {}
+
 func (halfConnected) CertificateExpires() time.Time { return time.Time{} }
 
 func TestHealthOfAnIdleGroupWithoutStreamsForEntries(t *testing.T) {
@@ -54,6 +56,7 @@ func TestHealthOfAnIdleGroupWithoutStreamsForEntries(t *testing.T) {
 		h := leader.Health()
 		require.False(t, h.OK() || h.CanCommit, h)
 		require.Contains(t, fmt.Sprint(h.Problems), "the leader can't reach it: lookup timed out")
+		require.Len(t, c.follower().Health().Problems, 2, "one for each other voter")
 
 		broken.Store(false)
 		time.Sleep(2 * electionTimeout)

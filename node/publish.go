@@ -11,7 +11,7 @@ import (
 // publish updates what Status returns, and logs what an operator should know about the difference.
 func (l *loop) publish(now time.Duration) {
 	c := l.core.Status()
-	s := l.statusOf(evidence{now, &c, l.core.Observations()})
+	s := l.statusOf(evidence{now, &c, l.core.Observations(), l.outbox.connected})
 	l.reportIdentity(&c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.reportRollback(c.RolledBack)

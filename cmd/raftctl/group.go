@@ -21,6 +21,8 @@ import (
 type status struct {
 	ID       string   `json:"id"`
 	Group    string   `json:"group"`
+	Life     string   `json:"life"`
+	Origin   string   `json:"origin"`
 	Role     string   `json:"role"`
 	Leader   string   `json:"leader"`
 	Term     uint64   `json:"term"`
@@ -108,9 +110,31 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
+// largestGroup returns the answers of the group that most are from. The addresses may name members
+// of another one, whose terms and indexes mean nothing in this one.
+func (v *view) largestGroup() (largest []*status) {
+	for _, first := range v.Answers {
+		group := []*status{first}
+		for _, s := range v.Answers {
+			if s != first && !slices.ContainsFunc(group, s.inOtherGroup) {
+				group = append(group, s)
+			}
+		}
+		if len(group) > len(largest) {
+			largest = group
+		}
+	}
+	return largest
+}
+
+func (s *status) inOtherGroup(than *status) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	return s.Group != than.Group || differ(s.Life, than.Life) || differ(s.Origin, than.Origin)
+}
+
 // best returns the status of the leader, or else of the member with the newest configuration.
 func (v *view) best() *status {
-	return slices.MaxFunc(v.Answers, func(a, b *status) int {
+	return slices.MaxFunc(v.largestGroup(), func(a, b *status) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Term, b.Term),
 			cmp.Compare(a.Index, b.Index))
 	})
@@ -126,7 +150,7 @@ func (s *status) rank() int {
 
 // of returns what a member says about itself, or nil.
 func (v *view) of(id string) *status {
-	for _, s := range v.Answers {
+	for _, s := range v.largestGroup() {
 		if s.ID == id {
 			return s
 		}

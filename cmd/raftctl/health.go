@@ -35,6 +35,8 @@ func (f finding) String() string {
 	return f.Member + ": " + f.Text
 }
 
+func (f finding) sameProblem(as finding) bool { return f.Member == as.Member && f.Kind == as.Kind }
+
 // A healthy member is confirmed within a few heartbeats of an election or a restart. raftctl waits
 // confirmTime for that.
 const (
@@ -92,15 +94,26 @@ func (v *view) problems(best *status) []string {
 	if best.Leader == "" {
 		v.whyLeaderless(best, add)
 	}
-	for _, s := range v.Answers {
-		for _, f := range s.ownProblems() {
-			add("%v", f)
+	group := v.largestGroup()
+	var told []finding // several members may see one problem, and word it differently
+	tell := func(list []finding) {
+		for _, f := range list {
+			if f.Kind == "" || !slices.ContainsFunc(told, f.sameProblem) {
+				add("%v", f)
+			}
 		}
+		told = append(told, list...)
 	}
-	for _, f := range best.groupProblems() {
-		same := func(own finding) bool { return own.Kind != "" && own.Kind == f.Kind }
-		if s := v.of(f.Member); s == nil || !slices.ContainsFunc(s.ownProblems(), same) {
-			add("%v", f)
+	for _, s := range v.Answers {
+		if !slices.Contains(group, s) {
+			add("%s: belongs to another group than %s, and is left out of the table", s.ID, best.ID)
+		}
+		tell(s.ownProblems())
+	}
+	tell(best.groupProblems())
+	for _, s := range group {
+		if s.Role != "leader" {
+			tell(s.groupProblems())
 		}
 	}
 	if len(best.CatchingUp) > 0 {
@@ -128,7 +141,7 @@ func (s *status) ownProblems() (list []finding) {
 // usually hear from everybody ten times a second.
 const silence = 2 * time.Second
 
-// groupProblems returns the problems in a leader's verdict. If its release gives none, they are
+// groupProblems returns all problems in a member's verdict. If its release gives none, they are
 // gathered from the rest of its status.
 func (s *status) groupProblems() (list []finding) {
 	if s.Health != nil {

@@ -66,3 +66,26 @@ func TestMembersOfAReleaseWithoutAVerdict(t *testing.T) {
 		v.unconfirmed(900))
 	require.ErrorContains(t, v.check(1), "does not say how many")
 }
+
+func TestAnswersOfTwoLivesAreNotMixed(t *testing.T) {
+	v := view{Answers: []*status{
+		{ID: "n4", Leader: "n2"}, // it joins, and has no life yet
+		{ID: "n1", Life: "b", Role: "leader", Leader: "n1", Term: 9},
+		{ID: "n2", Life: "a", Role: "leader", Leader: "n2", Term: 2},
+		{ID: "n3", Life: "a", Leader: "n2", Term: 2},
+	}}
+	require.Nil(t, v.of("n1"))
+	require.Equal(t, []string{"n1: belongs to another group than n2, and is left out of the table"},
+		v.problems(v.best()))
+}
+
+func TestEachProblemIsToldOnce(t *testing.T) {
+	says := func(id, role string, problems ...finding) *status {
+		return &status{ID: id, Role: role, Leader: "n1", Health: &health{Problems: problems}}
+	}
+	v := view{Answers: []*status{
+		says("n1", "leader", finding{"n2", "behind", "at 5"}),
+		says("n2", "follower", finding{"n2", "behind", "at 6"}, finding{"n3", "unreachable", "by n2"}),
+	}}
+	require.Equal(t, []string{"n2: at 6", "n3: by n2"}, v.problems(v.best()))
+}

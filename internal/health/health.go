@@ -99,6 +99,8 @@ func Judge(f *Facts) Verdict {
 		j.judgeSelf()
 		if j.Leads {
 			j.judgeGroup()
+		} else if f.Status.Leader != "" {
+			j.judgeConnections()
 		}
 	}
 	return j.Verdict

@@ -51,6 +51,7 @@ func TestOwnProblems(t *testing.T) {
 		"applied nothing":    func(f *Facts) { f.Seen.Apply.Stalled = time.Minute },
 		"has caught up":      func(f *Facts) { f.Seen.Apply = core.Lag{Behind: time.Second} },
 		"expires soon":       func(f *Facts) { f.CertificateExpires = f.Now.Add(time.Second) },
+		"a can't reach it":   func(f *Facts) { f.Unreachable = map[raft.PeerID]error{"c": raft.ErrBusy} },
 		"has expired":        func(f *Facts) { f.CertificateExpires = f.Now.Add(-time.Second) },
 	} {
 		f := leaderOf("abc")

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -30,8 +31,8 @@ func (j *judge) judgeSelf() {
 	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
-	add(len(s.MismatchedPeers) > 0, Mismatched, "started with other first peers than this member: %s",
-		s.MismatchedPeers)
+	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because one side "+
+		"was founded again, imported, or started with other first peers: %s", s.MismatchedPeers)
 	add(s.DiskFull, DiskFull, "the disk is full: make room")
 	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
 	add(j.Seen.Writing >= j.patience, Stalled, "a write to the log has taken %v so far: check the disk",
@@ -55,6 +56,16 @@ func (j *judge) judgeSelf() {
 	}
 }
 
+// judgeConnections finds the voters that a follower can't reach. The leader can't see that, and it
+// matters as soon as the leader stops.
+func (j *judge) judgeConnections() {
+	for _, p := range j.Status.Configuration.Members() {
+		if err := j.Unreachable[p.ID]; err != nil {
+			j.problem(p.ID, Unreachable, "%s can't reach it: %v", j.ID, err)
+		}
+	}
+}
+
 // judgeFollower finds the problems that a leader sees in another member.
 func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 	if !j.judgeStorage(p, seen) {
@@ -64,8 +75,8 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 	reports := seen.Applied != 0
 	switch {
 	case j.lags(seen.Log):
-		j.problem(p.ID, Behind, "has %d of %d entries: wait until it has caught up", p.Match,
-			j.Status.Last.Index)
+		j.problem(p.ID, Behind, "has %d of %d entries: %s", p.Match, j.Status.Last.Index,
+			cmp.Or(p.Hindrance, "wait until it has caught up"))
 	case reports:
 		j.judgeApply(p.ID, seen.Applied, seen.Apply)
 	case seen.Log.CaughtUp:
@@ -90,6 +101,8 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 			rounded(p.LastHeard))
 	case p.DiskFull:
 		j.problem(p.ID, DiskFull, "the disk is full: make room")
+	case p.Snapshot.Last.Index > 0 && p.Hindrance != "":
+		j.problem(p.ID, Behind, "copies a snapshot: %s", p.Hindrance)
 	case p.Snapshot.Last.Index > 0:
 		j.problem(p.ID, Behind, "copies a snapshot: %d of %d bytes", p.SnapshotBytes, p.Snapshot.Bytes)
 	case quiet >= j.patience && p.Match < j.Status.Last.Index:

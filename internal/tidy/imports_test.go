@@ -55,7 +55,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
 	"node": {
-		"internal/address",
+		"internal/address", "internal/health",
 		"raft", "internal/core",
 		"internal/apply", "internal/datadir", "internal/member", "internal/snapshotter",
 		"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "transport", "internal/logs",
