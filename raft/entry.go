@@ -30,10 +30,11 @@ type Entry struct {
 	head uint8  // size of its frame without the data; 0: not encoded yet
 	sum  uint32 // the checksum in its frame
 
-	// Time is when the leader appended the entry, by its own clock. Every command has one. The state
-	// machine gets the latest time in the log up to this entry: so it never falls from one entry to
-	// the next, whatever the clocks of the leaders show, and is the same on every member. It is zero
-	// for entries that no leader has appended, such as the first configuration.
+	// Time is when the leader appended the entry, by its own clock unless the other voters' clocks
+	// contradict it. Every command has one. The state machine gets the latest time in the log up to
+	// this entry: so it never falls from one entry to the next, and is the same on every member. After
+	// clocks that were ahead, it advances a tenth slower until they have caught up. It is zero for
+	// entries that no leader has appended, such as the first configuration.
 	Time time.Time
 	Data []byte
 }
