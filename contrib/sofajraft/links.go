@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -78,11 +77,11 @@ type link struct {
 	queue           chan *exchange
 	life            context.Context
 	logger          *slog.Logger
-	unreachable     atomic.Bool // that was logged, and no answer has come since
 
 	mu         sync.Mutex
 	conn       *grpc.ClientConn
 	answeredAt time.Time // when the last answer to any call came
+	warnedAt   time.Time // when a failed call was last logged
 }
 
 // exchange is one call.
@@ -174,10 +173,29 @@ func (l *link) finish(x *exchange, err error) {
 			// to handle just then, sofa-jraft 1.4.0 hears nobody for 15 s.
 			l.reset(x.conn)
 		}
+		l.warn(x, err)
 		x.returned(nil)
 		return
 	}
 	x.returned(r)
+}
+
+// warn logs why a call has failed, since the member only learns that no answer came. It does so
+// once for each outage, and at most once a minute if some calls fail while others succeed.
+func (l *link) warn(x *exchange, err error) {
+	if status.Code(err) == codes.Canceled || l.life.Err() != nil {
+		return
+	}
+	l.mu.Lock()
+	due := !l.answeredAt.Before(l.warnedAt) && time.Since(l.warnedAt) >= time.Minute
+	if due {
+		l.warnedAt = time.Now()
+	}
+	l.mu.Unlock()
+	if due {
+		l.logger.Warn("sofajraft: a call to a peer failed, retrying", "addr", l.addr,
+			"call", x.method.Name(), "error", err)
+	}
 }
 
 // answers reports whether the other member has answered any call lately, such as a heartbeat.
@@ -194,12 +212,8 @@ func (l *link) receive(x *exchange, err error) (wire.Message, error) {
 		err = x.stream.RecvMsg(&b)
 	}
 	if err != nil {
-		if status.Code(err) == codes.Unavailable && l.life.Err() == nil && !l.unreachable.Swap(true) {
-			l.logger.Warn("sofajraft: peer unreachable, retrying", "addr", l.addr, "error", err)
-		}
 		return nil, err
 	}
-	l.unreachable.Store(false)
 	l.mu.Lock()
 	l.answeredAt = time.Now()
 	l.mu.Unlock()

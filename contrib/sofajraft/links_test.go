@@ -41,9 +41,15 @@ func TestLinksIgnoreTheProxyAndSayWhyTheyFail(t *testing.T) {
 		logger: slog.New(slog.NewTextHandler(&log, nil))}
 	defer l.reset(nil)
 	for range 2 {
-		x := &exchange{ctx: t.Context(), method: &wire.Method{Path: "/any/call"}}
-		_, err := l.receive(x, l.begin(x))
-		require.Error(t, err)
+		x := &exchange{ctx: t.Context(), method: wire.Ping, done: func() {},
+			returned: func(answer wire.Message) { require.Nil(t, answer) }}
+		l.finish(x, l.begin(x))
 	}
 	require.Equal(t, 1, strings.Count(log.String(), "no name server"), log.String())
+
+	// The link of a snapshot has no logger: its caller gets the cause.
+	from := &link{addr: l.addr}
+	defer from.reset(nil)
+	_, err := from.ask(t.Context(), wire.Ping, &wire.PingRequest{})
+	require.ErrorContains(t, err, "no name server")
 }
