@@ -131,6 +131,8 @@ func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	} else if !o.founds() {
 		first := o.firstConfiguration()
 		bad("Peers", first.String(), fmt.Sprintf("member %q among them", o.ID))
+	} else if err == nil {
+		err = o.checkFirstPeers()
 	}
 	if err != nil {
 		return meta, err

@@ -245,6 +245,11 @@ func (n *Node) loadLog() (logmanager.Stored, error) {
 	if !needed {
 		return stored, n.opts.checkIncarnation(stored.HardState.Incarnation)
 	}
+	if len(first.Voters) > 0 && stored.Last.Index == 0 {
+		if err := n.opts.checkFirstPeers(); err != nil {
+			return stored, err
+		}
+	}
 	if err = n.store.Write([]logmanager.Write{w}); err == nil {
 		stored, err = n.store.Load(n.opts.Group)
 	}
