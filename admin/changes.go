@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/backupfile"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -37,23 +40,29 @@ var changeNames = []string{
 
 // parseChanges returns the changes that parameters of [changeNames] ask for.
 func parseChanges(form url.Values) (changes []node.Change, err error) {
-	voters, learners := peers(form["replace"]), peers(form["learner"])
+	peers := map[string][]raft.Peer{}
+	for _, name := range []string{"replace", "learner", "add", "addr"} {
+		if peers[name], err = message.SplitPeers(form[name]); err != nil {
+			return nil, fmt.Errorf("%w: %s: %w", raft.ErrBadConfiguration, name, err)
+		}
+	}
+	voters, learners := peers["replace"], peers["learner"]
 	if len(voters) > 0 {
 		changes = append(changes, node.Replace(voters, learners))
 	} else if len(learners) > 0 {
 		changes = append(changes, node.AddLearner(learners...))
 	}
-	if added := peers(form["add"]); len(added) > 0 {
+	if added := peers["add"]; len(added) > 0 {
 		changes = append(changes, node.Add(added...))
 	}
 	for name, change := range map[string]func(...raft.PeerID) node.Change{
 		"promote": node.Promote, "demote": node.Demote, "remove": node.Remove,
 	} {
 		for _, id := range form[name] {
-			changes = append(changes, change(raft.PeerID(id)))
+			changes = append(changes, change(raft.PeerID(strings.TrimSpace(id))))
 		}
 	}
-	for _, p := range peers(form["addr"]) {
+	for _, p := range peers["addr"] {
 		changes = append(changes, node.SetAddr(p.ID, p.Addr))
 	}
 	for _, text := range form["priority"] {
@@ -64,7 +73,8 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 		}
 		changes = append(changes, node.SetPriority(raft.PeerID(id), priority))
 	}
-	if text := form.Get("if-index"); text != "" {
+	if form.Has("if-index") { // an empty or repeated condition must not be dropped
+		text := strings.TrimSpace(strings.Join(form["if-index"], ","))
 		index, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || index == 0 {
 			return nil, fmt.Errorf("if-index=%s is not a configuration_index", text)
@@ -72,15 +82,6 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 		changes = append(changes, node.IfIndex(raft.Index(index)))
 	}
 	return changes, nil
-}
-
-// peers parses ID=HOST:PORT. The group refuses ids and addresses that are invalid.
-func peers(list []string) (all []raft.Peer) {
-	for _, text := range list {
-		id, addr, _ := strings.Cut(text, "=")
-		all = append(all, raft.Peer{ID: raft.PeerID(id), Addr: addr})
-	}
-	return all
 }
 
 func (h *handler) transfer(
@@ -147,7 +148,14 @@ func (h *handler) restore(
 	if err := h.awaitLeader(ctx); err != nil { // before all of the backup is sent
 		return nil, err
 	}
-	if err := h.node.Restore(ctx, r.Body); err != nil {
+	backup, err := backupfile.Open(r.Body)
+	if err != nil {
+		if errors.Is(err, raft.ErrCorrupt) && strings.Contains(r.Header.Get("Content-Type"), "form") {
+			err = fmt.Errorf("%w. With curl, use --data-binary @FILE or -T FILE: -d and -F change it", err)
+		}
+		return nil, badRequest(err)
+	}
+	if err := h.node.Restore(ctx, backup); err != nil {
 		return nil, err
 	}
 	return map[string]bool{"restored": true}, nil

@@ -100,6 +100,8 @@ type group struct {
 	ChangingTo string        `json:"changing_to,omitempty"`
 	CatchingUp []raft.PeerID `json:"catching_up,omitempty"`
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
+	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
+	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
 }
 
 type member struct {
@@ -164,6 +166,12 @@ func groupOf(s *node.Status, h node.Health) group {
 	}
 	if p := s.PendingChange; p != nil {
 		out.ChangingTo, out.CatchingUp = p.Target.String(), p.CatchingUp
+		out.CaughtUpTo = map[raft.PeerID]raft.Index{}
+		for i := range s.Peers {
+			if other := &s.Peers[i]; slices.Contains(p.CatchingUp, other.ID) {
+				out.CaughtUpTo[other.ID] = other.Match
+			}
+		}
 	}
 	for _, p := range c.Members() {
 		m := member{ID: p.ID, Addr: p.Addr, Role: "voter", Priority: p.Priority}
