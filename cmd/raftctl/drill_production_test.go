@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestProduction does what docs/PRODUCTION.md says, from its first command to its last, with one
-// group. See [TestDrills].
-func TestProduction(t *testing.T) {
+// TestLongProduction does what docs/PRODUCTION.md says, from first command to last, with one
+// group. See [TestLongDrills].
+func TestLongProduction(t *testing.T) {
 	t.Parallel()
 	d := &drill{T: t, bin: programs(t), env: os.Environ()}
 	text, err := os.ReadFile("../../docs/PRODUCTION.md")

@@ -24,7 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDrills breaks real groups in each way that docs/RUNBOOK.md describes, and then does what
+// TestLongDrills breaks real groups in each way that docs/RUNBOOK.md describes, and then does what
 // stands there, word for word. The code blocks of a section are the script:
 //
 //	$ COMMAND    runs in a shell; with & at the end it is a member
@@ -32,7 +32,7 @@ import (
 //	TEXT         stands in the output of the command before; ... is any text in a line
 //
 // Addresses 10.0.0.N:7000 and directories /data/nN are those of member nN.
-func TestDrills(t *testing.T) {
+func TestLongDrills(t *testing.T) {
 	bin := programs(t)
 	guide := sections(t, "../../docs/RUNBOOK.md")
 	for title, run := range drills {
@@ -53,6 +53,9 @@ var installs = []string{"go install ./examples/kv", "go -C cmd/raftctl install .
 // programs builds raftctl and kv, and returns where they are.
 func programs(t *testing.T) (dir string) {
 	t.Helper()
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("builds programs, and runs groups of processes: set JRAFT_LONG=1")
+	}
 	dir = t.TempDir()
 	for _, command := range installs {
 		build := exec.Command("sh", "-c", command)

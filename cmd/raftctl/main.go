@@ -73,7 +73,13 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	root.AddGroup(&cobra.Group{ID: online, Title: "Running members:"},
 		&cobra.Group{ID: offline, Title: "On this machine:"})
 	root.AddCommand(t.onlineCommands()...)
-	root.AddCommand(withSubcommands(t.dirCommand()), withSubcommands(t.certCommand()))
+	root.AddCommand(t.dirCommand(), t.certCommand())
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		if c.HasSubCommands() {
+			refuseUnknown(c)
+		}
+	}
 
 	err := root.ExecuteContext(ctx)
 	if err == nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// withSubcommands makes a misspelled subcommand an error. Cobra would print the help, and succeed.
-func withSubcommands(c *cobra.Command) *cobra.Command {
+// refuseUnknown makes a misspelled subcommand an error. Cobra would print the help, and succeed.
+func refuseUnknown(c *cobra.Command) {
 	c.SuggestionsMinimumDistance = 2
-	c.FParseErrWhitelist.UnknownFlags = true // they belong to the command that was meant
+	c.Flags().SetInterspersed(false) // later flags belong to the command that was meant
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
@@ -22,7 +22,6 @@ func withSubcommands(c *cobra.Command) *cobra.Command {
 		}
 		return err
 	}
-	return c
 }
 
 // refuseEmpty refuses what an unset variable leaves on a command line, wherever the command would

@@ -15,6 +15,8 @@ import (
 func TestMisspelledSubcommands(t *testing.T) {
 	require.Contains(t, ctl(t, exitUsage, "dir", "verfy", "data"), "Did you mean verify?")
 	require.Contains(t, ctl(t, exitUsage, "cert", "renw", "tls", "--authority", "a"), "mean renew?")
+	ctl(t, exitUsage, "dir", "--yes", "recovr")
+	ctl(t, exitUsage, "completion", "bsh")
 	require.Contains(t, ctl(t, 0, "dir"), "Available Commands")
 }
 
