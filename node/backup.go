@@ -106,8 +106,8 @@ func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 // Peers, Learners, Store and Snapshots. Dir may hold other files, but no data of a member. To give
 // the new group another name than the old one, pass the backup through [snapshot.RenameExport].
 //
-// Stop all members of the old group first: they would mistake new members at the same addresses for
-// their own. To try a backup while the old group runs, give the new members other addresses.
+// The new group is another one: its members and those of the old one refuse each other. So Import
+// can't repair one member of a group; start that with an empty directory.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
 // [raft.ErrCorrupt] if it is damaged or incomplete. It wraps [errors.ErrUnsupported] if Snapshots

@@ -44,7 +44,8 @@ func Promote(id ...raft.PeerID) Change { return editIDs(message.EditPromote, id)
 // Demote makes voters learners.
 func Demote(id ...raft.PeerID) Change { return editIDs(message.EditDemote, id) }
 
-// SetAddr changes the address of a member.
+// SetAddr changes the address of a member. The change fails with [raft.ErrBadConfiguration] unless
+// a majority of the voters answers at the addresses that would then count.
 func SetAddr(id raft.PeerID, addr string) Change {
 	return edit(message.EditAddr, []raft.Peer{{ID: id, Addr: addr}}, nil)
 }

@@ -300,7 +300,7 @@ func (p *Progress) Rejected(prev raft.Index, probe uint32) bool {
 	return p.State == Replicate || (p.State == Probe && prev == p.Next-1)
 }
 
-// LostLog reports whether the follower answers from a directory that has forgotten something.
+// LostLog reports whether the follower answers from a directory that was rolled back.
 func (p *Progress) LostLog() bool { return p.Forgetful != 0 && p.Forgetful == p.Incarnation }
 
 // StartOver lets a follower with a lost log begin anew with that directory.

@@ -29,6 +29,10 @@ var drills = map[string]func(*drill){
 	"The quorum is lost":            lostQuorum,
 	"The disks are full":            fullDisks,
 	"The certificates have expired": expiredCertificates,
+
+	"A member belongs to another group":           importedMember,
+	"The first member has founded a second group": secondFounding,
+	"All addresses have changed":                  newAddresses,
 }
 
 func lostMachine(d *drill) {

@@ -42,9 +42,9 @@ func TestLongProduction(t *testing.T) {
 		}
 	}
 	d.steps = map[string]func(){
-		"start n2 and n3 in the same way": func() {
+		"start n2 and n3 in the same way, but with --bootstrap=false": func() {
 			require.Contains(t, started["n1"], g.peers[1:], "n1 has other peers")
-			g.secure = true
+			g.secure, g.flags = true, []string{"--bootstrap=false"}
 			g.start("n2", "n3")
 			g.put("n1", "color", "red")
 		},

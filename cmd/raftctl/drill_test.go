@@ -179,6 +179,7 @@ type processes struct {
 	*drill
 	secure  bool // with the certificates in tls/ID
 	peers   string
+	flags   []string // further ones of the members that start from now on
 	members map[string]*process
 }
 
@@ -283,6 +284,7 @@ func (g *processes) launch(id string) {
 	m := g.members[id]
 	args := []string{"member", "--id", id, "--peers", g.peers[1:], "--addr", m.raft, "--http", m.http,
 		"--dir", g.data(id)}
+	args = append(args, g.flags...)
 	if g.secure {
 		args = append(args, "--tls", filepath.Join(g.dir, "tls", id))
 	}

@@ -107,7 +107,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	before := &r.survivor.report.Configuration
 	if here := r.majorityOf(before); here != "" {
 		return failed(fmt.Errorf("there is no need to recover: %s are a majority, and have their data",
-			here), "start them: the group continues, and nothing is lost")
+			here), "start them: the group continues, and nothing is lost. If their addresses have "+
+			"changed, give all of them the new ones in Options.Peers")
 	}
 	if r.voters = voters; len(voters) == 0 {
 		for _, d := range r.Directories {
@@ -155,8 +156,21 @@ func (r *recovery) checkSameGroup() error {
 				"name only the directory that the member has used last")
 		}
 		ids[d.ID] = d.Dir
+		if at := slices.IndexFunc(r.Directories, d.ofOtherLife); at >= 0 {
+			return failed(fmt.Errorf("%s and %s are of two groups with one name: one was founded again, "+
+				"or imported from a backup", d.Dir, r.Directories[at].Dir),
+				"name only directories of the group whose data is right")
+		}
 	}
 	return nil
+}
+
+// ofOtherLife reports whether two logs have different histories, so that their lengths say nothing.
+func (d *directory) ofOtherLife(than *directory) bool {
+	a, b := &d.report.Configuration, &than.report.Configuration
+	differ := func(x, y uint64) bool { return x != 0 && y != 0 && x != y }
+	return d.Last.Term > 0 && than.Last.Term > 0 &&
+		(differ(a.Life, b.Life) || differ(uint64(a.Origin), uint64(b.Origin)))
 }
 
 // majorityOf returns the voters with their data, if they can elect a leader; otherwise "".

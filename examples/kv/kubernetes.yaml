@@ -36,6 +36,13 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: kv}}
 ---
+# Members with empty volumes wait for the group, and never found a second one. The ConfigMap
+# kv-first-start overrides that: create it for the first start, and delete it then (see README.md).
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: kv}
+data: {BOOTSTRAP: "false"}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: kv}
@@ -68,11 +75,15 @@ spec:
         - --addr=$(POD_NAME).kv-members:7000
         # The first members. This never changes, also when others join.
         - --peers=kv-0=kv-0.kv-members:7000,kv-1=kv-1.kv-members:7000,kv-2=kv-2.kv-members:7000
+        - --bootstrap=$(BOOTSTRAP)
         - --listen=:7000
         - --http=:8080
         - --dir=/data/kv
         - --drain=10s # until all nodes know that this member gets no more requests
         # - --tls=/tls # and the two other lines with "tls"
+        envFrom: # the last one wins
+        - configMapRef: {name: kv}
+        - configMapRef: {name: kv-first-start, optional: true}
         env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: KV_PASSWORD, valueFrom: {secretKeyRef: {name: kv, key: password, optional: true}}}

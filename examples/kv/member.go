@@ -19,14 +19,15 @@ import (
 
 const stopTime = 20 * time.Second // to finish requests, and to hand leadership over
 
-// member runs a member until ctx ends or the member fails. Its flags are the same at the first
-// start, at a restart, and for a member that joins later. At the end readiness goes first, then
+// member runs a member until ctx ends or the member fails. At the end readiness goes first, then
 // nobody sends new requests, and then leadership is handed over: so no request fails.
 func member(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("kv member", flag.ExitOnError)
 	id := flags.String("id", "", "`name` of this member, forever")
 	dir := flags.String("dir", "data", "`directory` for its log and snapshots")
-	list := flags.String("peers", "", "the group's first members, `id=host:port,...`, forever")
+	list := flags.String("peers", "", "the group's first members, `id=host:port,...`")
+	founds := flags.Bool("bootstrap", true, "found the group if --dir is empty; in production, "+
+		"set it to false after the first start")
 	addr := flags.String("addr", "", "`host:port` for other members (default as in --peers)")
 	listen := flags.String("listen", "", "`host:port` to listen on for them (default --addr)")
 	clients := flags.String("http", "127.0.0.1:8201", "`host:port` to listen on for clients")
@@ -54,9 +55,12 @@ func member(ctx context.Context, args []string) error {
 		return err
 	}
 	defer transport.Close()
-	store := &store{}
+	store, bootstrap := &store{}, node.BootstrapNever
+	if *founds {
+		bootstrap = node.BootstrapIfEmpty
+	}
 	n, err := node.Start(node.Options{
-		ID: raft.PeerID(*id), Cluster: "kv", Dir: *dir, Peers: peers,
+		ID: raft.PeerID(*id), Cluster: "kv", Dir: *dir, Peers: peers, Bootstrap: bootstrap,
 		StateMachine: store, Transport: transport, Logger: slog.Default(),
 	})
 	if err != nil {

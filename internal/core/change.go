@@ -271,7 +271,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 }
 
 // caughtUp reports whether a peer keeps pace with the log, and knows the configuration: then it
-// is of use as a voter at once. One that has forgotten something is about to get another
+// is of use as a voter at once. One that was rolled back is about to get another
 // incarnation.
 func (c *Core) caughtUp(p *replicator.Progress) bool {
 	return !p.LostLog() && p.State == replicator.Replicate &&

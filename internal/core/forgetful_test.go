@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Four voters need three. a and c are there, d is not, and b has forgotten something: it is about
+// Four voters need three. a and c are there, d is not, and b was rolled back: it is about
 // to get another number, which nobody could list if the change had begun.
 func TestForgetfulJoinerIsNotCounted(t *testing.T) {
 	c := newCluster(t, "a")

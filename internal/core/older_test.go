@@ -79,7 +79,7 @@ func forgetVote(earlier, forgetful *member) copied {
 	return older
 }
 
-// Once the leader knows that a member has forgotten something, that member does not count, even
+// Once the leader knows that a member was rolled back, that member does not count, even
 // before it has a new number.
 func TestAcknowledgementOfAnOlderCopyDoesNotCount(t *testing.T) {
 	a, b := forgottenVote(t)

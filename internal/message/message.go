@@ -121,7 +121,7 @@ type HeartbeatReply struct {
 	NoRoom   bool
 	// Leased: the follower has promised the lease that the heartbeat asked for.
 	Leased bool
-	// Lacks: the follower has forgotten something, because its log lacks what the heartbeat says that
+	// Lacks: the follower was rolled back, because its log lacks what the heartbeat says that
 	// it had acknowledged.
 	Lacks bool
 	// Clock tells the follower, and nobody else, when it sent this. See [Freshness].

@@ -67,7 +67,7 @@ func (m *member) remembersMoreOf(of *member, older *witness.Shadow) bool {
 		})
 }
 
-// reaches reports whether a message arrives, although a member has forgotten something.
+// reaches reports whether a message arrives, although a member was rolled back.
 func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	f := c.forgetful
 	if f == nil || to != f.m && msg.From != f.m.ID {
@@ -84,7 +84,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	return (to == f.leader || msg.From == f.leader.ID) && msg.Term == f.term
 }
 
-// endForgetting puts back the newest directory of a member that has forgotten something, and has no
+// endForgetting puts back the newest directory of a member that was rolled back, and has no
 // new incarnation yet.
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
