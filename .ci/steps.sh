@@ -109,7 +109,11 @@ step_cross() {
     done
 }
 
-step_seeds() { go test -count=1 ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v; }
+# Seeds count from 1, so that the same tree always gets the same answer.
+step_seeds() {
+    JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario' -timeout 0
+    go test -count=1 ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
+}
 
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 

@@ -24,7 +24,7 @@ func leased(members, spares int) *swarm.Swarm {
 // chance.
 func playOften(t *testing.T, w *swarm.Swarm, script func(c *Cluster)) {
 	t.Helper()
-	for seed := range uint64(40) {
+	for seed := range uint64(sample(40)) {
 		r := Run(Config{Seed: seed, Swarm: w, Script: func(c *Cluster) {
 			c.firing = true
 			script(c)
@@ -51,7 +51,7 @@ func (c *Cluster) holdsLeaseSoon(m *member) {
 // With leases the next leader has to wait until the promises to the last one end, by the slowest of
 // the clocks, and no longer.
 func TestScenarioFailoverWithLeases(t *testing.T) {
-	const seeds = 100
+	seeds := sample(100)
 	for _, members := range []int{3, 5} {
 		var quick, slow []time.Duration
 		for seed := range uint64(seeds) {

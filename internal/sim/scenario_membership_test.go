@@ -355,7 +355,7 @@ func failover(t *testing.T, w *swarm.Swarm, seed uint64, noticed bool) (took tim
 // A process that dies closes its connections. Then there is a new leader within milliseconds, not
 // only after an election timeout.
 func TestScenarioFailover(t *testing.T) {
-	const seeds = 100
+	seeds := sample(100)
 	for _, members := range []int{3, 5} {
 		var quick, slow []time.Duration
 		for seed := range uint64(seeds) {

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"flag"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -54,13 +56,26 @@ func playIn(t *testing.T, swarm *swarm.Swarm, script func(c *Cluster)) {
 	require.Positive(t, r.Writes)
 }
 
+// sample returns how many of its n seeds a scenario plays: all of them in the long run and against
+// a mutant, and otherwise a fifth.
+func sample(n int) int {
+	if os.Getenv("JRAFT_LONG") == "1" || os.Getenv(mutantGuard) != "" {
+		return n
+	}
+	return n / 5
+}
+
 func report(t *testing.T, f *record.Failure) {
 	t.Helper()
-	if f != nil {
-		t.Fatalf("INVARIANT: %s\n  seed of the scenario at %v: %s\n%s\n%s", f.Invariant, f.At, f.What,
-			f.Stack,
-			strings.Join(f.Trace, "\n"))
+	if f == nil {
+		return
 	}
+	t.Errorf("INVARIANT: %s\n  seed of the scenario at %v: %s\n%s\n%s", f.Invariant, f.At, f.What,
+		f.Stack, strings.Join(f.Trace, "\n"))
+	if *stopFlag { // unlike -failfast itself, this goes on after failures of other kinds
+		require.NoError(t, flag.Set("test.failfast", "true"))
+	}
+	t.FailNow()
 }
 
 // elect runs until one of the given members leads. If none is given, any member will do.

@@ -36,8 +36,8 @@ var (
 		"time to shrink the faults of all failing seeds together; 0: don't")
 )
 
-// defaultSeeds takes some 20 s of processor time.
-const defaultSeeds = 140
+// defaultSeeds keeps go test quick; .ci/run plays more.
+const defaultSeeds = 80
 
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
