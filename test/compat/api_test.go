@@ -19,9 +19,11 @@ func TestLongAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
 		old := r.source(t)
 		for _, dir := range modules(t, old) {
-			for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
-				t.Errorf("%s: %s", path.Join(module, dir), change)
-			}
+			t.Run(path.Join("jraft", dir), func(t *testing.T) {
+				for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
+					t.Error(change)
+				}
+			})
 		}
 	})
 }
