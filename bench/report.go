@@ -120,7 +120,7 @@ func compare(o options, all []measurement, c circumstances) section {
 			return fmt.Sprintf("%.2f, %.1f", p.median(one, system, p50)/1000,
 				p.median(one, system, p99)/1000)
 		}) +
-		p.table("Processor time of all members for a write, in us, and how much of the machine's "+
+		p.table("CPU time of all members per write, in us, and how much of the machine's "+
 			"they used", func(one cell, system string) string {
 			return fmt.Sprintf("%.0f, %.0f %%", p.median(one, system, cpu), 100*p.busy(one, system))
 		}) +

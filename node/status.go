@@ -62,7 +62,7 @@ type Status struct {
 	InstallingBytes int64             // how much of it has been received
 
 	// PendingBytes counts the commands that were accepted on this member and have no result yet: their
-	// data, and 25 bytes for each. [Options].MaxPendingBytes limits it.
+	// data, and 33 bytes for each. [Options].MaxPendingBytes limits it.
 	PendingBytes int64
 	// LeaseLeft is for how long no other member can lead, as far as this leader knows. 0: it has no
 	// lease, or does not ask for one; see [Options].LeaseReads.
