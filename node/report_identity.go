@@ -39,8 +39,8 @@ func (l *loop) reportIdentity(c *core.Status) {
 
 const whySuperseded = "this member has founded a group alone, and has stopped serving because " +
 	"another group of that name counts it as a member. What it has acknowledged is only in its own " +
-	"directory. If it had lost its volume: stop it, move the directory away, and start it empty with " +
-	"BootstrapNever. To keep its data instead, stop the other group for good, and see ResetPeers"
+	"directory. If it had lost its volume: stop it, move the directory away, and start it empty " +
+	"with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
-const whyDoubting = "it refuses a peer that none of the voters it knows vouches for. If they were " +
-	"all replaced while it was away, restart it with today's voters in Options.Peers"
+const whyDoubting = "it refuses a peer that none of the voters it knows vouches for. If they " +
+	"were all replaced while it was away, restart it with today's voters in Options.Peers"

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
-// mistakes is the last phase of a seed: another group, whose operator makes mistakes. Its time begins
-// anew, so that it does the same with and without the phases before it.
+// mistakes is the last phase of a seed: another group, whose operator makes mistakes. Its time
+// begins anew, so that it does the same with and without the phases before it.
 func (c *Cluster) mistakes() {
 	before := c.now
 	c.queue, c.now = eventQueue{}, 0

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes runs, from -from on")
+var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes runs")
 
 // TestScenarioMistakes runs only the last phase of seeds, and sees that every mistake is made and
 // every outcome occurs.

@@ -129,10 +129,11 @@ func (w *world) recover(before *raft.Configuration) bool {
 	return true
 }
 
-// unexplained reports whether a member has commands, and no word on why they are not served.
+// unexplained reports whether a voter has its data, and no word on why nobody leads.
 func (m *machine) unexplained() bool {
 	s := m.core.Status()
-	return s.Configuration.Founded() && len(s.MismatchedPeers)+len(s.NoVote) == 0
+	return s.Configuration.Founded() && s.Role != core.Learner &&
+		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
 
 // rebuildOthers empties the members of a life that report another one, and takes away the machines

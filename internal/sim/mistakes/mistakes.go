@@ -25,7 +25,7 @@ var mistakes = []mistake{
 	{"changes all addresses", (*world).renumber},
 }
 
-// importSome cuts the power, makes one member or several from a backup, and starts all in any order.
+// importSome cuts the power, makes some members from a backup, and starts all in any order.
 func (w *world) importSome(conf *raft.Configuration) {
 	if w.draw.Chance(0.7) { // else an older one, which may have been imported before
 		w.backup = w.awaitLeader(0).cut()
