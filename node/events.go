@@ -195,6 +195,7 @@ func (n *Node) setStatus(s *Status) {
 	v.mu.Lock() // so that a new reader sees each change once: in its first event, or in a later one
 	defer v.mu.Unlock()
 	before := n.status.Load()
+	s.fillDeprecatedPeers()
 	n.status.Store(s)
 	n.leader.set(s.Leader)
 	newMembers := s.Configuration.Index <= s.Commit && !s.Configuration.Joint() &&

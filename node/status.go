@@ -114,6 +114,21 @@ type Status struct {
 	// Fault is why the member failed. It is nil while the member runs, and after Stop.
 	Fault error
 
+	// Deprecated: Use DroppedMessages.
+	Dropped uint64
+	// Deprecated: Use TakingSnapshot.
+	Saving bool
+	// Deprecated: Use Installing.
+	Pulling raft.SnapshotMeta
+	// Deprecated: Use InstallingBytes.
+	PullingBytes int64
+	// Deprecated: Use TransferTarget.
+	Transferring raft.PeerID
+	// Deprecated: Use MismatchedPeers.
+	Strangers []raft.PeerID
+	// Deprecated: Use PendingChange.
+	Changing *PendingChange
+
 	doubting   bool // see whyDoubting
 	superseded bool // see whySuperseded
 	leaderless *leaderless
@@ -157,6 +172,13 @@ type PeerStatus struct {
 	Unreachable error
 	DiskFull    bool // its disk has no room for new commands
 	NoVote      bool // its vote does not count at present, see [Status].NoVote
+
+	// Deprecated: Use Installing.
+	Snapshot raft.SnapshotMeta
+	// Deprecated: Use InstallingBytes.
+	SnapshotBytes int64
+	// Deprecated: Use NoVote.
+	LostLog bool
 }
 
 // String returns the status in one line: role, term, leader and indexes, and then whatever is out
@@ -246,5 +268,6 @@ func (n *Node) Status() Status {
 	if d, ok := n.opts.Transport.(transport.Diagnoser); ok {
 		s.CertificateExpires = d.CertificateExpires()
 	}
+	s.fillDeprecated()
 	return s
 }

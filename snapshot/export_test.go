@@ -13,15 +13,12 @@ import (
 var (
 	DecodeManifest = decodeManifest
 	ContentName    = contentName
-	ValidName      = validName
 )
 
 const (
 	ReplyHead     = replyHead
 	ManifestName  = manifestName
 	MaxBadReplies = maxBadReplies
-	ChunkBytes    = chunkBytes
-	MaxNameBytes  = maxNameBytes
 	SessionsName  = sessionsName
 )
 

@@ -118,7 +118,7 @@ func (r *Registry) Serve(ctx context.Context, req *Request,
 	if err != nil {
 		return err
 	}
-	server, ok := reg.handler.(Server)
+	server, ok := serverOf(reg.handler)
 	if !ok {
 		return fmt.Errorf("transport: group %s, member %s: %w", req.Group, req.To, ErrNoServer)
 	}

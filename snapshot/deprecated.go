@@ -1,0 +1,67 @@
+package snapshot
+
+import "github.com/jraft-go/jraft/raft"
+
+// ChunkBytes is the size of the chunks in which [Files] verifies and installs a file.
+//
+// Deprecated: A store chooses its own chunks, within [MaxReplyBytes].
+const ChunkBytes = chunkBytes
+
+// MaxNameBytes is the limit for the name of a file in a snapshot.
+//
+// Deprecated: [Writer].AddFile checks names.
+const MaxNameBytes = maxNameBytes
+
+// ValidName returns an error if a file in a snapshot must not have that name.
+//
+// Deprecated: [Writer].AddFile checks names.
+func ValidName(name string) error { return validName(name) }
+
+// Reception is a snapshot being installed from another member.
+//
+// Deprecated: Use [Installation].
+type Reception interface {
+	// Next is [Installation].NextRequest.
+	Next() (request []byte, ok bool)
+	// Got is [Installation].HandleReply.
+	Got(request, reply []byte) error
+	// Lost is [Installation].Retry.
+	Lost(request []byte)
+	// Err returns why the reception has failed, or nil.
+	Err() error
+	// Bytes returns how much of the content is here.
+	Bytes() int64
+	// Total returns the size of the content.
+	Total() int64
+	// Done reports whether all content is here.
+	Done() bool
+	// Commit publishes the snapshot once it is Done.
+	Commit() (raft.SnapshotMeta, error)
+	// Close ends the reception, and keeps what has arrived for the next one.
+	Close() error
+	// Abandon ends the reception, and discards what has arrived.
+	Abandon() error
+}
+
+// Receive begins to install a snapshot of another member, or continues with it.
+//
+// Deprecated: Use [Files.Install].
+func (f *Files) Receive(meta raft.SnapshotMeta) (Reception, error) {
+	in, err := f.Install(meta)
+	if err != nil {
+		return nil, err
+	}
+	return reception{in.(*installation)}, nil
+}
+
+type reception struct{ *installation }
+
+func (r reception) Next() ([]byte, bool)            { return r.NextRequest() }
+func (r reception) Got(request, reply []byte) error { return r.HandleReply(request, reply) }
+func (r reception) Lost(request []byte)             { r.Retry(request) }
+func (r reception) Total() int64                    { return r.meta.Bytes }
+
+func (r reception) Abandon() error {
+	r.diskFailed = true // makes Close remove the chunks
+	return r.Close()
+}
