@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
@@ -28,11 +29,11 @@ func TestGroupUnderWindowsRules(t *testing.T) {
 				require.NoError(t, log.Close())
 			}
 		})
-		opened, disks := map[string]node.Options{}, []*vfs.Mem{}
+		opened, disks := map[raft.PeerID]node.Options{}, map[raft.PeerID]*vfs.Mem{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			snapshotsOnRequest(o)
 			o.Logger = logger
-			if before, ok := opened[string(o.ID)]; ok {
+			if before, ok := opened[o.ID]; ok {
 				o.Store, o.Snapshots = before.Store, before.Snapshots
 				return
 			}
@@ -45,7 +46,7 @@ func TestGroupUnderWindowsRules(t *testing.T) {
 			o.Snapshots, err = snapshot.Open(disk, "snapshot", snapshot.Options{Cluster: o.Cluster,
 				Group: "default", Peer: o.ID, Keep: 1, Logger: logger})
 			require.NoError(t, err)
-			opened[string(o.ID)], logs, disks = *o, append(logs, log), append(disks, disk)
+			opened[o.ID], disks[o.ID], logs = *o, disk, append(logs, log)
 		})
 		lead, away := c.leader(), c.follower().Status().ID
 		c.stop(away)
@@ -65,6 +66,7 @@ func TestGroupUnderWindowsRules(t *testing.T) {
 			c.snapshot(n)
 		}
 		time.Sleep(time.Second)
+		delete(disks, away) // its short log may still begin in the first segment
 		for _, disk := range disks {
 			names, err := disk.List("log")
 			require.NoError(t, err)

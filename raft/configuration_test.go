@@ -159,7 +159,7 @@ func drawConfiguration(t *rapid.T) raft.Configuration {
 		pick := rapid.SliceOfNDistinct(rapid.SampledFrom([]byte(ids)), least, len(ids), rapid.ID[byte])
 		for _, id := range pick.Draw(t, label) {
 			p := member(string(id))
-			p.Priority = rapid.IntRange(0, 1<<40).Draw(t, "priority")
+			p.Priority = rapid.IntMin(0).Draw(t, "priority")
 			out = append(out, p)
 		}
 		return out
