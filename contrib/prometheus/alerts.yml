@@ -1,10 +1,18 @@
 # Rules for Prometheus. The limits suit a group with the default options: adapt them to yours.
 # Alert on "up == 0" as well: a process that does not run has no metrics.
+# The labels cluster, namespace, job, raft_cluster and group tell groups apart. If yours differ only
+# in another label, add it to each "by": otherwise a healthy group hides a broken one.
 groups:
   - name: jraft
     rules:
+      # Members that follow a leader are left out: during an upgrade, only some have raft_cluster.
       - alert: RaftNoLeader
-        expr: sum by (job, group) (jraft_leader) == 0
+        expr: |
+          sum by (cluster, namespace, job, raft_cluster, group) (jraft_leader) == 0
+          unless
+          max by (cluster, namespace, job, raft_cluster, group) (
+            jraft_no_leader_seconds == 0 unless ignoring (problem) jraft_problem{problem="failed"} == 1
+          )
         for: 30s
         labels:
           severity: critical
@@ -13,26 +21,54 @@ groups:
           description: Start members until a majority of the voters runs.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+      - alert: RaftCannotCommit
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_can_commit) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} has a leader, but commits no commands.
+          description: Run "raftctl members". It names the disks or connections that are in the way.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      # The second part is for leaders of a release without jraft_finding.
       - alert: RaftMemberDown
         expr: |
-          max by (job, group, follower) (jraft_follower_silence_seconds) > 10
+          max by (cluster, namespace, job, raft_cluster, group, follower) (label_replace(
+            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state"},
+            "follower", "$1", "member", "(.*)"
+          ))
           or
-          max by (job, group, follower) (jraft_follower_lag_entries) > 100000
+          max by (cluster, namespace, job, raft_cluster, group, follower) (
+            (jraft_follower_silence_seconds > 10 or jraft_follower_lag_entries > 100000)
+            unless ignoring (follower) jraft_healthy
+          )
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: Member {{ $labels.follower }} of {{ $labels.group }} is down or far behind.
-          description: Start it, or replace it. One more failure may stop the group.
+          summary: Member {{ $labels.follower }} of {{ $labels.group }} is down, stalled or behind.
+          description: Run "raftctl members" for the cause. One more failure may stop the group.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+      - alert: RaftClock
+        expr: max by (cluster, namespace, job, raft_cluster, group, member, kind) (jraft_finding{kind=~"clock|time-ahead"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A clock in group {{ $labels.group }} is wrong, or was ahead.
+          description: Run "raftctl members" to see which and by how much. Synchronize the clocks.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      # The room is half of the free space: this fires with less than 512 MiB free.
       - alert: RaftDisk
         expr: |
-          histogram_quantile(0.99, sum by (job, group, peer, le) (
+          histogram_quantile(0.99, sum by (cluster, namespace, job, raft_cluster, group, peer, le) (
             rate(jraft_sync_duration_seconds_bucket[5m])
           )) > 0.25
           or
-          min by (job, group, peer) (jraft_log_room_bytes) < 1073741824
+          min by (cluster, namespace, job, raft_cluster, group, peer) (jraft_log_room_bytes) < 268435456
         for: 5m
         labels:
           severity: warning
@@ -53,7 +89,7 @@ groups:
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
       - alert: RaftCertificate
-        expr: max by (job, group, peer) (jraft_problem{problem="certificate"}) == 1
+        expr: max by (cluster, namespace, job, raft_cluster, group, peer) (jraft_problem{problem="certificate"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -64,11 +100,11 @@ groups:
 
       - alert: RaftCommandsFail
         expr: |
-          sum by (job, group) (
+          sum by (cluster, namespace, job, raft_cluster, group) (
             rate(jraft_failed_commands_total{cause=~"busy|disk-full|no-leader|timeout"}[5m])
-          ) > 0.01 * sum by (job, group) (rate(jraft_commit_duration_seconds_count[5m]))
+          ) > 0.01 * sum by (cluster, namespace, job, raft_cluster, group) (rate(jraft_commit_duration_seconds_count[5m]))
           or
-          histogram_quantile(0.99, sum by (job, group, le) (
+          histogram_quantile(0.99, sum by (cluster, namespace, job, raft_cluster, group, le) (
             rate(jraft_commit_duration_seconds_bucket[5m])
           )) > 1
         for: 5m

@@ -4,6 +4,8 @@
 package prometheus
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/jraft-go/jraft/node"
@@ -16,13 +18,14 @@ type Collector struct {
 	descs map[string]*prometheus.Desc
 }
 
-// NewCollector returns the collector of a member. All its metrics have the labels group and peer,
-// so the members of several groups can be in one registry. When a member is started again in the
-// same process, unregister the collector of the old one first.
+// NewCollector returns the collector of a member. All its metrics have the labels raft_cluster,
+// group and peer, so the members of several groups can be in one registry. When a member is started
+// again in the same process, unregister the collector of the old one first.
 func NewCollector(n *node.Node) *Collector {
 	c := &Collector{node: n, descs: map[string]*prometheus.Desc{}}
 	s := n.Status()
-	own := prometheus.Labels{"group": string(s.Group), "peer": string(s.ID)}
+	// Not "cluster": many installations give that label to every target.
+	own := prometheus.Labels{"raft_cluster": s.Cluster, "group": string(s.Group), "peer": string(s.ID)}
 	describe := func(name, help string, labels ...string) {
 		c.descs[name] = prometheus.NewDesc(name, help, labels, own)
 	}
@@ -39,6 +42,10 @@ func NewCollector(n *node.Node) *Collector {
 		"follower")
 	describe(followerSilence, "Time since the last answer of a follower. Only the leader knows.",
 		"follower")
+	describe(healthy, "Whether the member's verdict is good (1) or not (0). A leader judges its group.")
+	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
+	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
+	describe(finding, "1 for each problem and warning in the member's verdict.", "member", "kind")
 	return c
 }
 
@@ -49,6 +56,10 @@ const (
 	failedCommands  = "jraft_failed_commands_total"
 	followerLag     = "jraft_follower_lag_entries"
 	followerSilence = "jraft_follower_silence_seconds"
+	healthy         = "jraft_healthy"
+	canCommit       = "jraft_can_commit"
+	spareVoters     = "jraft_spare_voters"
+	finding         = "jraft_finding"
 )
 
 // values are the metrics that are one number.
@@ -162,6 +173,26 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		p := &s.Peers[i]
 		send(followerLag, prometheus.GaugeValue, float64(s.Last-min(p.Match, s.Last)), string(p.ID))
 		send(followerSilence, prometheus.GaugeValue, p.LastHeard.Seconds(), string(p.ID))
+	}
+	c.collectHealth(out)
+}
+
+func (c *Collector) collectHealth(out chan<- prometheus.Metric) {
+	h := c.node.Health()
+	send := func(name string, value float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.GaugeValue, value, labels...)
+	}
+	send(healthy, number(h.OK()))
+	if h.Leads {
+		send(canCommit, number(h.CanCommit))
+		send(spareVoters, float64(h.Spare))
+	}
+	series := map[[2]string]bool{} // findings may differ in their texts alone
+	for _, f := range slices.Concat(h.Problems, h.Warnings) {
+		series[[2]string{string(f.Member), f.Kind}] = true
+	}
+	for labels := range series {
+		send(finding, 1, labels[:]...)
 	}
 }
 

@@ -107,7 +107,7 @@ func (h *history) firing(t *testing.T, rules []rulefmt.Rule) (names []string) {
 
 func TestAlerts(t *testing.T) {
 	all := rules(t)
-	seen := map[string]bool{}
+	seen := map[string]bool{"RaftClock": true} // see TestAlertsOnSamples
 	for _, test := range []struct {
 		name   string
 		fault  func(*rafttest.Group)
@@ -126,6 +126,8 @@ func TestAlerts(t *testing.T) {
 			}
 			g.SlowDisk(length, slow)
 		}, defaults, []string{"RaftMemberDown"}},
+		{"all disks hang", func(g *rafttest.Group) { g.SlowDisk(length) }, defaults,
+			[]string{"RaftCannotCommit", "RaftMemberDown"}},
 		{"slow disks", func(g *rafttest.Group) { g.SlowDisk(300 * time.Millisecond) }, defaults,
 			[]string{"RaftDisk"}},
 		{"no snapshots", healthy,
@@ -151,8 +153,8 @@ func TestAlerts(t *testing.T) {
 // TestNames checks that the alerts and the dashboard use only metrics that a group has, and that
 // the alerts link to chapters that exist.
 func TestNames(t *testing.T) {
-	h := observe(t, healthy, defaults)
-	known := h.names()
+	h := observe(t, func(g *rafttest.Group) { g.Crash("n2") }, defaults)
+	known := append(h.names(), "jraft_log_room_bytes") // the disks of rafttest have no size
 	check := func(where, expression string) {
 		parsed, err := language.ParseExpr(expression)
 		require.NoError(t, err, where)
