@@ -49,7 +49,7 @@ function understand(body) {
     const own = reports.find(r => r.id === id);
     const process = processes.get(id);
     const old = before?.members.find(o => o.id === id);
-    const findings = about(id, own?.health, health);
+    const findings = about(id, best.health, own?.health);
     let state = !own && findings.has("silent") ? "no answer" : "";
     if (process && process.state !== "running") state = process.state;
     else if (process && !own) state = /^(killed|starts)$/.test(old?.state) ? "starts" : "no answer";

@@ -212,7 +212,7 @@ func (v *view) conclusion() (lines []string) {
 func spareText(spare uint) string {
 	switch spare {
 	case 0:
-		return "has no voter to spare: it may stop if one does"
+		return "has no voter to spare: stopping one may stop the group"
 	case 1:
 		return "has 1 voter to spare"
 	}

@@ -61,7 +61,7 @@ func (j *judge) judgeSelf() {
 func (j *judge) judgeConnections() {
 	for _, p := range j.Status.Configuration.Members() {
 		if err := j.Unreachable[p.ID]; err != nil {
-			j.problem(p.ID, Unreachable, "%s can't reach it: %v", j.ID, err)
+			j.problem(p.ID, Unreachable, "member %s can't reach it: %v", j.ID, err)
 		}
 	}
 }
