@@ -6,10 +6,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
 
@@ -78,5 +81,14 @@ func TestForeignHostsAreRefused(t *testing.T) {
 			require.Equal(t, code, send(t, n, "GET"+at+"/status", nil, hosts).Code, host)
 			require.Equal(t, 200, send(t, n, "GET"+at+"/healthz", nil, hosts).Code, host)
 		}
+	})
+}
+
+func TestProgressOfAnAdditionIsReported(t *testing.T) {
+	withGroup(t, func(t *testing.T, g *rafttest.Group) {
+		n := g.Node(g.Leader())
+		go n.ChangePeers(t.Context(), node.Add(raft.Peer{ID: "n4", Addr: "silent:1"}))
+		time.Sleep(time.Second)
+		require.Equal(t, map[string]any{"n4": 0.0}, send(t, n, "GET /status", nil).body["caught_up_to"])
 	})
 }

@@ -71,7 +71,7 @@ func (t *tool) writeBackup(name string, write func(io.Writer) error) error {
 		}
 		return t.wrote(name, name, n)
 	}
-	if isConsole(t.out) {
+	if isTerminal(t.out) {
 		return failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
 	}
 	var written meter
@@ -85,17 +85,6 @@ func (t *tool) writeBackup(name string, write func(io.Writer) error) error {
 func (t *tool) wrote(file, subject string, bytes int64) error {
 	return t.print(map[string]any{"file": file, "bytes": bytes},
 		fmt.Sprintf("done. %s has %d bytes", subject, bytes))
-}
-
-// isConsole is isTerminal, except for the null device, which is a character device as well.
-func isConsole(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok || !isTerminal(f) {
-		return false
-	}
-	info, _ := f.Stat()
-	null, _ := os.Stat(os.DevNull)
-	return !os.SameFile(info, null)
 }
 
 // backupInput is a backup that is being read.
@@ -113,7 +102,7 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 		if f, err = os.Open(name); err != nil {
 			return nil, err
 		}
-	} else if isConsole(f) {
+	} else if isTerminal(f) {
 		return nil, failed(errors.New("the standard input is a terminal"), "redirect it, or name a file")
 	}
 	b := &backupInput{name: name}

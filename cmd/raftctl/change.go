@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
@@ -128,13 +127,9 @@ func (t *tool) changeProgress(ctx context.Context) string {
 		return "waiting for the change to be committed"
 	}
 	s := v.best()
-	var joiners struct {
-		UpTo map[string]uint64 `json:"caught_up_to"`
-	}
-	_ = json.Unmarshal(s.raw, &joiners) // older members don't say it
 	var list []string
 	for _, id := range s.CatchingUp {
-		if at, known := joiners.UpTo[id]; known {
+		if at, known := s.CaughtUpTo[id]; known {
 			id += fmt.Sprintf(" (entry %d of %d)", at, s.Log.Last)
 		}
 		list = append(list, id)

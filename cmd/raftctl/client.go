@@ -124,19 +124,9 @@ func (c *client) newRequest(
 	return q, nil
 }
 
-// get reads the status of one member as JSON.
-func (c *client) get(ctx context.Context, addr, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTime)
-	defer cancel()
-	s, err := c.status(ctx, addr, path)
-	if err != nil {
-		return nil, err
-	}
-	return s.raw, nil
-}
-
-func (c *client) status(ctx context.Context, addr, path string) (*status, error) {
-	q, err := c.newRequest(ctx, http.MethodGet, addr, path, nil)
+// status asks one member for its status.
+func (c *client) status(ctx context.Context, addr string) (*status, error) {
+	q, err := c.newRequest(ctx, http.MethodGet, addr, "/status", nil)
 	if err != nil {
 		return nil, err
 	}

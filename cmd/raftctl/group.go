@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -36,6 +34,8 @@ type status struct {
 	CatchingUp []string `json:"catching_up"`
 	TransferTo string   `json:"transfer_to"`
 	Health     *health  `json:"health"` // nil: the member runs a release that gives no verdict
+
+	CaughtUpTo map[string]uint64 `json:"caught_up_to"`
 
 	raw json.RawMessage
 }
@@ -83,12 +83,9 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	var asked sync.WaitGroup
 	for i, addr := range c.addrs {
 		asked.Go(func() {
-			raw, err := c.get(ctx, addr, "/status")
-			if err == nil {
-				answers[i] = &status{raw: raw}
-				err = json.Unmarshal(raw, answers[i])
-			}
-			errs[i] = err
+			ctx, cancel := context.WithTimeout(ctx, readTime)
+			defer cancel()
+			answers[i], errs[i] = c.status(ctx, addr)
 		})
 	}
 	asked.Wait()
@@ -265,8 +262,8 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 			text = v.String()
 		}
 		text = v.At.Format(time.TimeOnly) + "  " + text + "\n"
-		if isTerminal(t.out) {
-			text = home + text
+		if isTerminal(t.out) && !t.json {
+			fmt.Fprint(t.out, home)
 		}
 		if err := t.print(v, text); err != nil {
 			return err
@@ -277,13 +274,4 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 		case <-tick.C:
 		}
 	}
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

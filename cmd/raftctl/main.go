@@ -61,7 +61,7 @@ type tool struct {
 
 // run returns the exit code.
 func run(ctx context.Context, args []string, out, messages io.Writer) int {
-	t := &tool{out: out, messages: messages, interactive: isConsole(messages)}
+	t := &tool{out: out, messages: messages, interactive: isTerminal(messages)}
 	root := &cobra.Command{
 		Use: "raftctl", Short: "Operate the members of a Raft group", Long: help,
 		SilenceUsage: true, SilenceErrors: true, Version: version(), PersistentPreRunE: refuseEmpty,
@@ -164,10 +164,6 @@ func (t *tool) print(v any, text string) error {
 			return err
 		}
 		text = strings.TrimSuffix(b.String(), "\n")
-	}
-	text, clears := strings.CutPrefix(text, home)
-	if clears {
-		fmt.Fprint(t.out, home)
 	}
 	_, err := fmt.Fprintln(t.out, printable(text))
 	return err

@@ -127,7 +127,7 @@ func (c *client) probe(ctx context.Context, addr string, left int) (*status, err
 	ctx, cancel := context.WithTimeoutCause(ctx, wait,
 		fmt.Errorf("no answer within %v", wait.Round(time.Millisecond)))
 	defer cancel()
-	s, err := c.status(ctx, addr, "/status")
+	s, err := c.status(ctx, addr)
 	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
 		return nil, err
 	}
