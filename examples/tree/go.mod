@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20261225021204-0abb69b5e298
+	github.com/jraft-go/jraft v0.0.0-20261225023054-7f061e5c551c
 	github.com/tidwall/btree v1.8.2
 )
 
