@@ -12,7 +12,7 @@ import (
 )
 
 // TestLongUpgrade takes a group of real processes from a release to this checkout, under load and
-// one member at a time. Half way it goes back, and begins again.
+// one member at a time. It rolls back twice: half way, and after the upgrade is complete.
 func TestLongUpgrade(t *testing.T) {
 	long(t)
 	eachRelease(t, func(t *testing.T, r release) {
@@ -82,6 +82,11 @@ func (u *upgrade) run() {
 		m.start(u.new)
 	}
 	u.verify()
+
+	for _, m := range voters {
+		u.restart(m, u.old)
+		u.lead(m)
+	}
 	endLoad()
 }
 
