@@ -16,7 +16,8 @@ import (
 // again, starts all members and calls [Group.SameState].
 //
 // The same seed gives the same run; 0 draws another one each time. A failure prints how to repeat
-// it. In a parallel test, and with the race detector, a run can't be repeated exactly.
+// it. On a busy machine that may take several attempts, because Go preempts goroutines. In a
+// parallel test, and with the race detector, a run can't be repeated exactly.
 func (g *Group) Chaos(seed uint64, d time.Duration) {
 	g.t.Helper()
 	if d == 0 {
