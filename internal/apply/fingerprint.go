@@ -8,8 +8,8 @@ import (
 )
 
 // fingerprint describes a result and all that it refers to, unexported fields included. It tells
-// whether the result is safe to encode, whether its encoding is faithful, and whether it has changed
-// since. It means nothing outside of this process.
+// whether the result is safe to encode, whether its encoding is faithful, and whether it has
+// changed since. It means nothing outside of this process.
 type fingerprint struct {
 	sum   uint64 // equal for equal values of the same type
 	bytes int    // roughly how much memory the value holds

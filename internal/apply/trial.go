@@ -12,8 +12,8 @@ import (
 // It takes place at two entries without a command in between: the first chunk of an empty restore,
 // and the chunk that aborts it. On every other member, and after a restart, these change nothing.
 // The member that has the backup restores it at the first, and its own state at the second. So the
-// indexes that the state machine sees keep rising, and a [fsm.Durable] one that has the index of the
-// first is known to hold no valid state.
+// indexes that the state machine sees keep rising, and a [fsm.Durable] one that has the index of
+// the first is known to hold no valid state.
 //
 // A Trial is valid during a call of [Applier].Try.
 type Trial struct {
@@ -65,8 +65,8 @@ func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 }
 
 // Run restores the backup, and then a durable snapshot that the trial can return to. It does the
-// latter in any case, because a Restore that fails may have replaced a part of the state. Nobody may
-// read the state in the meantime. Nil means that the state did not come back, which fails the
+// latter in any case, because a Restore that fails may have replaced a part of the state. Nobody
+// may read the state in the meantime. Nil means that the state did not come back, which fails the
 // member.
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a

@@ -82,7 +82,11 @@ func (s *Snapshotter) try(ctx context.Context, t apply.Trial, b apply.Snapshot) 
 	s.log.Info("raft: trying a backup; reads on this member wait")
 	over := make(chan struct{})
 	s.trials.barrier.Store(&over)
-	time.Sleep(s.o.ReadGrace)
+	select {
+	case <-time.After(s.o.ReadGrace):
+	case <-s.life.Done():
+		return nil
+	}
 	s.trials.begun.Add(1)
 	v := t.Run(b, own)
 	if v != nil { // otherwise the member fails, and the readers with it
