@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"regexp"
@@ -25,6 +26,9 @@ func TestManifest(t *testing.T) {
 	require.NoError(t, err)
 	for document := range strings.SplitSeq(string(text), "\n---\n") {
 		require.YAMLEq(t, document, document)
+	}
+	for _, v := range regexp.MustCompile(`(?m)^data: \{(\w+): "(.*)"\}`).FindAllSubmatch(text, -1) {
+		text = bytes.ReplaceAll(text, []byte("$("+string(v[1])+")"), v[2]) // as Kubernetes does
 	}
 	args := []string{"member"}
 	for _, flag := range regexp.MustCompile(`(?m)^ *(?:# )?- (--\S+)`).FindAllSubmatch(text, -1) {
