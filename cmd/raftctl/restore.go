@@ -71,7 +71,9 @@ func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 			return err
 		}
 	}
-	type answer struct{ Restored bool }
+	type answer struct {
+		Restored bool `json:"restored"`
+	}
 	stop := t.showProgress(ctx, u.progress)
 	_, raw, err := call(ctx, &t.client, request{path: "/restore", upload: u},
 		func(a answer) bool { return a.Restored })
