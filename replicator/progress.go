@@ -360,9 +360,9 @@ func (p *Progress) AnnounceCommit(commit raft.Index) (i raft.Index, ok bool) {
 	return i, true
 }
 
-// AnnounceOverdue is like [Progress.AnnounceCommit] for a follower that should know the commit index
-// overdue by now, whether or not it has acknowledged the entries. The message may overtake them, so
-// it does not replace the one that follows the acknowledgement.
+// AnnounceOverdue is like [Progress.AnnounceCommit] for a follower that should know by now that the
+// log is committed up to overdue, whether or not it has acknowledged that. The message may overtake
+// the entries, so it does not replace the one that follows the acknowledgement.
 func (p *Progress) AnnounceOverdue(overdue, commit raft.Index) (i raft.Index, ok bool) {
 	if p.State != Replicate || min(overdue, p.Next-1) <= max(p.announcedCommit, p.announcedEarly) {
 		return 0, false

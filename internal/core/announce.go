@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -40,13 +41,15 @@ func (c *Core) announceCommit() {
 		if overdue < commit {
 			c.planAnnouncement()
 		}
+		forIdle = max(forIdle, overdue)
 	}
 	if c.now-l.committedAt >= announceAfter {
 		forIdle = commit
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		if !ok && !c.o.Foreign { // other libraries believe a commit index beyond their log
+		// In revision 0, as in other libraries, the index is never beyond what was acknowledged.
+		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
 		if ok {
