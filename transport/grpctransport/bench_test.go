@@ -2,12 +2,12 @@ package grpctransport
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -46,10 +46,14 @@ func (c *counter) Receive(msgs []raft.Message) {
 	}
 }
 
-func cpu(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+// cpu returns the CPU time of this process, or skips where that is not measured.
+func cpu(t testing.TB) time.Duration {
+	used, err := cpuTime()
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Skip("processes are measured and limited only on Linux and macOS")
+	}
+	require.NoError(t, err)
+	return used
 }
 
 // pingPong reports the median time of trip.

@@ -44,6 +44,7 @@ const (
 // startVictim starts one whose heartbeats go to a. own is its certificate; the zero value is none.
 func startVictim(t testing.TB, a *Transport, own configs, files int) *victim {
 	t.Helper()
+	cpu(t) // skips on other systems
 	v := &victim{cmd: exec.Command(os.Args[0])}
 	v.cmd.Env = append(os.Environ(), victimPeer+"="+a.Addr())
 	if own.server != nil {
@@ -94,8 +95,7 @@ func (v *victim) usage(t testing.TB) (u usage) {
 // runVictim is the other process's side.
 func runVictim() error {
 	if files, err := strconv.ParseUint(os.Getenv(victimFiles), 10, 64); err == nil {
-		limit := syscall.Rlimit{Cur: files, Max: files}
-		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		if err := limitOpenFiles(files); err != nil {
 			return err
 		}
 	}
@@ -130,14 +130,14 @@ func runVictim() error {
 		case "addr":
 			fmt.Println(b.Addr())
 		case "usage":
-			var u syscall.Rusage
-			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+			used, err := cpuTime()
+			if err != nil {
 				return err
 			}
 			s := b.Stats()
 			var m runtime.MemStats
 			runtime.ReadMemStats(&m) // Sys never falls; the system's own peak starts with the parent's
-			fmt.Println(m.Sys>>20, u.Utime.Nano()+u.Stime.Nano(), s.ClosedConnections, s.BadConnections)
+			fmt.Println(m.Sys>>20, used.Nanoseconds(), s.ClosedConnections, s.BadConnections)
 		case "open": // files, until there are no descriptors left
 			for {
 				f, err := os.Open(os.DevNull)
