@@ -170,11 +170,11 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r route) b
 }
 
 // confirmOldMove takes the answer of a peer of revision 0 to a Locate. It goes to the address that
-// the peer knows.
+// the peer knows, so it can't prove a new one of this leader: the transport must name that.
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)
-		c.confirmMove(from, func(_ uint64, r route) bool { return r.back == own })
+		c.confirmMove(from, func(_ uint64, r route) bool { return r.back == own || r.back == c.o.Addr })
 	}
 }
 

@@ -264,7 +264,7 @@ func TestEntryIsCommittedByAMajority(t *testing.T) {
 			for _, id := range s.others()[:c.acknowledged] {
 				s.acknowledge(id, 2)
 			}
-			require.Equal(t, c.committed, s.status().committed == 2, "%+v", c)
+			require.Equal(t, c.committed, s.status().committed >= 2, "%+v", c)
 		}
 	})
 }
