@@ -19,7 +19,7 @@ import (
 // docs/decisions/0009-a-blocked-leader-makes-way.md.
 
 // unobservedLink is the speed in bytes a second that entries in flight are credited with while
-// nothing reports how they move: a user's transport need not, and peers of revision 0 can't.
+// nothing reports how they move: a user's transport need not.
 const unobservedLink = 1 << 20
 
 // blockage is what a member remembers of a leadership that it lost because it was blocked.

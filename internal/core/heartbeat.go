@@ -37,7 +37,7 @@ func (c *Core) sendHeartbeat(p *replicator.Progress) {
 	}
 	c.waiveRenewal(p)
 	beat.Renew = c.standing(p.ID) == mustRenew
-	if !p.HasReplied || c.now-p.LastReply >= 2*c.o.HeartbeatInterval {
+	if !p.HasReplied || c.now-p.LastReply >= c.times.repeat {
 		beat.Addr, _ = c.Address(c.o.ID) // it may not know where to send its answer
 	}
 	c.send(p.ID, beat)

@@ -32,9 +32,6 @@ import (
 // in a newer list of peers.
 
 const (
-	// learnerPatience is how many election timeouts must pass before a peer without a vote may end a
-	// term of this leader again. A peer that lies must not keep the group busy with elections.
-	learnerPatience = 10
 	// No message may use up the terms, of which package transport carries those up to 1<<62. So one
 	// message raises the term to enoughTerms at most, or by maxTermStep if the term is higher already
 	// or the sender has no vote. [Core.ResetPeers] skips fewer terms. A member that was away catches
@@ -149,7 +146,7 @@ func (c *Core) authorize(m *raft.Message) bool {
 		if !c.mayRaiseTerm(m.From) {
 			return c.refuse(m.From, "it names a later term, but has no vote")
 		}
-		c.outsiderTermAt = c.now + learnerPatience*c.o.ElectionTimeout
+		c.outsiderTermAt = c.now + c.times.outsiderTerm
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {

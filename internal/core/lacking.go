@@ -22,10 +22,6 @@ import (
 // needs one. But its log may be the longest, and its vote needed. Then it leads until another voter
 // is up to date, takes no commands, and hands over (see noteRefusedCandidate).
 
-// saveAgainAfter is how many election timeouts must pass before a follower may cause another
-// snapshot.
-const saveAgainAfter = 10
-
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
 func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
 
@@ -85,6 +81,6 @@ func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 // saveAgain asks for a snapshot that followers can install.
 func (c *Core) saveAgain() {
 	if c.now >= c.saveAgainAt && !c.lacksState() {
-		c.out.Save, c.saveAgainAt = true, c.now+saveAgainAfter*c.o.ElectionTimeout
+		c.out.Save, c.saveAgainAt = true, c.now+c.times.saveAgain
 	}
 }

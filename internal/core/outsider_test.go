@@ -62,7 +62,7 @@ func TestReturningMemberReachesATermFarAhead(t *testing.T) {
 	for range 3 {
 		lead := c.leader()
 		lead.from("d", lead.term()+maxTermStep, &message.HeartbeatReply{Round: 1})
-		c.pass(2 * learnerPatience * testElection)
+		c.pass(2 * lead.times.outsiderTerm)
 	}
 	c.leader().propose("y")
 	require.Greater(t, c.leader().term(), away.term()+2*maxTermStep)

@@ -21,10 +21,6 @@ type speaker struct {
 	heardAt     time.Duration
 }
 
-// revisionPatience is for how many election timeouts the word of a silent peer holds. A leader that
-// has not heard a majority for one has stepped down.
-const revisionPatience = 2
-
 // revision returns the newest revision that this member understands.
 func (c *Core) revision() envelope.Revision {
 	if c.o.Foreign || c.o.Revision0 {
@@ -44,7 +40,7 @@ func (c *Core) speaker(id raft.PeerID) *speaker {
 }
 
 func (c *Core) expired(s speaker) bool {
-	return c.now-s.heardAt > revisionPatience*c.o.ElectionTimeout
+	return c.now-s.heardAt > c.times.revision
 }
 
 // sharedRevision returns the newest revision that both this member and a peer understand.

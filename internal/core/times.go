@@ -53,6 +53,15 @@ type times struct {
 	// commands for an election timeout, so this keeps the group available nine tenths of the time.
 	yieldPause time.Duration
 
+	// revision is how long the word of a silent peer holds on what it understands. A leader that has
+	// not heard a majority for half of that has stepped down.
+	revision time.Duration
+	// outsiderTerm must pass before a peer without a vote may end a term of this leader again. A peer
+	// that lies must not keep the group busy with elections.
+	outsiderTerm time.Duration
+	// saveAgain must pass before a follower may cause another snapshot, for the same reason.
+	saveAgain time.Duration
+
 	// mismatch is how long a peer of another group is reported after its last message. Without a
 	// leader it asks for votes at least twice in that time.
 	mismatch time.Duration
@@ -99,6 +108,10 @@ func newTimes(o *Options) times {
 		endOfWork:      election / 2,
 		handover:       2 * election,
 		yieldPause:     10 * election,
+
+		revision:     2 * election,
+		outsiderTerm: 10 * election,
+		saveAgain:    10 * election,
 
 		mismatch: 5 * election,
 		doubt:    4 * election,
