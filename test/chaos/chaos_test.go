@@ -110,10 +110,10 @@ func (g *group) awaitRecovery() {
 }
 
 // checkFlat allows the same growth after any number of faults: the cache of recent entries, more
-// segments of the log, and connections to each peer that were not open at first.
+// segments of the log, and the connections for requests to and from each peer.
 func checkFlat(before, after Usage, peers int) error {
-	if after.HeapKiB > before.HeapKiB+32<<10 || after.Goroutines > before.Goroutines+30*peers ||
-		after.Descriptors > before.Descriptors+4+6*peers {
+	if after.HeapKiB > before.HeapKiB+32<<10 || after.Goroutines > before.Goroutines+15*peers ||
+		after.Descriptors > before.Descriptors+4+3*peers {
 		return fmt.Errorf("a leak: the member held %+v at first, and now %+v", before, after)
 	}
 	return nil
