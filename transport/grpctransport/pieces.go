@@ -45,6 +45,7 @@ func (p *piece) encode() mem.BufferSlice {
 type assembly struct {
 	incoming
 	pieces mem.BufferSlice // of a frame that is not complete yet
+	kept   int             // bytes in pieces
 }
 
 func (a *assembly) isPartial() bool { return len(a.pieces) > 0 }
@@ -61,13 +62,12 @@ func (a *assembly) read(data mem.BufferSlice) error {
 		return fmt.Errorf("%w: frame ends before its last piece", raft.ErrCorrupt)
 	case size == 0 || size > pieceBytes || size < pieceBytes && !isLast:
 		return fmt.Errorf("%w: piece of %d bytes", raft.ErrCorrupt, size)
-	case len(a.pieces)*pieceBytes+size > maxFrameBytes(a.maxMessageBytes):
+	case a.kept+size > maxFrameBytes(a.maxMessageBytes):
 		return fmt.Errorf("%w: frame of more than %d bytes; use the same WithMaxMessageBytes on all "+
 			"members", raft.ErrTooLarge, maxFrameBytes(a.maxMessageBytes))
 	}
-	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
-	defer whole.Free()
-	a.pieces, a.flags = append(a.pieces, whole.Slice(frameHeadBytes, whole.Len())), 0
+	a.keep(data)
+	a.flags = 0
 	if !isLast {
 		return nil
 	}
@@ -75,8 +75,20 @@ func (a *assembly) read(data mem.BufferSlice) error {
 	return a.incoming.read(a.pieces)
 }
 
+// keep appends a piece without its head. It copies only one that came in more than the usual two
+// buffers, which would hold more memory than they have data.
+func (a *assembly) keep(data mem.BufferSlice) {
+	if len(data) > 2 || data[0].Len() <= frameHeadBytes {
+		data = mem.BufferSlice{data.MaterializeToBuffer(mem.DefaultBufferPool())}
+		defer data.Free()
+	}
+	data[1:].Ref()
+	a.pieces = append(append(a.pieces, data[0].Slice(frameHeadBytes, data[0].Len())), data[1:]...)
+	a.kept += data.Len() - frameHeadBytes
+}
+
 func (a *assembly) free() {
 	a.pieces.Free()
 	clear(a.pieces)
-	a.pieces = a.pieces[:0]
+	a.pieces, a.kept = a.pieces[:0], 0
 }
