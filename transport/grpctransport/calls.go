@@ -37,10 +37,11 @@ const callReadBytes = 256 << 10
 
 type callConn struct {
 	*grpc.ClientConn
-	ctx        context.Context // ends with the connection, with the cause
-	cancel     context.CancelCauseFunc
-	inProgress int          // calls; guarded by calls.mu
-	renewAt    atomic.Int64 // when new calls need a new connection, in Unix nanoseconds; 0: unknown
+	ctx         context.Context // ends with the connection, with the cause
+	cancel      context.CancelCauseFunc
+	inProgress  int          // calls; guarded by calls.mu
+	unreachable atomic.Bool  // says the last call; gRPC updates its own state only after that
+	renewAt     atomic.Int64 // when new calls need a new connection, in Unix nanoseconds; 0: unknown
 }
 
 // isExpiring reports whether a certificate is about to expire.
@@ -98,6 +99,7 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	defer context.AfterFunc(conn.ctx, func() { cancel(context.Cause(conn.ctx)) })()
 	defer context.AfterFunc(t.ctx, func() { cancel(raft.ErrStopped) })()
 	reply, err := conn.invoke(callCtx, t, r, wire)
+	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
 	if errors.Is(err, errIdentity) {
 		conn.renewAt.Store(1) // the next connection may have another certificate
 	}
@@ -221,7 +223,10 @@ func (cc *callConn) close(cause error) {
 // retryNow ends gRPC's pause before the next attempt to connect: the next call gets a new
 // connection. (ClientConn.ResetConnectBackoff has a data race.)
 func (c *calls) retryNow() {
-	inBackoff := func() bool { return c.conn.GetState() == connectivity.TransientFailure }
+	inBackoff := func() bool {
+		return c.conn.GetState() == connectivity.TransientFailure ||
+			c.conn.inProgress == 0 && c.conn.unreachable.Load()
+	}
 	c.detach(inBackoff).close(errBackoff)
 }
 
