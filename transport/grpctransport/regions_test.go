@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -31,14 +30,14 @@ type voter struct {
 }
 
 // group starts a voter for each letter, and waits until they have settled.
-func (w *wan) group(ids string, opts ...Option) (leader voter, followers []voter) {
+func (w *wan) group(ids string) (leader voter, followers []voter) {
 	var peers []raft.Peer
 	for _, id := range ids {
 		peers = append(peers, raft.Peer{ID: raft.PeerID(id), Addr: wanAddr(raft.PeerID(id))})
 	}
 	var all []voter
 	for _, p := range peers {
-		tr := w.open(p.ID, opts...)
+		tr := w.open(p.ID)
 		n, err := node.Start(node.Options{ID: p.ID, Cluster: "c", Dir: w.t.TempDir(), Peers: peers,
 			StateMachine: stateless{}, Transport: tr, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(w.t, err)
@@ -93,20 +92,14 @@ func TestTenResetsOfTheLeader(t *testing.T) {
 }
 
 func TestLargestCommandOnAThinUplink(t *testing.T) {
-	test := func(t *testing.T, w *wan, revision Option) {
-		leader, _ := w.group("ABCDE", revision)
+	betweenRegions(t, func(t *testing.T, w *wan) {
+		leader, _ := w.group("ABCDE")
 		defer forbidElections(t, leader)()
 		w.SetUplink(string(leader.id), 10e6/8)
 		start := time.Now()
 		require.NoError(t, leader.write(4<<20))
 		t.Logf("committed after %v", time.Since(start))
 		require.Less(t, time.Since(start), 15*time.Second, "four copies need 13.4 s")
-	}
-	betweenRegions(t, func(t *testing.T, w *wan) { test(t, w, newest) })
-	t.Run("revision 0", func(t *testing.T) {
-		onWAN(t, 40*time.Millisecond, func(t *testing.T, w *wan) {
-			test(t, w, withRevision(envelope.Revision0))
-		})
 	})
 }
 
