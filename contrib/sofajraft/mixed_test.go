@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/contrib/sofajraft/sofatest"
@@ -236,6 +237,10 @@ func TestJoinByLogAndLead(t *testing.T) {
 	c.add(2000)
 	value = c.requireSame()
 	require.Equal(t, value, c.do("j1", "get").Value, "a linearizable read on a follower in Java")
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		_, err := c.members["g1"].Do("health 1")
+		require.NoError(t, err)
+	}, time.Minute, 50*time.Millisecond, "members in Java count as healthy")
 
 	c.transfer("j2")
 	c.add(1)

@@ -149,6 +149,10 @@ func (p *peer) do(op, arg, more string) {
 		_, err = p.n.NewSession(ctx)
 	case "snapshot":
 		_, err = p.n.Snapshot(ctx)
+	case "health": // only in Go: fails unless all is well, with n voters to spare
+		if h := p.n.Health(); !h.OK() || int64(h.Spare) != n {
+			err = fmt.Errorf("%+v", h)
+		}
 	case "status":
 		s, state := p.n.Status(), p.machine.State()
 		e["event"], e["state"] = op, "STATE_"+strings.ToUpper(s.Role.String())
