@@ -223,7 +223,8 @@ when all is well, unless you add --spare 1.`,
 			}
 			return err
 		})}
-	c.Flags().BoolVar(&check, "check", false, "for scripts: exit with 1 unless a member may be stopped")
+	c.Flags().BoolVar(&check, "check", false,
+		"for scripts: exit with 1 unless a member may be stopped")
 	c.Flags().UintVar(&spare, "spare", 0, "like --check, and the group must tolerate the failure of "+
 		"this many voters")
 	return c

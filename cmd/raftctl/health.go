@@ -58,8 +58,12 @@ func (c *client) lookUntilConfirmed(ctx context.Context) (*view, error) {
 			v.Problems = append(v.Problems, open...)
 			break
 		}
-		time.Sleep(confirmPause)
-		v, err = c.look(ctx)
+		select {
+		case <-ctx.Done():
+			deadline = time.Time{}
+		case <-time.After(confirmPause):
+			v, err = c.look(ctx)
+		}
 	}
 	return v, err
 }
@@ -71,7 +75,8 @@ func (v *view) unconfirmed(committed uint64) (lines []string) {
 	for _, m := range best.Members {
 		switch s := v.of(m.ID); {
 		case s != nil && s.Log.Applied < committed:
-			lines = append(lines, fmt.Sprintf("%s: has applied %d of %d entries: wait until it has caught up",
+			lines = append(lines, fmt.Sprintf(
+				"%s: has applied %d of %d entries: wait until it has caught up",
 				m.ID, s.Log.Applied, best.Log.Committed))
 		case s != nil && (s.Term != best.Term || s.Leader != best.Leader):
 			lines = append(lines, fmt.Sprintf("%s: has leader %s in term %d, unlike %s: ask again", m.ID,

@@ -34,7 +34,9 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 		return append([]string{"members", "-a", g.urls["n1"], "-a", g.urls["n2"], "-a", g.urls["n3"]},
 			flags...)
 	}
-	passes := func() bool { return run(t.Context(), members("--spare=1"), io.Discard, io.Discard) == 0 }
+	passes := func() bool {
+		return run(t.Context(), members("--spare=1"), io.Discard, io.Discard) == 0
+	}
 	require.Eventually(t, passes, time.Minute, 10*time.Millisecond)
 	ctl(t, exitFailed, members("--spare=2")...)
 

@@ -42,7 +42,7 @@ func NewCollector(n *node.Node) *Collector {
 		"follower")
 	describe(followerSilence, "Time since the last answer of a follower. Only the leader knows.",
 		"follower")
-	describe(healthy, "Whether the member's verdict is good (1) or not (0). A leader judges its group.")
+	describe(healthy, "Whether the verdict is good (1) or not (0). A leader judges its group.")
 	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
 	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
 	describe(finding, "1 for each problem and warning in the member's verdict.", "member", "kind")

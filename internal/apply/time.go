@@ -2,5 +2,5 @@ package apply
 
 import "time"
 
-// Time returns the latest time that the state machine has seen: in an entry, a snapshot or a backup.
+// Time returns the latest time that the state machine has seen, in an entry, snapshot or backup.
 func (a *Applier) Time() time.Time { return a.time }

@@ -120,7 +120,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 func (c *Core) agreedTime() time.Time {
 	var stack [9]time.Time
 	clocks := append(stack[:0], c.wallTime())
-	for id, r := range c.groupClock.peers {
+	for id, r := range c.groupClock.peers { // order: they are sorted below
 		if c.configuration().IsVoter(id) {
 			clocks = append(clocks, r.shows(c.now))
 		}

@@ -35,8 +35,8 @@ func (j *judge) judgeSelf() {
 		"was founded again, imported, or started with other first peers: %s", s.MismatchedPeers)
 	add(s.DiskFull, DiskFull, "the disk is full: make room")
 	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
-	add(j.Seen.Writing >= j.patience, Stalled, "a write to the log has taken %v so far: check the disk",
-		rounded(j.Seen.Writing))
+	add(j.Seen.Writing >= j.patience, Stalled,
+		"a write to the log has taken %v so far: check the disk", rounded(j.Seen.Writing))
 	add(j.Age >= j.patience && s.Leader != "", Stalled, "this member has done nothing for %v: look "+
 		"for a logger or a transport that blocks", rounded(j.Age))
 

@@ -26,7 +26,7 @@ func TestScenarioNoStreamForEntries(t *testing.T) {
 	})
 }
 
-// Each lasting fault of one follower costs one of two spare voters, and is blamed on it alone (I50).
+// Each lasting fault of a follower costs one of two spare voters, and is blamed on it alone (I50).
 func TestScenarioVerdictNamesTheFault(t *testing.T) {
 	kill := func(c *Cluster, from, to *member, in lane) {
 		c.links[from.Index*len(c.members)+to.Index].dead[in] = true
@@ -38,8 +38,9 @@ func TestScenarioVerdictNamesTheFault(t *testing.T) {
 		"replies":  {func(c *Cluster, l, m *member) { kill(c, m, l, control) }, health.Silent},
 		"entries":  {func(c *Cluster, l, m *member) { kill(c, l, m, bulk) }, health.Unreachable},
 		"commands": {func(c *Cluster, l, m *member) { kill(c, m, l, bulk) }, health.Unreachable},
-		"disk":     {func(c *Cluster, l, m *member) { m.disk.Held = true; c.writeOne(l) }, health.Stalled},
-		"apply":    {func(c *Cluster, l, m *member) { m.hang(); c.writeOne(l) }, health.Stalled},
+		"disk": {func(c *Cluster, l, m *member) { m.disk.Held = true; c.writeOne(l) },
+			health.Stalled},
+		"apply": {func(c *Cluster, l, m *member) { m.hang(); c.writeOne(l) }, health.Stalled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			playIn(t, roomy(5, 0), func(c *Cluster) {
