@@ -13,7 +13,7 @@ import (
 // seen: a healthy member answers on every stream, keeps up with the log, and applies it. A fault
 // takes two election timeouts to show if the member is silent, and about five if it is stalled.
 //
-// Any one member may be stopped if the verdicts of all are OK, and the leader's Spare is at least 1.
+// Any one member may be stopped if all verdicts are OK, and the leader's Spare is at least 1.
 type Health struct {
 	// Leads: this member is the leader. If not, CanCommit, Spare and Unconfirmed are zero.
 	Leads bool

@@ -96,7 +96,8 @@ func (n *Node) explain(err error) error {
 	return fmt.Errorf("%w; %s", err, n.whyNoLeader(s))
 }
 
-// longLeaderless reports whether a running member has lacked a leader for longer than elections take.
+// longLeaderless reports whether a running member has lacked a leader for longer than elections
+// take.
 func (n *Node) longLeaderless(s *Status) bool {
 	return s.leaderless != nil && n.now()-s.leaderless.since >= 4*n.opts.ElectionTimeout &&
 		!s.Removed && n.life.Err() == nil
