@@ -28,8 +28,8 @@ import (
 //
 // While such a member replays the log, its configuration names the voters of long ago, which may
 // all be gone. So until it has caught up once since its start, their silence ends its doubt after a
-// while. A member with a vote has more to lose: it believes only a peer that the operator has named
-// in a newer list of peers.
+// while. A directory that has had a vote has more to lose: it believes only a peer that the
+// operator has named in a newer list of peers.
 
 const (
 	// No message may use up the terms, of which package transport carries those up to 1<<62. So one
@@ -71,7 +71,8 @@ func (c *Core) outwaited(id raft.PeerID) bool {
 		return false
 	}
 	given := &c.o.Peers
-	return !c.votes() ||
+	listed := func(k *raft.Configuration) bool { return k.Incarnation(c.o.ID) == c.incarnation() }
+	return c.newestConfiguration(listed) == nil ||
 		given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
 }
 

@@ -26,6 +26,9 @@ func (h *History) oldTermInert(s *step) {
 		return
 	}
 	a, b := &s.before, &s.after
+	if s.leads() && a.Configuration.Life == 0 && b.Configuration.Life != 0 {
+		return // a message of any term says what its sender understands
+	}
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
 		a.Committed == b.Committed &&
 		s.out.Write.Seq == 0
