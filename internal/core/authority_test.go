@@ -126,7 +126,8 @@ func TestLearnerCannotKeepTheGroupBusyWithElections(t *testing.T) {
 		}
 		c.pass(testHeartbeat)
 	}
-	require.LessOrEqual(t, c.leader().term()-before, raft.Term(2*100*testElection/c.leader().times.outsiderTerm+2))
+	require.LessOrEqual(t, c.leader().term()-before,
+		raft.Term(2*100*testElection/c.leader().times.outsiderTerm+2))
 }
 
 // What members can't decode, or only a leader makes, must not get into the log.

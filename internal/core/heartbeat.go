@@ -63,7 +63,7 @@ func (c *Core) broadcast() {
 
 // answeredRound returns the latest round that a quorum has answered. Its number is the time when it
 // began, so it is also the last time at which a quorum is known to have followed this leader
-// (thesis §6.4). Reads and check-quorum rest on that.
+// (thesis §6.4). Reads rest on that.
 func (c *Core) answeredRound() uint64 {
 	return c.quorumRound(func(p *replicator.Progress) uint64 { return p.AnsweredRound })
 }
@@ -82,12 +82,15 @@ func (c *Core) quorumRound(of func(*replicator.Progress) uint64) uint64 {
 	})
 }
 
-// lastQuorumAt returns when that round was sent: at that time a quorum followed this leader (§6.4).
+// lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It goes by when
+// the replies arrived: under overload they are late, but they keep coming. So no read or lease may
+// rest on it.
 func (c *Core) lastQuorumAt() time.Duration {
 	if c.alone() {
 		return c.now
 	}
-	return time.Duration(c.answeredRound())
+	arrived := func(p *replicator.Progress) uint64 { return uint64(c.leading.replies[p.ID].lastAt) }
+	return time.Duration(c.quorumRound(arrived))
 }
 
 // acceptLeader notes a message of this term's leader. See authorize for a second one.

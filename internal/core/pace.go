@@ -29,7 +29,8 @@ func (c *Core) pace(p *replicator.Progress) message.Pace {
 
 // replies is what a follower's replies to heartbeats have shown of its speed.
 type replies struct {
-	roundTrip peak // queues in both processes count, so it rises with the load
+	roundTrip peak          // queues in both processes count, so it rises with the load
+	lastAt    time.Duration // when it last answered a new round
 	replaying bool
 }
 
@@ -42,6 +43,7 @@ func (c *Core) measureReply(p *replicator.Progress, b *message.HeartbeatReply) {
 		r.roundTrip.halfLife = c.times.roundTrip
 	}
 	if b.Round > p.AnsweredRound { // else the heartbeat was repeated later
+		r.lastAt = c.now
 		r.roundTrip.note(c.now, min(c.now-time.Duration(b.Round), c.o.ElectionTimeout))
 	}
 	r.replaying = b.Replaying

@@ -208,3 +208,24 @@ func TestSilenceOfAnOlderLeaderIsNotSuspicious(t *testing.T) {
 		require.Equal(t, older, c.newestLeader() == a)
 	}
 }
+
+// Queues grow until a reply takes two election timeouts. The followers hear the leader all along.
+func TestLeaderStaysWhileLateRepliesKeepComing(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	var queue []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		if m.To == "a" {
+			queue = append(queue, *m)
+		}
+		return m.To == "a"
+	}
+	for range 4 * testElection / testHeartbeat { // two replies join the queue, and one leaves it
+		c.pass(testHeartbeat)
+		a.Receive(c.now, queue[0])
+		queue = queue[1:]
+		require.Equal(t, Leader, a.role)
+	}
+	c.pass(testElection + 2*testHeartbeat)
+	require.NotEqual(t, Leader, a.role)
+}
