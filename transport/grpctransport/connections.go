@@ -80,6 +80,7 @@ func (o *options) maxPendingBytes() int {
 // inboundConn is an incoming connection.
 type inboundConn struct {
 	net.Conn
+	remote     net.Addr // the key in the table
 	table      *connTable
 	from       *origin
 	writeTimer *time.Timer // closes the connection when a write takes too long
@@ -117,20 +118,20 @@ func (l boundedListener) Accept() (net.Conn, error) {
 
 // add registers a connection and returns the one that must be closed to make room, or nil.
 func (t *connTable) add(raw net.Conn) (c, victim *inboundConn) {
-	c = &inboundConn{Conn: raw, table: t}
+	c = &inboundConn{Conn: raw, remote: distinctAddr(raw.RemoteAddr()), table: t}
 	c.writeTimer = time.AfterFunc(time.Hour, func() { _ = raw.Close() })
 	c.writeTimer.Stop()
 	c.maxPending.Store(unprovenBytes)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	network := networkOf(raw.RemoteAddr())
+	network := networkOf(c.remote)
 	if t.origins[network] == nil {
 		t.origins[network] = &origin{network: network}
 	}
 	c.from = t.origins[network]
 	c.from.total++
 	c.from.unproven++
-	t.open[raw.RemoteAddr()] = c
+	t.open[c.remote] = c
 	t.unproven = append(t.unproven, c)
 	switch {
 	case len(t.unproven) > min(maxUnproven, t.max):
@@ -178,6 +179,9 @@ func networkOf(a net.Addr) netip.Prefix {
 	network, _ := ip.WithZone("").Prefix(bits) // the zero prefix for an invalid address
 	return network
 }
+
+// RemoteAddr implements [net.Conn].
+func (c *inboundConn) RemoteAddr() net.Addr { return c.remote }
 
 // Close implements [net.Conn].
 func (c *inboundConn) Close() error {

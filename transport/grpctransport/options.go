@@ -34,7 +34,7 @@ type options struct {
 	dialer          func(ctx context.Context, addr string) (net.Conn, error)
 	lookup          func(ctx context.Context, host string) ([]net.IPAddr, error)
 	revision        envelope.Revision
-	listen          func(network, addr string) (net.Listener, error)
+	listener        net.Listener // nil: a TCP port
 	server          *grpc.Server
 	serverOptions   []grpc.ServerOption
 	dialOptions     []grpc.DialOption
@@ -72,7 +72,6 @@ func defaults() options {
 	return options{
 		maxMessageBytes: DefaultMaxMessageBytes,
 		queueBytes:      DefaultQueueBytes,
-		listen:          net.Listen,
 		logger:          logs.Default(),
 		lookup:          lookupIP,
 		revision:        envelope.Newest,
@@ -218,7 +217,8 @@ func WithMaxConnections(n int) Option {
 
 // WithDialer sets the function that connects to peers, instead of TCP. Its context ends when the
 // time to connect is over, after two seconds. It gets host names as they are; without this option
-// the transport looks them up in the background, and uses the last good addresses meanwhile.
+// the transport looks them up in the background, and uses the last good addresses meanwhile. A
+// deadline that it leaves on a connection is cleared.
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
 	return func(o *options) {
 		o.require(dial != nil, "WithDialer needs a function; leave the option out to dial TCP")

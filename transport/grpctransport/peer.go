@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -47,7 +48,11 @@ func (p *peer) dial(more ...grpc.DialOption) (*grpc.ClientConn, error) {
 			if o.dialer == nil {
 				return p.dialTCP(ctx)
 			}
-			return o.dialer(ctx, p.addr)
+			conn, err := o.dialer(ctx, p.addr)
+			if err == nil {
+				_ = conn.SetDeadline(time.Time{}) // a connection that supports no deadlines has none
+			}
+			return conn, err
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: o.times.backoffMin, Multiplier: 2,

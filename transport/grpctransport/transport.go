@@ -76,6 +76,9 @@ func listen(addr string, o options) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
+	if o.listener != nil && o.advertise == "" {
+		o.advertise = addr
+	}
 	t := &Transport{o: o, server: o.server, loggedRefusals: make(map[codes.Code]bool)}
 	if o.pinned {
 		if err := t.registry.Pin(o.cluster); err != nil {
@@ -95,7 +98,7 @@ func listen(addr string, o options) (*Transport, error) {
 		return nil,
 			errors.New("grpctransport: the server already has a transport; use one server for each")
 	}
-	listener, err := o.listen("tcp", addr)
+	listener, err := o.openListener(addr)
 	if err != nil {
 		return nil, fmt.Errorf("grpctransport: %w", err)
 	}
@@ -134,7 +137,8 @@ func listen(addr string, o options) (*Transport, error) {
 // isLoopback reports whether only this machine reaches an address.
 func isLoopback(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
+	_, unix := a.(*net.UnixAddr)
+	return unix || ok && tcp.IP.IsLoopback()
 }
 
 // isUnspecified reports whether an address has no host that peers can dial.

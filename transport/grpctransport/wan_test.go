@@ -76,7 +76,7 @@ func (w *wan) open(id raft.PeerID, opts ...Option) *Transport {
 		}), nil
 	}
 	return openWith(w.t, func(o *options) {
-		o.listen = func(string, string) (net.Listener, error) { return wanListener{l}, nil }
+		o.listener, o.advertise = l, l.Addr().String()
 	}, append([]Option{WithCluster("c"), WithLogger(nil), WithDialer(dial), w.tls(id).option()},
 		opts...)...)
 }
@@ -90,18 +90,3 @@ func (w *wan) bulkConn(from, to raft.PeerID) (bulk *netproxy.Conn) {
 	}
 	return bulk
 }
-
-// wanListener gives each connection a remote address of its own, as TCP does.
-type wanListener struct{ net.Listener }
-
-func (l wanListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	return wanConn{c, new(net.TCPAddr)}, err
-}
-
-type wanConn struct {
-	net.Conn
-	remote net.Addr
-}
-
-func (c wanConn) RemoteAddr() net.Addr { return c.remote }
