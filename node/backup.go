@@ -28,7 +28,7 @@ type SnapshotPolicy = snapshot.Policy
 // is being restored, or [raft.ErrDiskFull]. The member continues to run after an error. Don't call
 // Snapshot from the state machine: it would wait for itself.
 func (n *Node) Snapshot(ctx context.Context) (raft.SnapshotMeta, error) {
-	meta, err := n.snapshotter.Snapshot(ctx, n.applied.load(), false)
+	meta, err := n.snapshotter.Snapshot(ctx, n.applied.Load(), false)
 	if err != nil {
 		err = n.wrap("snapshot", raft.NotAppended, err)
 	}

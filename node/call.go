@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/member"
 )
 
 // call is one caller that waits for one answer. The goroutine that completes the call and the
@@ -48,8 +50,27 @@ func (c *call) complete() {
 	}
 }
 
-// abandoned reports whether the caller has stopped waiting.
-func (c *call) abandoned() bool { return c.state.Load() == callAbandoned }
+// Abandoned reports whether the caller has stopped waiting.
+func (c *call) Abandoned() bool { return c.state.Load() == callAbandoned }
 
 // reset prepares the object for another call.
 func (c *call) reset() { c.state.Store(callWaiting) }
+
+// readCall is the caller of a read.
+type readCall struct {
+	call
+	member.Read
+	err error
+}
+
+func newReadCall() *readCall {
+	r := &readCall{call: newCall()}
+	r.Caller = r
+	return r
+}
+
+// Ready implements member.Reader.
+func (r *readCall) Ready(err error) {
+	r.err = err
+	r.complete()
+}

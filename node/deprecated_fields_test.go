@@ -5,12 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/snapshotter"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestDeprecatedStatusFields(t *testing.T) {
 	n := newNode(Options{}.withDefaults())
+	n.applied, n.readables = &member.Applied{}, &member.Readable{}
 	n.snapshotter = snapshotter.New(t.Context(),
 		snapshotter.Options{Policy: n.opts.Snapshot, Now: n.now}, raft.SnapshotMeta{})
 	change := &Changing{CatchingUp: []raft.PeerID{"n4"}}

@@ -3,7 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -53,8 +52,7 @@ func (f Finding) String() string {
 // evidence is what the core knew when a status was published.
 type evidence struct {
 	at        time.Duration
-	status    *core.Status
-	seen      core.Observations
+	facts     *health.Facts
 	connected []raft.Peer // the voters to which the transport tries to stay connected
 }
 
@@ -75,12 +73,9 @@ func (n *Node) Health() Health {
 
 // facts returns what a status contributes to a verdict.
 func (n *Node) facts(s *Status) *health.Facts {
-	f := &health.Facts{
-		ID: s.ID, ElectionTimeout: n.opts.ElectionTimeout,
-		Status: s.evidence.status, Seen: &s.evidence.seen, Age: n.now() - s.evidence.at,
-		CertificateExpires: s.CertificateExpires, Now: time.Now(),
-		Unreachable: map[raft.PeerID]error{},
-	}
+	f := *s.evidence.facts
+	f.Age, f.Now, f.CertificateExpires = n.now()-s.evidence.at, time.Now(), s.CertificateExpires
+	f.Unreachable = map[raft.PeerID]error{}
 	for i := range s.Peers {
 		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable
 	}
@@ -89,7 +84,7 @@ func (n *Node) facts(s *Status) *health.Facts {
 			f.Unreachable[p.ID] = n.peerError(p.Addr)
 		}
 	}
-	return f
+	return &f
 }
 
 func findings(list []health.Finding) (out []Finding) {

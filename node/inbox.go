@@ -2,9 +2,9 @@ package node
 
 import (
 	"sync"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -21,50 +21,11 @@ type inbox struct {
 	work   work
 }
 
-// work is what the loop takes from the inbox. Where only the newest value matters there is no list.
+// work is what the loop takes from the inbox.
 type work struct {
-	proposals []*waiter
-	reads     []*readCall
-	messages  []raft.Message
-	bulkBytes int           // see bulkBytes, of all messages
-	streams   []streamEvent // between messages
-	admin     []*adminCall
+	member.Inputs[*waiter]
+	bulkBytes int // see bulkBytes, of all messages
 	resets    []*resetCall
-	fetched   []fetched
-	written   uint64 // the highest write number that is durable
-
-	saved      raft.SnapshotMeta // the newest snapshot of this member's own state; zero: none since
-	installing installProgress
-	installed  []installEnd // the core has one install at a time, so there are never many
-}
-
-// installProgress is how much of a snapshot was received.
-type installProgress struct {
-	last  raft.LogID // identifies the snapshot; zero: no news
-	bytes int64
-}
-
-// installEnd says that a snapshot was received, or is not available.
-type installEnd struct {
-	meta   raft.SnapshotMeta
-	reader snapshot.Reader // keeps the snapshot from being removed; nil: not available
-}
-
-// streamEvent is what the transport has said of a peer's stream, after some of the messages.
-type streamEvent struct {
-	after int // messages
-	input streamInput
-	peer  raft.PeerID
-}
-
-// streamInput is the method that tells the core.
-type streamInput func(*core.Core, time.Duration, raft.PeerID)
-
-// fetched is the answer to a core.Fetch.
-type fetched struct {
-	core.Fetch
-	entries []raft.Entry
-	err     error
 }
 
 const (
@@ -87,9 +48,9 @@ func accept[T any](in *inbox, list *[]T, one T) error {
 	return nil
 }
 
-func (in *inbox) propose(w *waiter) error { return accept(in, &in.work.proposals, w) }
+func (in *inbox) propose(w *waiter) error { return accept(in, &in.work.Commands, w) }
 
-func (in *inbox) read(r *readCall) error { return accept(in, &in.work.reads, r) }
+func (in *inbox) read(r *readCall) error { return accept(in, &in.work.Reads, &r.Read) }
 
 func (in *inbox) reset(r *resetCall) error { return accept(in, &in.work.resets, r) }
 
@@ -103,13 +64,13 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	}
 	for i := range msgs {
 		bytes := bulkBytes(&msgs[i])
-		full := len(in.work.messages) >= maxInboxMessages ||
+		full := len(in.work.Messages) >= maxInboxMessages ||
 			bytes > 0 && in.work.bulkBytes > 0 && in.work.bulkBytes+bytes > maxInboxBulkBytes
 		if full {
 			dropped++
 			continue
 		}
-		in.work.messages = append(in.work.messages, msgs[i])
+		in.work.Messages = append(in.work.Messages, msgs[i])
 		in.work.bulkBytes += bytes
 	}
 	in.unlockAndWake()
@@ -118,10 +79,10 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 
 // addStreamEvent notes an event after the messages that came before it. If there is no room for
 // it, the core goes by its timeouts.
-func (in *inbox) addStreamEvent(input streamInput, peer raft.PeerID) {
+func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
 	in.mu.Lock()
-	if w := &in.work; in.closed == nil && len(w.streams) < maxInboxStreams {
-		w.streams = append(w.streams, streamEvent{len(w.messages), input, peer})
+	if w := &in.work; in.closed == nil && len(w.Streams) < maxInboxStreams {
+		w.AddStreamEvent(input, peer)
 	}
 	in.unlockAndWake()
 }
@@ -143,35 +104,33 @@ func bulkBytes(m *raft.Message) (bytes int) {
 
 func (in *inbox) addFetched(f core.Fetch, entries []raft.Entry, err error) {
 	in.mu.Lock()
-	in.work.fetched = append(in.work.fetched, fetched{f, entries, err})
+	in.work.Fetched = append(in.work.Fetched, member.Fetched{Fetch: f, Entries: entries, Err: err})
 	in.unlockAndWake()
 }
 
 func (in *inbox) setWritten(seq uint64) {
 	in.mu.Lock()
-	in.work.written = seq
+	in.work.Written = seq
 	in.unlockAndWake()
 }
 
 // SnapshotSaved implements snapshotter.Listener.
 func (in *inbox) SnapshotSaved(meta raft.SnapshotMeta) {
 	in.mu.Lock()
-	if meta.Last.Index >= in.work.saved.Last.Index {
-		in.work.saved = meta
-	}
+	in.work.AddSaved(meta)
 	in.unlockAndWake()
 }
 
 // InstallProgress implements snapshotter.Listener.
 func (in *inbox) InstallProgress(last raft.LogID, bytes int64) {
 	in.mu.Lock()
-	in.work.installing = installProgress{last, bytes}
+	in.work.Installing = member.InstallProgress{Last: last, Bytes: bytes}
 	in.unlockAndWake()
 }
 
 // InstallEnded implements snapshotter.Listener.
 func (in *inbox) InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (taken bool) {
-	return accept(in, &in.work.installed, installEnd{meta, reader}) == nil
+	return accept(in, &in.work.Installed, member.InstallEnd{Meta: meta, Reader: reader}) == nil
 }
 
 // poke wakes the loop, because a number outside the inbox has changed that the loop reads.
@@ -193,22 +152,11 @@ func (in *inbox) unlockAndWake() {
 	}
 }
 
-// take moves everything into w, and leaves the memory of w's slices to the inbox.
+// take moves everything into w, which must be empty, and leaves its memory to the inbox.
 func (in *inbox) take(w *work) {
-	clear(w.proposals)
-	clear(w.reads)
-	clear(w.messages)
-	clear(w.streams)
-	clear(w.admin)
-	clear(w.resets)
-	clear(w.fetched)
-	clear(w.installed)
+	w.bulkBytes = 0
 	in.mu.Lock()
-	in.work, *w = work{
-		proposals: w.proposals[:0], reads: w.reads[:0], messages: w.messages[:0],
-		streams: w.streams[:0], admin: w.admin[:0], resets: w.resets[:0],
-		fetched: w.fetched[:0], installed: w.installed[:0],
-	}, in.work
+	in.work, *w = *w, in.work
 	in.awake = false
 	in.mu.Unlock()
 }

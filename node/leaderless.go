@@ -58,8 +58,8 @@ func (l *loop) noteHeard(now time.Duration) {
 		return
 	}
 	members := &l.node.status.Load().Configuration
-	for i := range l.work.messages {
-		from := l.work.messages[i].From
+	for i := range l.work.Messages {
+		from := l.work.Messages[i].From
 		if _, ok := members.Peer(from); ok {
 			l.leaderless.heard[from] = now
 		}

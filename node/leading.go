@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,7 +53,7 @@ func (n *Node) WhileLeading(
 		if err != nil {
 			return n.wrap("lead", raft.NotAppended, err)
 		}
-		// The state must include everything of earlier terms.
+		// A read notices a suspension before the loop does, and waits out the trial of a backup.
 		if _, err := n.Read(ctx, Mode(Lease)); err != nil {
 			return n.wrap("lead", raft.NotAppended, errors.Unwrap(err))
 		}
@@ -67,7 +66,7 @@ func (n *Node) WhileLeading(
 	}
 }
 
-// awaitTenure waits until this member leads with a lease, and returns the term.
+// awaitTenure waits for a [member.Tenure], and returns its term.
 func (n *Node) awaitTenure(ctx context.Context) (raft.Term, error) {
 	for {
 		_, woken := n.leader.watch() // also by a removal
@@ -92,7 +91,7 @@ func (n *Node) awaitTenure(ctx context.Context) (raft.Term, error) {
 // errTenureEnded is the cause of a context that ends because of the lease.
 var errTenureEnded = fmt.Errorf("%w: another member may lead soon", raft.ErrLeadershipLost)
 
-// tenure is the time during which this member leads with a lease, and the work that is done in it.
+// tenure is the present [member.Tenure], and the work that is done in it.
 type tenure struct {
 	wanted  atomic.Int32 // calls of WhileLeading
 	working atomic.Int32 // of which f is running
@@ -192,28 +191,5 @@ func (t *tenure) change(term raft.Term, cause error) {
 	if t.changed != nil {
 		close(t.changed)
 		t.changed = nil
-	}
-}
-
-// holdLease tells the core whether there is work that needs a lease.
-func (l *loop) holdLease(now time.Duration) {
-	t := &l.node.tenure
-	wanted, working := t.wanted.Load() > 0, t.working.Load() > 0
-	if wanted != l.leaseWanted || working != l.leaseWorking {
-		l.leaseWanted, l.leaseWorking = wanted, working
-		l.core.HoldLease(now, wanted, working)
-	}
-}
-
-// updateTenure follows the lease. It must run before any message leaves that lets another member
-// lead.
-func (l *loop) updateTenure() {
-	end, s := l.out.Readable.LeaseEnd, &l.out.Situation
-	if !l.leaseWanted || s.Role != core.Leader {
-		end = 0
-	}
-	if end != l.tenureEnd || s.Term != l.tenureTerm {
-		l.tenureEnd, l.tenureTerm = end, s.Term
-		l.node.tenure.set(l.node, s.Term, end, errTenureEnded)
 	}
 }

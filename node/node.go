@@ -46,9 +46,9 @@ type Node struct {
 	dropped         atomic.Uint64
 	refused         refusals
 
-	applied     appliedIndex
+	applied     *member.Applied
 	appliedTime atomic.Uint64 // the latest that the state machine has seen, encoded
-	readables   member.Readable
+	readables   *member.Readable
 	leaseMisses atomic.Uint64 // Lease reads that had to ask
 	leader      knownLeader
 	status      atomic.Pointer[Status]

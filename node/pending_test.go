@@ -26,9 +26,9 @@ func TestInboxIsBounded(t *testing.T) {
 	require.Empty(t, in.wake, "the loop is not woken twice")
 	var w work
 	in.take(&w)
-	require.Len(t, w.messages, 4)
+	require.Len(t, w.Messages, 4)
 	require.Zero(t, in.receive([]raft.Message{bulk(1)}), "there is room again")
-	in.take(&w)
+	in.take(&work{})
 
 	many := make([]raft.Message, maxInboxMessages+5)
 	for i := range many {

@@ -10,9 +10,10 @@ import (
 
 // publish updates what Status returns, and logs what an operator should know about the difference.
 func (l *loop) publish(now time.Duration) {
-	c := l.core.Status()
-	s := l.statusOf(evidence{now, &c, l.core.Observations(), l.outbox.connected})
-	l.reportIdentity(&c)
+	facts := l.member.Facts()
+	c := facts.Status
+	s := l.statusOf(evidence{now, &facts, l.outbox.connected})
+	l.reportIdentity(c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
@@ -24,7 +25,7 @@ func (l *loop) publish(now time.Duration) {
 
 // statusOf translates the status of the core into the one that users see.
 func (l *loop) statusOf(e evidence) *Status {
-	id, c := l.node.opts.ID, e.status
+	id, c := l.node.opts.ID, e.facts.Status
 	s := &Status{
 		Cluster: l.node.opts.Cluster, evidence: e,
 		ID: id, Group: l.node.opts.Group, Role: Role(c.Role), Term: c.Term,
@@ -43,7 +44,7 @@ func (l *loop) statusOf(e evidence) *Status {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}
 	}
 	for i := range c.Peers {
-		p, seen := &c.Peers[i], &e.seen.Peers[i]
+		p, seen := &c.Peers[i], &e.facts.Seen.Peers[i]
 		timeout := l.node.opts.ElectionTimeout
 		overdue := p.LastHeard > timeout || seen.Entries.Quiet > 2*timeout // one passes between pings
 		var unreachable error

@@ -102,7 +102,7 @@ func (n *Node) awaitFresh(ctx context.Context, opts []ReadOption) (raft.Index, e
 	}
 	from, alone := n.readable(&o)
 	if from = max(from, o.atLeast); alone {
-		if applied := n.applied.load(); from <= applied {
+		if applied := n.applied.Load(); from <= applied {
 			if err := n.ended(); err != nil {
 				return 0, n.wrap("read", raft.NotAppended, err)
 			}
@@ -163,7 +163,7 @@ func (n *Node) readable(o *ReadOption) (from raft.Index, alone bool) {
 // WaitApplied waits until this member's state machine has applied index i, or ctx ends.
 func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 	var err error
-	if i > n.applied.load() {
+	if i > n.applied.Load() {
 		_, err = n.awaitApplied(ctx, i, Stale)
 	}
 	if err == nil {
@@ -191,25 +191,25 @@ func (n *Node) awaitApplied(
 	if !ok {
 		r = newReadCall()
 	}
-	r.until, r.err, r.lease = until, nil, confirm == Lease
+	r.Until, r.err, r.Lease = until, nil, confirm == Lease
 	var err error
 	if confirm != Stale {
 		err = n.inbox.read(r)
 	} else {
-		err = n.applied.add(r)
+		err = n.applied.Add(&r.Read)
 	}
 	if err != nil {
 		return 0, err
 	}
 	if err := r.wait(ctx); err != nil {
-		n.applied.remove(r)
-		if applied := n.applied.load(); until > applied {
+		n.applied.Remove(&r.Read)
+		if applied := n.applied.Load(); until > applied {
 			err = fmt.Errorf("%w: this member has applied %d, and the call waits for %d", err, applied,
 				until)
 		}
 		return 0, err
 	}
-	until, err = r.until, r.err
+	until, err = r.Until, r.err
 	r.reset()
 	n.readCalls.Put(r)
 	return until, err

@@ -8,17 +8,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
-// adminCall is an admin request on its way to this member's server, or the withdrawal of an earlier
-// one.
+// adminCall is an admin request on its way to this member's server.
 type adminCall struct {
 	member.AdminRequest
-	reply     chan member.AdminReply // capacity 1
-	withdrawn error                  // why; nil: this is a request
+	reply chan member.AdminReply // capacity 1
 }
 
 // AdminReplied implements member.AdminCaller. Only the first reply counts.
@@ -32,7 +31,8 @@ func (c *adminCall) AdminReplied(r member.AdminReply) {
 // serveLocal gives a request to this member's server. There is always a reply.
 func (n *Node) serveLocal(r member.AdminRequest) *adminCall {
 	c := &adminCall{AdminRequest: r, reply: make(chan member.AdminReply, 1)}
-	if err := accept(&n.inbox, &n.inbox.work.admin, c); err != nil {
+	input := member.AdminInput{Request: r, Caller: c}
+	if err := accept(&n.inbox, &n.inbox.work.Admin, input); err != nil {
 		c.AdminReplied(member.AdminReply{Err: err})
 	}
 	return c
@@ -41,8 +41,8 @@ func (n *Node) serveLocal(r member.AdminRequest) *adminCall {
 // withdraw tells the server that the caller no longer waits. The reply then says what became of the
 // request.
 func (n *Node) withdraw(c *adminCall, cause error) {
-	w := &adminCall{AdminRequest: c.AdminRequest, withdrawn: cause}
-	_ = accept(&n.inbox, &n.inbox.work.admin, w) // after an error the member ends, and replies to all
+	w := member.AdminInput{Request: c.AdminRequest, Withdrawn: cause}
+	_ = accept(&n.inbox, &n.inbox.work.Admin, w) // after an error the member ends, and replies to all
 }
 
 // serveAdmin answers a request from another member.
@@ -69,56 +69,43 @@ func (n *Node) serveAdmin(ctx context.Context, from raft.PeerID, request []byte)
 	}
 }
 
-// feedAdmin gives the server the requests that arrived, and the core those that the server accepts.
-func (l *loop) feedAdmin(now time.Duration) {
-	for _, c := range l.work.admin {
-		if c.withdrawn != nil {
-			l.admin.Withdraw(c.ID, c.withdrawn)
-		} else {
-			l.admin.Receive(now, c.AdminRequest, c)
-		}
+// adminStarted logs a request that the core was given.
+func (l *loop) adminStarted(now time.Duration, t member.AdminTask) {
+	if t.Withdrawn != nil {
+		return
 	}
-	clear(l.work.admin)
-	l.work.admin = l.work.admin[:0] // l.admin has them now
-	for t, ok := l.admin.Next(now); ok; t, ok = l.admin.Next(now) {
-		t.Do(now, l.core)
-		by := string(cmp.Or(t.Request.From, l.node.opts.ID)) // nothing else records who asked
-		if t.Withdrawn != nil {
-			continue
-		} else if t.Request.Op == member.OpTransfer {
-			l.node.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
-		} else if s := l.core.Status(); s.Changing != nil {
-			l.publish(now) // the status says who may fetch snapshots, and a new voter may ask at once
-			l.node.log.Info("raft: membership change started", "from", s.Configuration.String(),
-				"to", s.Changing.String(), "by", by)
-		}
+	by := string(cmp.Or(t.Request.From, l.node.opts.ID)) // nothing else records who asked
+	if t.Request.Op == member.OpTransfer {
+		l.node.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
+	} else if s := l.core.Status(); s.Changing != nil {
+		l.publish(now) // the status says who may fetch snapshots, and a new voter may ask at once
+		l.node.log.Info("raft: membership change started", "from", s.Configuration.String(),
+			"to", s.Changing.String(), "by", by)
 	}
 }
 
-// finishAdmin gives the server the requests that the core has finished.
-func (l *loop) finishAdmin(now time.Duration) {
+// adminDecided logs the requests that the core has finished, and explains their errors.
+func (l *loop) adminDecided(
+	now time.Duration, changes []core.Changed, transfers []core.Transferred,
+) {
 	before := l.node.status.Load()
-	if len(l.out.Changes)+len(l.out.Transfers) > 0 {
-		l.publish(now) // the status must not be older than a result that the caller has
-	}
-	for i := range l.out.Changes {
-		c := &l.out.Changes[i]
+	l.publish(now) // the status must not be older than a result that the caller has
+	for i := range changes {
+		c := &changes[i]
 		if c.Err != nil {
 			c.Err = withReasons(c.Err, before)
 			l.node.log.Info("raft: membership change failed", "error", c.Err)
 		} else {
 			l.node.log.Info("raft: membership change finished", "to", c.Configuration.String())
 		}
-		l.admin.Changed(c)
 	}
-	for i := range l.out.Transfers {
-		t := &l.out.Transfers[i]
+	for i := range transfers {
+		t := &transfers[i]
 		if t.Err != nil {
 			l.node.log.Info("raft: leadership transfer failed", "error", t.Err)
 		} else {
 			l.node.log.Info("raft: leadership transfer finished", "to", string(t.To))
 		}
-		l.admin.Transferred(t)
 	}
 }
 
@@ -134,17 +121,6 @@ func withReasons(err error, s *Status) error {
 		}
 	}
 	return err
-}
-
-// drainAdmin answers all requests when the member ends.
-func (l *loop) drainAdmin(cause error) {
-	l.admin.End(cause) // first: the core may have started some that are still in the list below
-	for _, c := range l.work.admin {
-		if c.withdrawn == nil {
-			c.AdminReplied(member.AdminReply{Err: cause})
-		}
-	}
-	l.work.admin = nil
 }
 
 // ask sends a request to the leader, and to the next one if that is lost, until there is a reply or

@@ -63,6 +63,7 @@ func (l *loop) feedResets(now time.Duration) {
 	for _, r := range l.work.resets {
 		l.reset(now, r)
 	}
+	clear(l.work.resets)
 	l.work.resets = l.work.resets[:0]
 }
 

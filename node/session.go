@@ -170,7 +170,7 @@ func (n *Node) applyRepeatedly(
 	ctx context.Context, cmd []byte, o applyOptions, tries member.Attempts,
 ) (Result, error) {
 	for {
-		leader, applied := n.leader.load(), n.applied.load()
+		leader, applied := n.leader.load(), n.applied.Load()
 		result, err := n.applyOnce(ctx, cmd, o)
 		if err == nil {
 			return result, nil

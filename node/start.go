@@ -109,7 +109,7 @@ func (n *Node) closeStores() (err error) {
 	return err
 }
 
-// start restores the state, makes the core, and starts the goroutines.
+// start restores the state, makes the member, and starts the goroutines.
 func (n *Node) start() error {
 	stored, err := n.loadLog()
 	if err != nil {
@@ -127,17 +127,16 @@ func (n *Node) start() error {
 			"which happens by itself; check the disk",
 			"state", meta.Last.String(), "log", stored.Base.String())
 	}
-	c, err := n.newCore(stored, state)
+	l, err := n.newLoop(stored, state, a)
 	if err != nil {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
-	n.reportStrangers(c.Status().Configuration)
-	n.applied.start(meta.Last.Index)
-	n.readables.Start(c.ClockTolerance())
+	n.reportStrangers(l.core.Status().Configuration)
+	n.applied, n.readables = &l.member.Applied, &l.member.Readable
 	n.snapshotter = snapshotter.New(n.life, snapshotter.Options{
 		Member: n.opts.member(), Store: n.snapshots, Transport: n.opts.Transport,
 		Policy: n.opts.Snapshot, Marks: n.durable(), Seed: random(), Logger: n.log,
-		Listener: &n.inbox, Now: n.now, Applied: n.applied.load, Fail: n.end, Recover: n.catch,
+		Listener: &n.inbox, Now: n.now, Applied: n.applied.Load, Fail: n.end, Recover: n.catch,
 		ReadGrace: n.opts.HeartbeatInterval,
 		Propose:   n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { n.metrics.snapshot.add(d, 1) },
@@ -145,12 +144,27 @@ func (n *Node) start() error {
 	if err := n.opts.Transport.Register(n.opts.member(), handler{n}); err != nil {
 		return fmt.Errorf("raft: register with the transport: %w", err)
 	}
-	n.run(c, a)
+	n.run(l, a)
 	return nil
 }
 
-func (n *Node) newCore(stored logmanager.Stored, state member.Recovered) (*core.Core, error) {
-	c, err := core.New(core.Options{
+func (n *Node) newLoop(
+	stored logmanager.Stored, state member.Recovered, a *apply.Applier,
+) (*loop, error) {
+	l := &loop{node: n, leaderless: newLeaderless(n.now())}
+	m, err := member.New[*waiter](n.now(), member.Options{
+		Core: n.coreOptions(), Log: stored, State: state, Applier: a,
+		Host: effects{l}, Hooks: l.hooks(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.member, l.core = m, m.Core()
+	return l, n.checkStateExists(l.core.Status())
+}
+
+func (n *Node) coreOptions() core.Options {
+	return core.Options{
 		Cluster: n.opts.Cluster, Group: n.opts.Group, ID: n.opts.ID, Addr: n.opts.Transport.Addr(),
 		ElectionTimeout: n.opts.ElectionTimeout, HeartbeatInterval: n.opts.HeartbeatInterval,
 		SuspicionTimeout: n.opts.SuspicionTimeout,
@@ -168,13 +182,7 @@ func (n *Node) newCore(stored logmanager.Stored, state member.Recovered) (*core.
 		MaxEntryBytes:   n.opts.Transport.MaxMessageBytes() - n.opts.messageHeadBytes(),
 		KeepSnapshots:   n.opts.Snapshot.Keep,
 		DurableState:    n.durable(),
-		Kept:            state.Kept,
-		Damaged:         state.Damaged,
-	}, n.now(), stored, state.Snapshot)
-	if err != nil {
-		return nil, err
 	}
-	return c, n.checkStateExists(c.Status())
 }
 
 // durable reports whether the state machine keeps its state itself.
@@ -197,14 +205,10 @@ func (n *Node) checkStateExists(s core.Status) error {
 }
 
 // run starts the goroutines.
-func (n *Node) run(c *core.Core, a *apply.Applier) {
+func (n *Node) run(l *loop, a *apply.Applier) {
 	applied := a.Applied()
-	l := &loop{node: n, core: c, applied: applied,
-		admin: member.NewAdminServer(n.opts.ElectionTimeout),
-		room:  n.writer.loadRoom(), leaderless: newLeaderless(n.now())}
-	l.commands.StartAt(applied)
 	l.publish(n.now())
-	a.Progress, a.Stage, a.Try = n.applied.advance, n.snapshotter.Stage, n.snapshotter.Try
+	a.Stage, a.Try = n.snapshotter.Stage, n.snapshotter.Try
 	a.Took = func(d time.Duration) { n.metrics.apply.add(d, 1) }
 	n.applier = apply.Start(a, func() {
 		n.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))

@@ -254,7 +254,7 @@ func (p PeerStatus) String() string {
 // are never older than a result that the caller has already received from this member.
 func (n *Node) Status() Status {
 	s := *n.status.Load()
-	s.Applied = max(s.Applied, n.applied.load())
+	s.Applied = max(s.Applied, n.applied.Load())
 	s.Commit = max(s.Commit, s.Applied)
 	s.Last = max(s.Last, s.Commit)
 	s.PendingBytes, s.PendingReads = n.pendingBytes.Load(), int(n.pendingReads.Load())

@@ -100,8 +100,7 @@ func (l *loop) shutdown() {
 	n.tenure.set(n, 0, 0, cause)
 	n.inbox.close(cause)
 	waiters, late := n.applier.Stop(cause)
-	l.applying.Waiters = append(waiters, l.applying.Waiters...)
-	l.applying.Late = append(late, l.applying.Late...)
+	l.member.End(cause, waiters, late)
 	l.drain(cause)
 	l.publishEnd()
 	n.opts.Transport.Unregister(n.opts.Group)
@@ -127,40 +126,11 @@ func (l *loop) shutdown() {
 	close(n.closed)
 }
 
-// drain completes all pending calls, and closes the snapshots that nobody needs any longer.
+// drain refuses the calls that the member has not taken. The inbox must be closed.
 func (l *loop) drain(cause error) {
-	n := l.node
-	if r := l.applying.Restore; r != nil { // the loop failed before it gave this to the applier
-		r.Done()
-	}
-	for _, w := range l.applying.Waiters { // from the applier, or not given to it yet
-		if w, ok := w.(*waiter); ok {
-			n.refuse(w, raft.Committed, cause)
-		}
-	}
-	for _, late := range l.applying.Late {
-		n.refuse(late.Waiter.(*waiter), raft.Unknown, cause)
-	}
-	l.commands.End(cause)
-	reads := l.reads.drain()
-	for more := true; more; { // first what the loop has taken, then what is in the inbox
-		for _, w := range l.work.proposals {
-			n.refuse(w, raft.NotAppended, cause)
-		}
-		reads = append(reads, l.work.reads...)
-		for i := range l.work.installed {
-			l.keepReceived(&l.work.installed[i])
-		}
-		l.drainAdmin(cause)
+	for range 2 { // first what the loop has taken, then what is in the inbox
+		l.member.Refuse(cause, &l.work.Inputs)
 		l.drainResets(cause)
-		n.inbox.take(&l.work)
-		w := &l.work
-		more = len(w.proposals)+len(w.reads)+len(w.installed)+len(w.admin)+len(w.resets) > 0
+		l.node.inbox.take(&l.work)
 	}
-	l.closeReceived()
-	for _, r := range reads {
-		r.err = cause
-		r.complete()
-	}
-	n.applied.close(cause)
 }

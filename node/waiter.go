@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // waiter is a command and the caller who waits for its result. At any time it is in one place only:
-// the inbox, loop.commands, or the applier's queue.
+// the inbox, the member, or the applier's queue.
 type waiter struct {
 	call
 	node    *Node
@@ -54,6 +55,17 @@ func (w *waiter) dropLarge() {
 	if cap(w.command) > maxKeptCommand {
 		w.command = nil
 	}
+}
+
+// Proposal implements member.Proposer.
+func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
+	data := w.command
+	w.since = now
+	w.dropLarge() // the core makes a copy
+	return core.Proposal{
+		Data: data, Kind: w.options.kind(),
+		ExpectTerm: w.options.expectTerm, NoForward: w.options.noForward,
+	}, !w.Abandoned()
 }
 
 // Applied implements apply.Waiter. It runs in the applying goroutine.

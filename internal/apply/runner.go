@@ -3,36 +3,7 @@ package apply
 import (
 	"sync"
 	"sync/atomic"
-
-	"github.com/jraft-go/jraft/raft"
 )
-
-// Work is what a [Runner] is given to do. Entries, Waiters, Late and Restore add up until they are
-// done; of the other fields only the newest value counts.
-type Work struct {
-	Entries []raft.Entry // the entries that follow those enqueued before
-	Waiters []Waiter     // one for each entry, nil where nobody waits
-	Restore *Restoration // restored after Entries; nil: no snapshot
-	Late    []Late       // for entries that are enqueued already, now or before
-	Leads   raft.Term    // the term that this member leads; 0: none
-	Cause   error        // why it no longer leads
-	Keep    bool         // see [Applier.KeepResults]
-
-	kept     bool // Keep was set for some of the entries
-	restores []restore
-}
-
-// restore is a snapshot between two entries.
-type restore struct {
-	after int // the number of entries before it
-	Restoration
-}
-
-// Late is a waiter for an entry that was enqueued without it: see [Applier.Answer].
-type Late struct {
-	At     raft.LogID
-	Waiter Waiter
-}
 
 // Runner runs an [Applier] in a goroutine of its own. Its queue has no bound: the caller of
 // [Runner.Enqueue] limits how many entries are waiting to be applied.
@@ -40,10 +11,6 @@ type Runner struct {
 	applier *Applier
 	report  func()
 	failed  func(error)
-
-	// How much of the current work is done. These are fields because user code may end the goroutine
-	// at any point, and abandon continues from there.
-	entries, restores, late int
 
 	// notified counts the waiters of the current work that were notified, in their order, or are about
 	// to be. Stop sets it to takenByStop, and its caller notifies the others.
@@ -84,17 +51,7 @@ func Start(a *Applier, report func(), failed func(error)) *Runner {
 // Enqueue hands over work. It copies the slices and never waits for the state machine.
 func (r *Runner) Enqueue(w *Work) {
 	r.mu.Lock()
-	q := &r.queue
-	q.Entries = append(q.Entries, w.Entries...)
-	q.Waiters = append(q.Waiters, w.Waiters...)
-	q.Late = append(q.Late, w.Late...)
-	if w.Restore != nil {
-		q.restores = append(q.restores, restore{len(q.Entries), *w.Restore})
-	}
-	q.Leads, q.Keep, q.kept = w.Leads, w.Keep, q.kept || w.Keep
-	if w.Cause != nil {
-		q.Cause = w.Cause
-	}
+	r.queue.Add(w)
 	r.mu.Unlock()
 	r.wakeUp()
 }
@@ -201,7 +158,7 @@ func (r *Runner) run() {
 			stopped = true
 		}
 		now = r.swap(now)
-		r.do(&now)
+		now.Do(haltable{r.applier})
 		r.takePin()
 		if fault := r.applier.fault; fault != nil && !reported {
 			reported = true
@@ -221,8 +178,7 @@ func (r *Runner) abandon(now *Work, panicked any) {
 		a.fault = Recovered("the applier", panicked)
 	}
 	r.failed(a.fault)
-	r.apply(now) // refuses what is left
-	r.answer(now)
+	now.finish(haltable{a}) // refuses what is left
 	r.finish()
 }
 
@@ -231,7 +187,8 @@ func (r *Runner) finish() {
 	<-r.stop
 	w := r.swap(Work{})
 	w.Leads = r.applier.leads
-	r.do(&w) // releases the snapshots; the applier is halted, and the waiters belong to Stop's caller
+	// This releases the snapshots. The applier is halted, and the waiters belong to Stop's caller.
+	w.Do(haltable{r.applier})
 	_ = r.applier.Lead(0, r.cause)
 	r.applier.discard()
 }
@@ -244,57 +201,21 @@ func (r *Runner) swap(spare Work) Work {
 	defer r.mu.Unlock()
 	clear(spare.Waiters) // under the lock, because r.current still refers to them
 	clear(spare.Late)
-	w := r.queue
+	w := r.queue.Take(spare)
 	r.current = w
 	if r.notified.Load() != takenByStop {
 		r.notified.Store(0)
 	}
-	r.queue = Work{Entries: spare.Entries[:0], Waiters: spare.Waiters[:0], Late: spare.Late[:0],
-		restores: spare.restores[:0], Leads: w.Leads, Keep: w.Keep, kept: w.Keep}
 	return w
 }
 
-// do does the work. Faults are final, so the applier keeps them and nobody needs to look here.
-func (r *Runner) do(w *Work) {
-	a := r.applier
-	r.entries, r.restores, r.late = 0, 0, 0
-	_ = a.Lead(w.Leads, w.Cause)
-	if w.kept {
-		a.KeepResults(true)
-	}
-	r.apply(w)
-	r.answer(w)
-	a.KeepResults(w.Keep)
-}
+// haltable is an applier that restores no snapshot once it is halted.
+type haltable struct{ *Applier }
 
-// apply applies the entries that are left and restores the snapshots between them.
-func (r *Runner) apply(w *Work) {
-	for r.restores < len(w.restores) {
-		next := &w.restores[r.restores]
-		r.applyUpTo(w, next.after)
-		r.restores++
-		r.restore(next)
+// Restore implements Target.
+func (a haltable) Restore(s Snapshot) error {
+	if a.halted() {
+		return nil
 	}
-	r.applyUpTo(w, len(w.Entries))
-}
-
-func (r *Runner) applyUpTo(w *Work, end int) {
-	from := r.entries
-	r.entries = end
-	_ = r.applier.Apply(w.Entries[from:end], w.Waiters[from:end])
-}
-
-func (r *Runner) restore(one *restore) {
-	defer one.Done()
-	if !r.applier.halted() {
-		_ = r.applier.Restore(one.Reader)
-	}
-}
-
-func (r *Runner) answer(w *Work) {
-	for r.late < len(w.Late) {
-		late := w.Late[r.late]
-		r.late++
-		r.applier.Answer(late.At, late.Waiter)
-	}
+	return a.Applier.Restore(s)
 }

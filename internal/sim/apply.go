@@ -9,20 +9,20 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/snapshot"
 )
 
-// job is work for the applier: entries to apply and late answers, or a snapshot to restore.
-type job struct {
-	apply.Work
-	snapshot snapshot.Reader
-}
-
-// applyNext applies the next job in the queue, unless one is being applied.
+// applyNext begins to apply all that is in the queue, unless the applier is busy.
 func (m *member) applyNext() {
-	if m.applying || m.hung || len(m.applyQueue) == 0 {
+	if m.applying || m.hung || m.core == nil {
 		return
 	}
+	a := checkedApplier{m.snapshots.Applier, m}
+	if m.applyQueue.Empty() { // the rest takes no time
+		rest := m.applyQueue.Take(apply.Work{})
+		rest.Do(a)
+		return
+	}
+	work := m.applyQueue.Take(apply.Work{})
 	m.applying = true
 	slow := m.c.fire(swarm.SlowApply, m.Index, m.draw.Chance(m.c.swarm.Rate[swarm.SlowApply]))
 	d := m.draw.Wait(m.c.swarm.ApplyTime)
@@ -30,29 +30,12 @@ func (m *member) applyNext() {
 		d += time.Duration(more * float64(m.c.swarm.Span[swarm.SlowApply]))
 	}
 	m.after(d, func() {
-		next := m.applyQueue[0]
-		m.applyQueue, m.applying = m.applyQueue[1:], false
-		if next.Keep {
-			m.snapshots.Applier.KeepResults(true)
-		}
-		if next.snapshot != nil {
-			m.restore(next.snapshot)
-		} else if len(next.Entries) > 0 {
-			m.apply(next.Entries, next.Waiters)
-		}
-		for _, late := range next.Late {
-			m.snapshots.Applier.Answer(late.At, late.Waiter)
-		}
-		if next.snapshot == nil {
-			m.snapshots.Applier.KeepResults(next.Keep)
-		}
+		work.Do(a)
 		if m.core == nil {
 			return // applying has stopped the member
 		}
-		m.input(nil, func(now time.Duration) {
-			m.core.Applied(now, m.snapshots.Applier.Applied())
-			m.core.AppliedTime(now, m.snapshots.Applier.Time())
-		})
+		m.applying, m.levels.AppliedTime = false, a.Time()
+		m.arrived()
 		m.snapshots.Applied()
 		m.applyNext()
 	})
@@ -65,6 +48,35 @@ func (m *member) hang() { m.hung = m.core != nil }
 func (m *member) wake() {
 	m.hung = false
 	m.applyNext()
+}
+
+// checkedApplier shows the checkers what the applier does. It does nothing once the member is down.
+type checkedApplier struct {
+	*apply.Applier
+	m *member
+}
+
+// Apply implements apply.Target.
+func (a checkedApplier) Apply(batch []raft.Entry, waiters []apply.Waiter) error {
+	if a.m.core != nil && len(batch) > 0 {
+		a.m.apply(batch, waiters)
+	}
+	return nil
+}
+
+// Restore implements apply.Target.
+func (a checkedApplier) Restore(s apply.Snapshot) error {
+	if a.m.core != nil {
+		a.m.snapshots.Restore(s)
+	}
+	return nil
+}
+
+// Answer implements apply.Target.
+func (a checkedApplier) Answer(at raft.LogID, w apply.Waiter) {
+	if a.m.core != nil {
+		a.Applier.Answer(at, w)
+	}
 }
 
 // apply gives a batch to the applier, which notifies the waiting clients.
@@ -80,13 +92,6 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	m.c.check(err == nil, "I22 exactly-once apply", "m%d: %v", m.Index, err)
 	m.note("apply", uint64(batch[0].Index), uint64(len(batch)))
 	m.staged(batch)
-	m.settle()
-}
-
-// restore replaces the state by that of an installed snapshot.
-func (m *member) restore(r snapshot.Reader) {
-	m.snapshots.Restore(r)
-	m.settle()
 }
 
 // failedToStage stops the member if a backup could not be staged because of an injected error. It

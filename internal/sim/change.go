@@ -122,7 +122,7 @@ func (c *Cluster) askChange(
 	m *member, edits []message.Edit, ifIndex raft.Index, patience time.Duration,
 ) *witness.Request {
 	r := &witness.Request{Life: m.Life}
-	m.call(func(now time.Duration) {
+	m.callCore(func(now time.Duration) {
 		s := m.core.Status()
 		r = c.history.Ask(m.Member, &s, edits)
 		r.IfIndex = ifIndex
@@ -137,7 +137,7 @@ func (c *Cluster) askChange(
 		m.after(patience, func() {
 			if !r.Answered {
 				m.note("abandon", r.ID)
-				m.input(nil, func(now time.Duration) { m.core.AbandonChange(now, r.ID, errImpatient) })
+				m.input(func(now time.Duration) { m.core.AbandonChange(now, r.ID, errImpatient) })
 			}
 		})
 	})
@@ -146,7 +146,6 @@ func (c *Cluster) askChange(
 
 func (m *member) onChanged(ch *core.Changed) {
 	r := m.c.history.Changed(m.Member, ch)
-	m.admin.changed(ch)
 	m.note("changed", ch.ID, uint64(ch.Configuration.Index), record.Bit(ch.Err != nil),
 		record.Bit(ch.Unknown))
 	n := &m.c.report.Membership
@@ -183,7 +182,7 @@ func expectedRefusal(err error) bool {
 // askTransfer asks a member to transfer its leadership.
 func (c *Cluster) askTransfer(m *member, to raft.PeerID) *witness.Request {
 	r := &witness.Request{Life: m.Life}
-	m.call(func(now time.Duration) {
+	m.callCore(func(now time.Duration) {
 		s := m.core.Status()
 		r = c.history.AskTransfer(m.Member, &s, to)
 		m.note("transfer", r.ID)
@@ -194,7 +193,6 @@ func (c *Cluster) askTransfer(m *member, to raft.PeerID) *witness.Request {
 
 func (m *member) onTransferred(t *core.Transferred) {
 	r := m.c.history.Transferred(m.Member, t)
-	m.admin.transferred(t)
 	m.note("transferred", t.ID, record.Bit(t.Err != nil), record.Bit(t.Unknown))
 	n := &m.c.report.Membership
 	switch {

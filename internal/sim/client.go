@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/sim/witness"
@@ -21,6 +22,8 @@ type op struct {
 	chunk  *chunk // nil: not a chunk of a backup
 	visit  *visit // nil: not a command of a session
 	err    error  // why there is no answer
+
+	proposal core.Proposal // until the member takes it
 }
 
 // client issues one call at a time: one proposal with a few writes, or a read.
@@ -134,23 +137,30 @@ func (c *Cluster) writeOne(m *member) *op {
 	return c.writeTo(m, commands{n: 1, bytes: witness.CommandHead})
 }
 
-// propose gives commands to the core and registers who waits for them.
+// propose gives commands to the member.
 func (m *member) propose(ops []*op, ps []core.Proposal) {
 	m.note("propose", ops[0].Serial, uint64(len(ops)))
-	m.call(func(now time.Duration) {
-		for i, o := range ops {
-			ps[i].ID = m.commands.Propose(o)
-			m.c.history.Proposed(&o.Op)
-		}
-		m.core.Propose(now, ps)
+	for i, o := range ops {
+		o.proposal = ps[i]
+	}
+	m.call(func() {
+		m.in.Commands = append(m.in.Commands, ops...)
+		m.arrived()
 	})
+}
+
+// Proposal implements member.Proposer.
+func (o *op) Proposal(time.Duration) (p core.Proposal, wanted bool) {
+	o.m.c.history.Proposed(&o.Op)
+	p, o.proposal = o.proposal, p
+	return p, true
 }
 
 // answered notes that the core has answered an operation.
 func (m *member) answered(o *op) { m.c.history.Answered(m.Member, &o.Op) }
 
 func (m *member) onPlaced(p *core.Placed) {
-	o := m.commands.Unplaced(p.ID)
+	o := m.machine.Unplaced(p.ID)
 	m.answered(o)
 	m.note("placed", o.Serial, uint64(p.At.Term), uint64(p.At.Index), record.Bit(p.Err != nil),
 		record.Bit(p.Unknown))
@@ -190,40 +200,36 @@ func (o *op) Applied(at raft.LogID, value any, err error) {
 	}
 }
 
-func (m *member) onRead(r core.ReadReady) {
-	m.c.check(r.ID > 0 && r.ID <= uint64(len(m.c.ops)), "I21 one outcome", "m%d answers unknown id %d",
-		m.Index, r.ID)
-	o := m.c.ops[r.ID-1]
-	m.answered(o)
-	m.note("served", r.ID, uint64(r.Index), record.Bit(r.Err != nil))
-	if r.Err != nil {
+func (m *member) onReads(_ time.Duration, group []*decide.Read, answer core.ReadReady) {
+	for _, r := range group {
+		o := r.Caller.(*op)
+		m.answered(o)
+		m.note("served", o.Serial, uint64(answer.Index), record.Bit(answer.Err != nil))
+		if answer.Err == nil {
+			o.served(answer.Index)
+		}
+	}
+}
+
+// served notes the index that a read has to wait for.
+func (o *op) served(i raft.Index) {
+	o.m.c.history.Served(&o.Op, i)
+	o.Fate, o.At.Index = witness.Placed, i
+}
+
+// Ready implements member.Reader.
+func (o *op) Ready(err error) {
+	if err != nil {
 		o.settle(witness.NotAppended)
 		return
 	}
-	m.readAt(o, r.Index)
+	s := o.m.snapshots
+	o.m.c.history.Read(&o.Op, s.Machine.Cells[o.Key], s.At())
+	o.settle(witness.Acked)
 }
 
-// readAt answers a read as soon as the state machine has applied index i.
-func (m *member) readAt(o *op, i raft.Index) {
-	m.c.history.Served(&o.Op, i)
-	o.Fate, o.At.Index = witness.Placed, i
-	m.reads = append(m.reads, o)
-	m.settle()
-}
-
-// settle answers the reads whose index has been applied.
-func (m *member) settle() {
-	rest := m.reads[:0]
-	for _, o := range m.reads {
-		if o.At.Index > m.snapshots.Applier.Applied() {
-			rest = append(rest, o)
-			continue
-		}
-		m.c.history.Read(&o.Op, m.snapshots.Machine.Cells[o.Key], m.snapshots.At())
-		o.settle(witness.Acked)
-	}
-	m.reads = rest
-}
+// Abandoned implements member.Reader. A read is checked even if its client has moved on.
+func (o *op) Abandoned() bool { return false }
 
 // settle ends an operation with its outcome.
 func (o *op) settle(f witness.Fate) {
@@ -252,10 +258,13 @@ func (o *op) crashed() {
 }
 
 // call runs a call of one of the member's own users, now or once the member is no longer paused.
-func (m *member) call(f func(now time.Duration)) {
+func (m *member) call(f func()) {
 	if m.paused {
-		m.deferredCalls = append(m.deferredCalls, func() { m.input(nil, f) })
+		m.deferredCalls = append(m.deferredCalls, f)
 		return
 	}
-	m.input(nil, f)
+	f()
 }
+
+// callCore is a call that goes straight to the core.
+func (m *member) callCore(f func(now time.Duration)) { m.call(func() { m.input(f) }) }

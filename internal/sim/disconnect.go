@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
@@ -26,7 +27,7 @@ func (l *link) disconnect() {
 			to.note("broken", uint64(from.Index), record.Bit(leader))
 			l.c.report.Membership.Suspicions += int(record.Bit(leader))
 			to.Disconnected()
-			to.input(nil, func(now time.Duration) { to.core.StreamBroken(now, from.ID) })
+			to.streamEvent((*core.Core).StreamBroken, from)
 		})
 	})
 }
@@ -39,7 +40,7 @@ func (l *link) reset(reconnect time.Duration) {
 	to.after(max(l.lastAt[control], l.lastAt[bulk], l.c.now)-l.c.now+1, func() {
 		if to.core != nil {
 			to.note("reset", uint64(from.Index))
-			to.input(nil, func(now time.Duration) { to.core.StreamReset(now, from.ID) })
+			to.streamEvent((*core.Core).StreamReset, from)
 		}
 	})
 }

@@ -14,10 +14,8 @@ const truthfulVerdict = "I50 the verdict on health is true"
 
 // verdict returns what a running member would tell an operator now.
 func (m *member) verdict() health.Verdict {
-	status, seen := m.core.Status(), m.core.Observations()
-	return health.Judge(&health.Facts{
-		ID: m.ID, ElectionTimeout: m.c.swarm.Election, Status: &status, Seen: &seen,
-	})
+	facts := m.machine.Facts()
+	return health.Judge(&facts)
 }
 
 // verdictDelay is for how long a verdict may be wrong.

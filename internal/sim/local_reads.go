@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
@@ -33,7 +34,7 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	o := c.newOp(cl, m, key, false)
 	if by == (mode{}) {
 		m.note("read", o.Serial)
-		m.call(func(now time.Duration) { m.core.Read(now, o.Serial) })
+		m.askLeader(o, by)
 		return o
 	}
 	m.note("read locally", o.Serial, uint64(by.maxStale))
@@ -52,18 +53,14 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 // readLocally goes on with a read that found, at a virtual time, what the member's clocks showed.
 func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Time) {
 	n := &m.c.report.Leases
-	i, ok := m.readable.Lease(now, wall)
+	i, ok := m.machine.Readable.Lease(now, wall)
 	if by.maxStale > 0 {
-		i, ok = m.readable.Within(by.maxStale, now, wall)
+		i, ok = m.machine.Readable.Within(by.maxStale, now, wall)
 	}
 	switch {
-	case !ok && by.lease:
-		n.Asked++
-		m.call(func(now time.Duration) { m.core.LeaseRead(now, o.Serial) })
-		return
 	case !ok:
 		n.Asked++
-		m.call(func(now time.Duration) { m.core.Read(now, o.Serial) })
+		m.askLeader(o, by)
 		return
 	case by.maxStale > 0:
 		n.Stale++
@@ -72,7 +69,17 @@ func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Ti
 		n.Local++
 	}
 	m.answered(o)
-	m.readAt(o, i)
+	o.served(i)
+	err := m.machine.Applied.Add(&decide.Read{Caller: o, Until: i})
+	m.c.check(err == nil, "I21 one outcome", "m%d refuses a read: %v", m.Index, err)
+}
+
+// askLeader has the leader name the index of a read.
+func (m *member) askLeader(o *op, by mode) {
+	m.call(func() {
+		m.in.Reads = append(m.in.Reads, &decide.Read{Caller: o, Lease: by.lease})
+		m.arrived()
+	})
 }
 
 // awaitLocalReads waits until reads need to ask nobody: the leader holds a lease, if it asks for
@@ -83,12 +90,16 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}
 	c.await("the leader holds a lease", func() bool {
 		l := c.leader()
-		return l != nil && (l.HoldsLease() || !l.works && !c.swarm.Leases.LeaseReads(l.Index))
+		return l != nil && (l.HoldsLease() ||
+			!l.levels.WantsTenure && !c.swarm.Leases.LeaseReads(l.Index))
 	}, deadline)
 	c.await("every state is known to be fresh", func() bool {
 		return !slices.ContainsFunc(c.group(), func(m *member) bool {
-			_, fresh := m.readable.Within(c.swarm.Election, m.clock(), m.wallClock())
-			return m.core == nil || !fresh
+			if m.core == nil {
+				return true
+			}
+			_, fresh := m.machine.Readable.Within(c.swarm.Election, m.clock(), m.wallClock())
+			return !fresh
 		})
 	}, deadline)
 }
@@ -123,17 +134,11 @@ func (m *member) readAwake() {
 	}
 }
 
-// publish lets readers see what a new output says. It comes before anything else of that output.
-func (m *member) publish() {
-	m.endTenure()
-	m.readable.Publish(&m.out.Readable)
-}
-
 // holdsLease reports whether a reader of this member would find a lease now.
 func (m *member) holdsLease() bool {
 	if m.core == nil {
 		return false
 	}
-	_, ok := m.readable.Lease(m.clock(), m.wallClock())
+	_, ok := m.machine.Readable.Lease(m.clock(), m.wallClock())
 	return ok
 }

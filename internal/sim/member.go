@@ -22,7 +22,9 @@ type member struct {
 	c    *Cluster
 	draw *swarm.Stream
 
-	core  *core.Core // nil while it is down
+	machine *decide.Member[*op] // nil while it is down
+	core    *core.Core          // that of machine
+	turn
 	out   core.Output
 	cause error // why it has stopped by itself
 
@@ -41,28 +43,22 @@ type member struct {
 	timer time.Duration // the virtual time of the core's next tick; -1: none
 
 	paused        bool
-	deferred      []func()        // events that came while it was paused
-	deferredCalls []func()        // calls of its users that came while it was paused
-	takePending   bool            // a Take is scheduled, and inputs gather until then
-	inputs        int             // inputs since the last Take
-	received      []*raft.Message // among these inputs
+	deferred      []func() // events that came while it was paused
+	deferredCalls []func() // calls of its users that came while it was paused
 
 	disk      *storage.Disk
 	snapshots *storage.Snapshots
 	admin     admin
 
-	applyQueue []job
+	applyQueue apply.Work
 	applying   bool
 	hung       bool // its state machine does not return
-	commands   decide.Commands[*op]
 
-	readable  *decide.Readable
-	readers   []func()      // reads beside the loop that came while it was paused
-	works     bool          // it has work that only the leader may do
+	readers   []func() // reads beside the loop that came while it was paused
+	tenure    decide.Tenure
 	leaseDraw *swarm.Stream // for what only seeds with leases draw
 
-	reads []*op // reads that wait until their read index is applied
-	open  []*op // operations without an outcome
+	open []*op // operations without an outcome
 }
 
 func newMember(c *Cluster, watched *witness.Member) *member {
@@ -86,13 +82,9 @@ func (m *member) storageEnv() storage.Env {
 		Fire: func(class swarm.Class, drawn bool) bool {
 			return c.fire(class, m.Index, drawn)
 		},
-		Input: func(f func(*core.Core, time.Duration)) {
-			m.input(nil, func(now time.Duration) { f(m.core, now) })
-		},
-		Call: func(f func(*core.Core, time.Duration)) {
-			m.call(func(now time.Duration) { f(m.core, now) })
-		},
-		Powerless: m.crashIfPoweredOff, Fails: m.fails, Abandon: m.abandon,
+		News: &m.in.Storage, Levels: &m.levels, Arrived: m.arrived, Call: m.call,
+		FetchFailed: m.fetchFailed,
+		Powerless:   m.crashIfPoweredOff, Fails: m.fails, Abandon: m.abandon,
 		MayDamage: func() bool { return c.mayDamage(m) }, UserMachine: m.userMachine,
 		Carry: func(addr string, request []byte, got func(reply []byte)) {
 			c.carry(m, c.memberAt(addr), request, got)
@@ -176,15 +168,20 @@ func (m *member) boot() {
 	}
 	o.Addr, o.Seed = m.addr, witness.Mix(m.c.Seed)+twin
 	o.Sender = witness.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
-	o.KeepSnapshots, o.Kept, o.Damaged = m.c.swarm.KeepSnapshots, state.Kept, state.Damaged
+	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
 	m.reportsNothing = o.Foreign || o.Revision0
 	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
-	var k *core.Core
 	if err == nil {
-		k, err = core.New(o, m.clock(), stored, newest)
+		m.machine, err = decide.New[*op](m.clock(), decide.Options{
+			Core: o, Log: stored, State: state, Applier: m.snapshots.Applier, Host: effects{m},
+			Hooks: decide.Hooks{
+				Output: m.observe, Reads: m.onReads,
+				AdminAccepted: m.admin.accepted, AdminDecided: m.admin.decided,
+			},
+		})
 	}
 	if err != nil {
 		m.cause = err
@@ -198,161 +195,34 @@ func (m *member) boot() {
 	if stored.Base.Index > newest.Last.Index {
 		m.c.report.Snapshots.Lacking++
 	}
-	m.core, m.cause = k, nil
+	m.core, m.cause = m.machine.Core(), nil
 	if m.c.Protocol != nil {
 		m.translator = m.c.Protocol(m.wire())
 	}
-	m.commands.StartAt(m.snapshots.Applier.Applied())
-	m.admin = newAdmin(m)
-	m.readable = &decide.Readable{}
-	m.readable.Start(k.ClockTolerance())
+	m.admin = admin{m: m}
+	m.turn = turn{levels: decide.Levels{Room: decide.UnlimitedRoom}}
 	m.findWork()
-	m.Status = k.Status()
+	m.Status = m.core.Status()
 	m.note("boot", uint64(m.Status.Term), uint64(m.Status.Last.Index), uint64(newest.Last.Index),
 		uint64(stored.Base.Index))
-	m.take()
+	m.takeTurn()
 }
 
 // halt ends this life of the member: the core is gone, and so is everything in progress.
 func (m *member) halt() {
 	m.Life++
-	m.core, m.timer = nil, -1
+	m.machine, m.core, m.timer = nil, nil, -1
 	m.paused, m.deferred, m.deferredCalls = false, nil, nil
-	m.readers, m.works, m.Tenure = nil, false, false
+	m.readers, m.tenure, m.Tenure = nil, decide.Tenure{}, false
 	m.endSuspension()
-	m.takePending, m.inputs, m.received = false, 0, nil
-	m.applyQueue, m.applying, m.hung = nil, false, false
+	m.applyQueue, m.applying, m.hung = apply.Work{}, false, false
 	gone := m.open
-	m.open, m.reads, m.commands = nil, nil, decide.Commands[*op]{}
+	m.open = nil
 	for _, o := range gone {
 		o.crashed()
 	}
 	m.admin = admin{}
 	m.disk.Halt()
-}
-
-// input gives the core one input. It takes the core's output at once or, where the seed says so, a
-// little later, so that several inputs share one Take.
-func (m *member) input(message *raft.Message, f func(now time.Duration)) {
-	linger, wait := m.draw.Chance(m.c.swarm.Linger), m.draw.Unit()
-	m.inputs++
-	if message != nil {
-		m.received = append(m.received, message)
-	}
-	now := m.clock()
-	m.disturbed = false
-	m.core.SetWallClock(now, m.wallClock())
-	m.shown.raise(m.c.now, m.wallClock())
-	f(now)
-	if m.takePending {
-		return
-	}
-	if linger {
-		m.takePending = true
-		m.after(time.Duration(wait*float64(m.c.swarm.SendDelay)), func() {
-			m.takePending = false
-			m.take()
-		})
-		return
-	}
-	m.take()
-}
-
-// take takes the core's output until there is none, and carries it out.
-func (m *member) take() {
-	heard, alone := m.received, m.inputs == 1
-	m.inputs, m.received = 0, nil
-	for rounds := 0; ; rounds++ {
-		m.c.check(rounds < 1000, "I33 convergence", "Take never ends")
-		more := m.core.Take(&m.out)
-		if !more && rounds > 0 {
-			break
-		}
-		m.publish()
-		m.observe(heard, alone)
-		m.beginTenure()
-		if !more {
-			break
-		}
-		m.carryOut()
-		heard, alone = nil, false
-	}
-	m.snapshots.CloseInstalled()
-	m.arm()
-}
-
-// observe lets the checkers look at the last step of the member.
-func (m *member) observe(heard []*raft.Message, alone bool) {
-	before := m.Status
-	out := m.out
-	out.Placed = append([]core.Placed(nil), out.Placed...)
-	for i := range out.Placed { // the witness knows commands by their serial numbers
-		out.Placed[i].ID = m.commands.Unplaced(out.Placed[i].ID).Serial
-	}
-	m.c.history.Observe(m.Member, &out, m.core.Status(), heard, alone)
-	m.c.history.Remembers(m.Member, m.core.Sizes())
-	m.countChanges(&before)
-	if m.out.SituationChanged {
-		m.note("role "+m.Status.Role.String(), uint64(m.Status.Term))
-		m.admin.leaderChanged()
-	}
-}
-
-// carryOut starts everything that the output asks for. The parts are independent of each other, and
-// each takes its own time.
-func (m *member) carryOut() {
-	o := &m.out
-	if o.Write.Truncate > 0 {
-		m.c.report.Cuts++
-	}
-	if o.Write.Compact > 0 {
-		m.c.report.Snapshots.Compactions++
-	}
-	if o.Write.Reset.Index > 0 {
-		m.c.report.Snapshots.Resets++
-	}
-	if o.Write.Seq != 0 {
-		m.checkEntryTimes(o.Write.Entries)
-		m.disk.Write(o.Write)
-	}
-	for i := range o.Messages {
-		m.send(&o.Messages[i])
-	}
-	for i := range o.Placed {
-		m.onPlaced(&o.Placed[i])
-	}
-	var work apply.Work
-	m.commands.OnOutput(o, &work)
-	work.Entries = append([]raft.Entry(nil), work.Entries...)
-	if len(work.Entries)+len(work.Late) > 0 {
-		m.applyQueue = append(m.applyQueue, job{Work: work})
-		m.applyNext()
-	}
-	if o.Restore != nil {
-		m.applyQueue = append(m.applyQueue, job{snapshot: m.snapshots.Installed(*o.Restore)})
-		m.applyNext()
-	}
-	if o.Install != nil {
-		m.snapshots.Install(*o.Install)
-	}
-	if o.Save {
-		m.snapshots.Offer()
-	}
-	if o.MakeRoom {
-		m.snapshots.MakeRoom()
-	}
-	for _, f := range o.Fetches {
-		m.disk.Fetch(f)
-	}
-	for _, r := range o.Reads {
-		m.onRead(r)
-	}
-	for i := range o.Changes {
-		m.onChanged(&o.Changes[i])
-	}
-	for i := range o.Transfers {
-		m.onTransferred(&o.Transfers[i])
-	}
 }
 
 // send encodes a message and puts it on its link.
@@ -384,26 +254,6 @@ func (m *member) send(msg *raft.Message) {
 		in = bulk
 	}
 	m.after(delay, func() { l.send(data, in, l.deliver) })
-}
-
-func (m *member) tick() {
-	m.note("tick")
-	m.input(nil, func(now time.Duration) { m.core.Tick(now) })
-}
-
-// arm sets the timer to the core's next deadline. A deadline in the past is due now.
-func (m *member) arm() {
-	at := max(m.virtual(m.core.NextDeadline()), m.c.now)
-	if at == m.timer || at > m.c.now+time.Hour {
-		return
-	}
-	m.timer = at
-	m.after(at-m.c.now, func() {
-		if m.timer == at {
-			m.timer = -1
-			m.tick()
-		}
-	})
 }
 
 // pause stops the member for d. When it resumes, its clock has moved on.

@@ -1,6 +1,6 @@
 package sim
 
-// commandMutants are defects in the outcomes that waiting callers get for their commands.
+// commandMutants are defects in what waiting callers are told, and when.
 var commandMutants = []mutant{
 	{"the result of a command is not kept until its place is known", "internal/member/commands.go",
 		[][2]string{{"w.Keep = c.unplaced.len() > 0", "w.Keep = false && c.unplaced.len() > 0"}}},
@@ -13,6 +13,12 @@ var commandMutants = []mutant{
 		[][2]string{{"one.Refused(raft.Unknown, covered)", "one.Refused(raft.NotAppended, covered)"}}},
 	{"a command waits for an entry that is already applied", "internal/member/commands.go",
 		[][2]string{{"case p.At.Index <= c.dispatched:", "case false:"}}},
+	{"the apply queue forgets that earlier work needs its results", "internal/apply/work.go",
+		[][2]string{{"w.kept || more.Keep", "more.Keep"}}},
+	{"a read does not wait for its index", "internal/member/reads.go",
+		[][2]string{{"r.Until = max(r.Until, ready.Index)", ""}}},
+	{"a tenure begins before earlier terms are applied", "internal/member/tenure.go",
+		[][2]string{{" && m.applied >= t.after", ""}}},
 	{"time falls when a leader's clock is behind", "internal/apply/applier.go", [][2]string{
 		{"if e.Time.Before(a.time) {", "if false {"}}},
 }

@@ -49,7 +49,8 @@ func (m *member) hear(msg raft.Message) {
 	what, nums := record.Describe(&msg, m.c.member(msg.From).Index)
 	m.note("recv "+what, nums...)
 	m.c.history.Hears(m.Member, &msg)
-	m.input(&msg, func(now time.Duration) { m.core.Receive(now, msg) })
+	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
+	m.arrived()
 }
 
 // sendTranslated gives a message to the translator after a delay.

@@ -16,17 +16,11 @@ import (
 )
 
 // admin runs the admin requests of a member in one life: a client for each call of its own users,
-// and the server for all members. Both are those that ship.
+// and the way to the member's server.
 type admin struct {
-	m      *member // nil while it is down
-	server *decide.AdminServer
-	ids    []uint64      // the witness's ids of the server's requests 1, 2, ...
-	calls  []*call       // of its own users, not returned yet
-	timer  time.Duration // the server's next deadline, in virtual time
-}
-
-func newAdmin(m *member) admin {
-	return admin{m: m, server: decide.NewAdminServer(m.c.swarm.Election)}
+	m     *member  // nil while it is down
+	ids   []uint64 // the witness's ids of the server's requests 1, 2, ...
+	calls []*call  // of its own users, not returned yet
 }
 
 // call is a call of a user, with the client that asks the leader.
@@ -99,8 +93,7 @@ func (x *call) run() {
 				x.run()
 			})
 		case decide.AdminWithdraw:
-			m.admin.server.Withdraw(a.Request.ID, errImpatient)
-			m.input(nil, m.admin.feed)
+			m.admin.give(decide.AdminInput{Request: a.Request, Withdrawn: errImpatient})
 		case decide.AdminSend:
 			x.send(a)
 		default:
@@ -214,14 +207,19 @@ func (p replier) AdminReplied(r decide.AdminReply) { p.m.after(0, func() { p.rep
 
 // receive gives the server a request, unless the group would not survive the change now.
 func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) {
+	a.m.feed()
 	if !a.m.c.survivesChange(a.m, r.Edits) {
 		replier{a.m, reply}.AdminReplied(decide.AdminReply{Err: raft.ErrNoLeader})
 		return
 	}
-	a.m.input(nil, func(now time.Duration) {
-		a.server.Receive(now, r, replier{a.m, reply})
-		a.feed(now)
-	})
+	a.give(decide.AdminInput{Request: r, Caller: replier{a.m, reply}})
+}
+
+// give feeds the member at once, while what was checked about the request still holds.
+func (a *admin) give(in decide.AdminInput) {
+	a.m.in.Admin = append(a.m.in.Admin, in)
+	a.m.feed()
+	a.m.arrived()
 }
 
 // serve answers a request of another member. A transport refuses a request that was damaged.
@@ -234,6 +232,7 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	r.From = from
 	var reply func(x decide.AdminReply)
 	reply = func(x decide.AdminReply) {
+		m.feed() // a message may have changed who votes
 		if conf := m.core.Status().Configuration; x.Unauthorized && conf.IsVoter(from) {
 			r.Allowed = true
 			m.admin.receive(r, reply)
@@ -248,60 +247,39 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
-// feed gives the core what the server has accepted.
-func (a *admin) feed(now time.Duration) {
+// accepted shows the witness a task of the server. The core gets it under the witness's id.
+func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
-	for t, ok := a.server.Next(now); ok; t, ok = a.server.Next(now) {
-		if t.Withdrawn != nil {
-			t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
-			m.note("withdraw", t.Number)
-			t.Do(now, m.core)
-			continue
-		}
-		s := m.core.Status()
-		var r *witness.Request
-		if t.Request.Op == decide.OpTransfer {
-			r = h.AskTransfer(m.Member, &s, t.Request.To)
-		} else {
-			r = h.Ask(m.Member, &s, t.Request.Edits)
-		}
-		h.Accepted(r, h.CallOf(t.Request.ID/callIDs), t.Request.From, &s)
-		m.note("takes", r.ID, t.Request.ID/callIDs, t.Request.ID%callIDs)
-		a.ids, t.Number = append(a.ids, r.ID), r.ID
-		t.Do(now, m.core)
+	if t.Withdrawn != nil {
+		m.inputs++ // the server may withdraw a request in any turn
+		t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
+		m.note("withdraw", t.Number)
+		return t
 	}
-	a.arm()
+	s := m.core.Status()
+	var r *witness.Request
+	if t.Request.Op == decide.OpTransfer {
+		r = h.AskTransfer(m.Member, &s, t.Request.To)
+	} else {
+		r = h.Ask(m.Member, &s, t.Request.Edits)
+	}
+	h.Accepted(r, h.CallOf(t.Request.ID/callIDs), t.Request.From, &s)
+	m.note("takes", r.ID, t.Request.ID/callIDs, t.Request.ID%callIDs)
+	a.ids, t.Number = append(a.ids, r.ID), r.ID
+	return t
 }
 
-// arm wakes the server at its deadline.
-func (a *admin) arm() {
-	at, ok := a.server.Deadline()
-	if at = max(a.m.virtual(at), a.m.c.now); !ok || at == a.timer {
-		return
+// decided shows the witness the core's decisions. The server gets them under its own numbers.
+func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
+	for i := range changes {
+		a.m.onChanged(&changes[i])
+		changes[i].ID = a.number(changes[i].ID)
 	}
-	a.timer = at
-	a.m.after(at-a.m.c.now, func() {
-		if m := a.m; m.admin.timer == at {
-			m.admin.timer = 0
-			m.input(nil, m.admin.feed)
-		}
-	})
-}
-
-// changed reports the core's decision on a change to the server.
-func (a *admin) changed(ch *core.Changed) {
-	if i := slices.Index(a.ids, ch.ID); i >= 0 {
-		own := *ch
-		own.ID = uint64(i + 1)
-		a.server.Changed(&own)
+	for i := range transfers {
+		a.m.onTransferred(&transfers[i])
+		transfers[i].ID = a.number(transfers[i].ID)
 	}
 }
 
-// transferred does the same for a transfer.
-func (a *admin) transferred(t *core.Transferred) {
-	if i := slices.Index(a.ids, t.ID); i >= 0 {
-		own := *t
-		own.ID = uint64(i + 1)
-		a.server.Transferred(&own)
-	}
-}
+// number returns the server's number of a request; 0: it went straight to the core.
+func (a *admin) number(id uint64) uint64 { return uint64(slices.Index(a.ids, id) + 1) }

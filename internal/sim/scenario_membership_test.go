@@ -250,7 +250,7 @@ func TestScenarioFalseAlarm(t *testing.T) {
 		c.elapse(c.swarm.Election)
 		f := c.but(l)[0]
 		f.Disconnected()
-		f.input(nil, func(now time.Duration) { f.core.StreamBroken(now, l.ID) })
+		f.streamEvent((*core.Core).StreamBroken, l)
 		o := c.writeOne(f)
 		c.check(f.Status.Leader == l.ID, "I34 stable leadership",
 			"m%d follows nobody after a false alarm", f.Index)

@@ -22,7 +22,7 @@ func of(voters []*member) raft.Configuration {
 // for good.
 func (m *member) resetPeers(voters []*member) (err error) {
 	conf := of(voters)
-	m.input(nil, func(now time.Duration) {
+	m.input(func(now time.Duration) {
 		if err = m.core.ResetPeers(now, conf.Voters); err == nil {
 			m.c.history.Reset(m.Member, &conf)
 		}

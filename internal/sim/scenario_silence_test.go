@@ -55,7 +55,7 @@ func TestScenarioSilentFailover(t *testing.T) {
 func TestScenarioFrozenLeader(t *testing.T) {
 	for _, leased := range []bool{false, true} {
 		electsAtMost(t, defaultTimes(3), 1, func(c *Cluster, l *member) {
-			l.works = leased
+			l.levels.WantsTenure = leased
 			l.tellWorking(false)
 			c.elapse(c.swarm.Election)
 			l.pause(3 * c.swarm.Election)

@@ -116,7 +116,7 @@ func TestScenarioLogOvertakesTheSnapshot(t *testing.T) {
 		}
 		c.check(err == nil, "I35 not vacuous", "publish: %v", err)
 		c.history.Published(late.Member, meta)
-		late.input(nil, func(now time.Duration) { late.core.Installed(now, meta, true) })
+		late.input(func(now time.Duration) { late.core.Installed(now, meta, true) })
 		c.check(late.Status.First <= late.Status.Applied+1, "I27 snapshots never go back",
 			"the log was compacted up to %d, applied is %d", late.Status.First-1, late.Status.Applied)
 		c.swarm.ApplyTime = c.swarm.Heartbeat / 100

@@ -28,7 +28,7 @@ func (c *Cluster) summary() string {
 			"applied %d, open %d "+
 			"reads %d pending %d, %v of %d", m.Index, m.core != nil, s.Role, s.Term,
 			s.Leader, s.Last, s.Durable,
-			s.Committed, s.Applied, len(m.open), len(m.reads), s.PendingBytes,
+			s.Committed, s.Applied, len(m.open), s.PendingReads, s.PendingBytes,
 			&s.Configuration, s.Configuration.Index)
 		if s.Role == core.Leader {
 			fmt.Fprintf(&b, " %+v", s.Peers)

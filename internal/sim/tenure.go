@@ -1,38 +1,33 @@
 package sim
 
-import (
-	"time"
-
-	"github.com/jraft-go/jraft/internal/core"
-)
-
-// A tenure is a time in which a member may do what only one member may do at a time. Package node
-// gives such work a context that ends with the tenure, see node.WhileLeading.
-
 // findWork gives a member work that only the leader may do, a while after it has started.
 func (m *member) findWork() {
 	l := &m.c.swarm.Leases
 	works, when := m.leaseDraw.Chance(l.Work), m.leaseDraw.Wait(2*m.c.swarm.Election)
 	if works {
 		m.after(when, func() {
-			m.works = true
+			m.levels.WantsTenure = true
 			m.tellWorking(false)
 		})
 	}
 }
 
 func (m *member) tellWorking(now bool) {
-	m.input(nil, func(at time.Duration) { m.core.HoldLease(at, m.works, now) })
+	m.levels.Working = now
+	m.arrived()
 }
 
-// beginTenure begins a tenure once the member leads with a lease and has applied an entry of its
-// own term, and with that everything that was acknowledged under earlier leaders.
+// mayWork reports whether the member has a tenure, and the clocks agree.
+func (m *member) mayWork() bool { return m.tenure.Term != 0 && m.HoldsLease() }
+
+// beginTenure begins the work if it may, like node.WhileLeading.
 func (m *member) beginTenure() {
-	s, applied := &m.Status, m.snapshots.Applier.Applied()
-	if m.Tenure || !m.works || s.Role != core.Leader || !m.HoldsLease() || applied == 0 ||
-		m.Current.TermAt(applied) != s.Term {
+	if m.Tenure || !m.mayWork() {
 		return
 	}
+	s, applied := &m.Status, m.snapshots.Applier.Applied()
+	m.c.check(applied > 0 && m.Current.TermAt(applied) == s.Term, "I44 one tenure at a time",
+		"m%d begins to work before it has applied an entry of its term", m.Index)
 	m.Tenure = true
 	m.note("tenure", uint64(s.Term))
 	m.c.report.Leases.Tenures++
@@ -43,7 +38,7 @@ func (m *member) beginTenure() {
 // endTenure ends a tenure whose lease is over. A member that stands still does that late, but by
 // then nobody goes by it any longer. The work returns a little later.
 func (m *member) endTenure() {
-	if !m.Tenure || m.HoldsLease() {
+	if !m.Tenure || m.mayWork() {
 		return
 	}
 	m.Tenure = false

@@ -2,13 +2,13 @@ package snapshotter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -67,17 +67,20 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 }
 
 func (s *Snapshotter) try(ctx context.Context, t apply.Trial, b apply.Snapshot) *apply.Verdict {
-	if v := t.Check(b); v != nil {
-		return v
-	}
-	own, err := s.saveForTrial(ctx, t)
-	if errors.Is(err, raft.ErrBusy) {
-		return nil // the sender asks again
-	}
-	if err != nil {
-		return &apply.Verdict{Err: fmt.Errorf("the backup is only tried after a snapshot of the present "+
-			"state, and that failed: %w; remove the cause, or restore on another member", err)}
-	}
+	return member.Trial{
+		Store: s.o.Store, Damaged: s.replaceDamaged,
+		Save: func() (meta raft.SnapshotMeta, err error) {
+			s.applier.PinDuring(func() { meta, err = s.Snapshot(ctx, s.o.Applied(), true) })
+			return meta, err
+		},
+		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, b, own) },
+	}.Try(t, b)
+}
+
+// runTrial keeps readers out while the state machine holds the backup.
+func (s *Snapshotter) runTrial(
+	t apply.Trial, b apply.Snapshot, own snapshot.Reader,
+) *apply.Verdict {
 	defer s.close(own)
 	s.log.Info("raft: trying a backup; reads on this member wait")
 	over := make(chan struct{})
@@ -94,24 +97,6 @@ func (s *Snapshotter) try(ctx context.Context, t apply.Trial, b apply.Snapshot) 
 		close(over)
 	}
 	return v
-}
-
-// saveForTrial takes, verifies and opens the snapshot that a trial returns to.
-func (s *Snapshotter) saveForTrial(ctx context.Context, t apply.Trial) (snapshot.Reader, error) {
-	var meta raft.SnapshotMeta
-	var err error
-	s.applier.PinDuring(func() { meta, err = s.Snapshot(ctx, s.o.Applied(), true) })
-	if err != nil {
-		return nil, err
-	}
-	if !t.CanReturnTo(meta) {
-		return nil, raft.ErrBusy // a newer one was installed
-	}
-	if err := s.o.Store.Verify(meta.Last); err != nil {
-		s.replaceDamaged()
-		return nil, err
-	}
-	return s.o.Store.Open(meta.Last)
 }
 
 // AwaitState waits while the state machine holds a backup on trial. What is read from it afterwards

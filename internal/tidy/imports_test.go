@@ -45,6 +45,7 @@ var mayImport = map[string][]string{
 	"internal/health": {"raft", "internal/core", "ballotbox"},
 	// what a member decides beside the protocol
 	"internal/member": {
+		"internal/health", "internal/invariant",
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
 	},
 	"internal/datadir": {
@@ -71,7 +72,7 @@ var mayImport = map[string][]string{
 	"internal/sim": {
 		"raft", "internal/core", "internal/member", "internal/apply", "internal/vfs",
 		"internal/invariant", // a violation is reported with its seed
-		"replicator", "fsm", "snapshot", "transport", "internal/health",
+		"replicator", "fsm", "snapshot", "transport", "internal/health", "logmanager",
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes",
 	},

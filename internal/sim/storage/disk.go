@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -205,7 +206,8 @@ func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 		if errors.Is(err, logmanager.ErrAgain) { // the real writer retries, too, until there is space
 			env.Note("full", d.flight[0].Seq)
 			logmanager.CompactAhead(d.store, d.queue)
-			env.Input(func(c *core.Core, now time.Duration) { c.Room(now, 0) })
+			env.Levels.Room = 0
+			env.Arrived()
 			env.After(env.Swarm.Election/4, func() { d.finish(ticket, false, which, prepare) })
 			return
 		}
@@ -227,11 +229,8 @@ func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 		d.snapshots.audit()
 		d.snapshots.reclaim()
 	}
-	room := d.store.Room()
-	env.Input(func(c *core.Core, now time.Duration) {
-		c.Written(now, last)
-		c.Room(now, room)
-	})
+	env.News.Written, env.Levels.Room = last, d.store.Room()
+	env.Arrived()
 	d.start()
 }
 
@@ -252,8 +251,8 @@ func (d *Disk) breakNext(which float64) {
 func (d *Disk) makeSpace() {
 	d.FS.SetSpace(-1)
 	d.prepare()
-	room := d.store.Room()
-	d.env.Input(func(c *core.Core, now time.Duration) { c.Room(now, room) })
+	d.env.Levels.Room = d.store.Room()
+	d.env.Arrived()
 }
 
 // prepare makes the store create a spare segment, which may fail without harm.
@@ -329,7 +328,7 @@ func (d *Disk) Fetch(f core.Fetch) {
 		}
 		entries, err := d.store.Read(swarm.Group, f.Lo, f.Hi, f.MaxBytes, nil)
 		if Injected(err) {
-			d.fetchFailed(f, err)
+			env.FetchFailed(member.Fetched{Fetch: f, Err: err})
 			return
 		}
 		if err != nil {
@@ -338,17 +337,9 @@ func (d *Disk) Fetch(f core.Fetch) {
 		env.History.Fetched(env.Member, entries)
 		env.Report.Fetches++
 		env.Note("fetched", uint64(f.Lo), uint64(len(entries)))
-		env.Input(func(c *core.Core, now time.Duration) { c.Fetched(now, f.Peer, entries) })
+		env.News.Fetched = append(env.News.Fetched, member.Fetched{Fetch: f, Entries: entries})
+		env.Arrived()
 	})
-}
-
-// fetchFailed reports a read error. The core says whether the member can go on.
-func (d *Disk) fetchFailed(f core.Fetch, err error) {
-	goesOn := false
-	d.env.Input(func(c *core.Core, now time.Duration) { goesOn = c.FetchFailed(now, f) })
-	if !goesOn {
-		d.env.Fails(err)
-	}
 }
 
 // Bytes returns the size of all files of the log.

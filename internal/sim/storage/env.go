@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/sim/witness"
@@ -21,14 +21,18 @@ type Env struct {
 	History *witness.History
 	Report  *record.Report
 
-	Note   func(what string, nums ...uint64)           // traces an event of the member
-	Clock  func() time.Duration                        // the member's clock
-	After  func(d time.Duration, f func())             // runs f later, unless the member crashes
-	At     func(t time.Duration, f func())             // the same, when the member's clock reaches t
-	Firing func() bool                                 // whether faults may happen
-	Fire   func(class swarm.Class, drawn bool) bool    // lets a drawn fault happen, if it may
-	Input  func(f func(c *core.Core, t time.Duration)) // gives the core an input
-	Call   func(f func(c *core.Core, t time.Duration)) // the same, as a call of a user
+	Note   func(what string, nums ...uint64)        // traces an event of the member
+	Clock  func() time.Duration                     // the member's clock
+	After  func(d time.Duration, f func())          // runs f later, unless the member crashes
+	At     func(t time.Duration, f func())          // the same, when the member's clock reaches t
+	Firing func() bool                              // whether faults may happen
+	Fire   func(class swarm.Class, drawn bool) bool // lets a drawn fault happen, if it may
+
+	News        *member.Storage        // for the member's next turn
+	Levels      *member.Levels         // likewise
+	Arrived     func()                 // follows each change of these two
+	FetchFailed func(f member.Fetched) // may stop the member
+	Call        func(f func())         // runs f now, or when the member is no longer paused
 
 	Powerless func(err error) bool // if the file system has lost power, takes the member down
 	Fails     func(err error)      // fails the member
@@ -46,6 +50,14 @@ func New(env Env) (*Disk, *Snapshots) {
 	d, s := newDisk(&env), newSnapshots(&env)
 	d.snapshots, s.disk = s, d
 	return d, s
+}
+
+// report has change add to the member's inputs, as soon as the member is not paused.
+func (env *Env) report(change func()) {
+	env.Call(func() {
+		change()
+		env.Arrived()
+	})
 }
 
 func (env *Env) check(ok bool, invariant, format string, args ...any) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -68,7 +69,7 @@ func (i *install) run() {
 			s.install = nil
 			env.Note("gone", uint64(i.Meta.Last.Index))
 			env.Report.Snapshots.Gone++
-			env.Call(func(c *core.Core, now time.Duration) { c.Installed(now, i.Meta, false) })
+			s.installEnded(member.InstallEnd{Meta: i.Meta})
 		default:
 			if at, ok := i.machine.Deadline(); ok && at != i.wakeAt {
 				i.wakeAt = at
@@ -110,7 +111,9 @@ func (i *install) onHandled(err error) {
 	i.gone = i.gone || errors.Is(err, snapshot.ErrGone)
 	i.run()
 	if err == nil {
-		env.Call(func(c *core.Core, now time.Duration) { c.InstallProgress(now, i.Meta.Last, bytes) })
+		env.report(func() {
+			env.News.Installing = member.InstallProgress{Last: i.Meta.Last, Bytes: bytes}
+		})
 	}
 }
 
@@ -143,33 +146,22 @@ func (i *install) onPublished(err error) {
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,
 		err)
 	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { // the loop is busy
-		env.Input(func(c *core.Core, now time.Duration) {
-			s.installed.Add(r)
-			c.Installed(now, i.published, true)
-		})
+		s.installEnded(member.InstallEnd{Meta: i.published, Reader: r})
 	})
 	s.collect()
 }
 
-// CloseInstalled closes the snapshots that the core did not want restored.
-func (s *Snapshots) CloseInstalled() {
-	for _, r := range s.installed.Rest() {
-		s.expect("close a snapshot", r.Close())
-	}
+func (s *Snapshots) installEnded(end member.InstallEnd) {
+	s.env.report(func() { s.env.News.Installed = append(s.env.News.Installed, end) })
 }
 
-// Installed returns the reader of the installed snapshot that the core wants restored.
-func (s *Snapshots) Installed(meta raft.SnapshotMeta) snapshot.Reader {
-	r := s.installed.Take(meta.Last)
-	s.env.check(r != nil, "I27 snapshots never go back",
-		"m%d: wants to restore %v, which is not installed", s.env.Index, meta.Last)
-	return r
-}
+// Close closes an installed snapshot.
+func (s *Snapshots) Close(r snapshot.Reader) { s.expect("close a snapshot", r.Close()) }
 
 // Restore restores the state machine from an installed snapshot.
-func (s *Snapshots) Restore(r snapshot.Reader) {
+func (s *Snapshots) Restore(r apply.Snapshot) {
 	env, meta := s.env, r.Meta()
-	err := errors.Join(s.Applier.Restore(r), r.Close())
+	err := s.Applier.Restore(r)
 	env.check(err == nil, "I26 snapshot equivalence", "m%d: restore %v: %v", env.Index, meta.Last, err)
 	env.Report.Snapshots.Restores++
 	s.Restored = meta.Last.Index

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/raft"
@@ -102,7 +100,7 @@ func (s *Snapshots) runSaver() {
 // end reports the outcome of a snapshot.
 func (s *Snapshots) end(err error) {
 	if s.save != nil {
-		s.env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, false) })
+		s.env.report(func() { s.env.Levels.Saving = false })
 	}
 	s.save = nil
 	var restoring *apply.RestoringError
@@ -127,7 +125,7 @@ func (s *Snapshots) begin() (begun bool) {
 	}
 	v := s.newSave(cut)
 	s.save = v
-	env.Call(func(c *core.Core, now time.Duration) { c.Saving(now, !cut.Mark) })
+	env.report(func() { env.Levels.Saving = !cut.Mark })
 	env.Note("saves", uint64(cut.Last.Index))
 	s.run(v.steps[0], v.next)
 	return true
@@ -205,7 +203,7 @@ func (s *Snapshots) reportSaved(meta raft.SnapshotMeta) {
 	if meta.Last.Index >= s.saved.Last.Index {
 		s.saved = meta
 	}
-	s.env.Call(func(c *core.Core, now time.Duration) { c.Saved(now, meta) })
+	s.env.report(func() { s.env.News.AddSaved(meta) })
 }
 
 // The steps.

@@ -42,9 +42,8 @@ type Snapshots struct {
 	save        *save             // in progress; nil: none
 	saved       raft.SnapshotMeta // the newest one that was reported to the core
 
-	install     *install         // in progress; nil: none
-	lastInstall *member.Install  // the same one, or the one before
-	installed   member.Installed // what the core has not decided on yet
+	install     *install        // in progress; nil: none
+	lastInstall *member.Install // the same one, or the one before
 
 	steps  []*step // not carried out yet
 	parked []func()
@@ -153,7 +152,7 @@ func (s *Snapshots) crash() {
 		s.base.LosePower()
 	}
 	s.Files, s.Trap, s.schedule, s.save, s.saved = nil, nil, nil, nil, raft.SnapshotMeta{}
-	s.install, s.lastInstall, s.installed = nil, nil, member.Installed{}
+	s.install, s.lastInstall = nil, nil
 	s.steps, s.parked, s.reply = nil, nil, nil
 }
 

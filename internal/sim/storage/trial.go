@@ -2,9 +2,11 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -39,17 +41,19 @@ func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.
 	s.expect("stage", err)
 	_, _ = backup.Write(content) // Verify would fail
 	s.expect("verify", backup.Verify())
-	if v := t.Check(backup); v != nil {
-		return v
+	v := member.Trial{
+		Store: s.Files, Save: s.saveAtOnce, Damaged: s.ReplaceDamaged,
+		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, backup, own, interrupted) },
+	}.Try(t, backup)
+	if v != nil && errors.Is(v.Err, member.ErrNotTried) {
+		return nil // the operator tries again
 	}
-	meta, ok := s.saveAtOnce()
-	if !ok || !t.CanReturnTo(meta) {
-		return nil
-	}
-	own, err := s.Files.Open(meta.Last)
-	if err != nil {
-		return nil
-	}
+	return v
+}
+
+func (s *Snapshots) runTrial(
+	t apply.Trial, backup apply.Snapshot, own snapshot.Reader, interrupted bool,
+) *apply.Verdict {
 	defer own.Close()
 	if s.env.Fire(swarm.BadBackup, interrupted) {
 		own = unreadable{own}
@@ -62,24 +66,24 @@ func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.
 }
 
 // saveAtOnce takes a snapshot in a single step, because the applier waits for it.
-func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, ok bool) {
+func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	if s.save != nil {
-		return meta, false
+		return meta, raft.ErrBusy
 	}
 	cut, err := s.Applier.Pin(true)
 	s.expect("pin", err)
 	v := s.newSave(cut)
 	for _, step := range v.steps {
-		if step() != nil {
+		if err := step(); err != nil {
 			if v.w != nil {
 				v.w.Abort()
 			}
-			return meta, false
+			return meta, err
 		}
 	}
 	s.schedule.Covered(s.scheduleClock(), v.meta, cut.Bytes)
 	v.published()
-	return v.meta, true
+	return v.meta, nil
 }
 
 // onTrial reports whether the database holds what an interrupted trial has left. It can't do

@@ -1,7 +1,6 @@
-package node
+package member
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -13,9 +12,9 @@ import (
 
 func TestReadGroups(t *testing.T) {
 	var g readGroups
-	var calls [6]*readCall
+	var calls [6]*Read
 	for i := range calls {
-		calls[i] = &readCall{}
+		calls[i] = &Read{Until: raft.Index(i)}
 	}
 	first, second, third := g.add(calls[:2]), g.add(calls[2:3]), g.add(calls[3:])
 	got := g.remove(second)
@@ -28,54 +27,59 @@ func TestReadGroups(t *testing.T) {
 	require.NotContains(t, []uint64{first, second, third}, fourth)
 }
 
+type readCall struct {
+	Read
+	ready chan error
+	gone  bool
+}
+
+func (r *readCall) Ready(err error) { r.ready <- err }
+func (r *readCall) Abandoned() bool { return r.gone }
+
 func readUntil(i raft.Index) *readCall {
-	r := newReadCall()
-	r.until = i
+	r := &readCall{ready: make(chan error, 2)}
+	r.Read = Read{Caller: r, Until: i}
 	return r
 }
 
 func TestAppliedIndex(t *testing.T) {
-	var a appliedIndex
+	var a Applied
 	a.start(5)
 	due, near, far, gone := readUntil(5), readUntil(7), readUntil(9), readUntil(8)
 	for _, r := range []*readCall{due, far, gone, near} {
-		require.NoError(t, a.add(r))
+		require.NoError(t, a.Add(&r.Read))
 	}
 	require.Len(t, due.ready, 1)
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	require.ErrorIs(t, gone.wait(ctx), context.Canceled)
-	a.remove(gone)
-	a.remove(gone)
+	a.Remove(&gone.Read)
+	a.Remove(&gone.Read)
 	require.Len(t, a.waiting, 2)
 	abandoned := readUntil(8)
-	require.Error(t, abandoned.wait(ctx))
-	require.NoError(t, a.add(abandoned))
+	abandoned.gone = true
+	require.NoError(t, a.Add(&abandoned.Read))
 	require.Len(t, a.waiting, 2)
 	a.advance(7)
 	require.Len(t, near.ready, 1)
 	require.Empty(t, far.ready)
 	cause := errors.New("cause")
 	a.close(cause)
-	require.NoError(t, far.wait(ctx))
-	require.Equal(t, cause, far.err)
-	require.Equal(t, cause, a.add(readUntil(100)))
+	require.Equal(t, cause, <-far.ready)
+	require.Equal(t, cause, a.Add(&readUntil(100).Read))
 	require.Empty(t, gone.ready)
 }
 
 // TestAppliedIndexForgetsNobody lets readers race with the applier.
 func TestAppliedIndexForgetsNobody(t *testing.T) {
-	var a appliedIndex
+	var a Applied
 	a.start(0)
 	const last = 20_000
 	var readers sync.WaitGroup
 	for reader := range 4 {
 		readers.Go(func() {
-			for i := a.load(); i < last; i = a.load() {
+			for i := a.Load(); i < last; i = a.Load() {
 				r := readUntil(min(i+raft.Index(reader), last))
-				require.NoError(t, a.add(r))
+				require.NoError(t, a.Add(&r.Read))
 				<-r.ready
-				require.GreaterOrEqual(t, a.load(), r.until)
+				require.GreaterOrEqual(t, a.Load(), r.Until)
 			}
 		})
 	}

@@ -1,0 +1,105 @@
+package member
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Dispatch takes the core's next output into o, and has the host carry it out. It reports false if
+// there was none, which ends the turn.
+func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
+	if !m.core.Take(o) {
+		m.updateTenure(o) // it depends on more than the core
+		m.discardInstalled()
+		return false
+	}
+	m.Readable.Publish(&o.Readable) // these two first: a message may let another member lead
+	m.updateTenure(o)
+	if m.hooks.Output != nil {
+		m.hooks.Output(o)
+	}
+	if o.Write.Seq != 0 {
+		m.host.Write(o.Write)
+	}
+	m.host.Send(o.Messages)
+	for _, f := range o.Fetches {
+		m.host.Fetch(f)
+	}
+	if o.SituationChanged {
+		m.changeSituation(now, o)
+	}
+	m.apply(now, o)
+	if o.Install != nil {
+		m.host.Install(*o.Install)
+	}
+	if o.Save {
+		m.host.Offer()
+	}
+	if o.MakeRoom {
+		m.host.MakeRoom()
+	}
+	for _, r := range o.Reads {
+		m.finishReads(now, r)
+	}
+	m.finishAdmin(now, o)
+	return true
+}
+
+// changeSituation follows the core to another role, term or leader.
+func (m *Member[C]) changeSituation(now time.Duration, o *core.Output) {
+	m.applying.Leads, m.applying.Cause = 0, o.Cause
+	if o.Situation.Role == core.Leader {
+		m.applying.Leads = o.Situation.Term
+	}
+	if m.hooks.Situation != nil {
+		m.hooks.Situation(now, o.Situation, o.Cause)
+	}
+}
+
+// apply gives the applier the committed entries, each with the caller that waits for its result,
+// and the snapshot that follows them.
+func (m *Member[C]) apply(now time.Duration, o *core.Output) {
+	w := &m.applying
+	kept := w.Keep
+	m.commands.OnOutput(o, w)
+	if o.Restore != nil {
+		w.Restore = m.restoration(o.Restore.Last)
+	}
+	if w.Empty() && !o.SituationChanged && kept == w.Keep {
+		return
+	}
+	m.host.Apply(now, w)
+	w.Waiters, w.Late = emptied(w.Waiters), emptied(w.Late)
+	w.Entries, w.Restore, w.Cause = nil, nil, nil
+}
+
+func (m *Member[C]) restoration(last raft.LogID) *apply.Restoration {
+	r := m.installed.Take(last)
+	invariant.Check(r != nil, "only a snapshot that was installed is restored",
+		uint64(last.Term), uint64(last.Index))
+	return &apply.Restoration{Reader: r, Done: func() { m.host.Restored(r) }}
+}
+
+// discardInstalled releases the snapshots that the core did not want restored.
+func (m *Member[C]) discardInstalled() {
+	for _, r := range m.installed.Rest() {
+		m.host.Discard(r)
+	}
+}
+
+// finishAdmin gives the server the requests that the core has decided.
+func (m *Member[C]) finishAdmin(now time.Duration, o *core.Output) {
+	if len(o.Changes)+len(o.Transfers) > 0 && m.hooks.AdminDecided != nil {
+		m.hooks.AdminDecided(now, o.Changes, o.Transfers)
+	}
+	for i := range o.Changes {
+		m.admin.Changed(&o.Changes[i])
+	}
+	for i := range o.Transfers {
+		m.admin.Transferred(&o.Transfers[i])
+	}
+}

@@ -1,0 +1,138 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Feed gives the core everything that has happened, and empties the inputs. What is finished comes
+// first, because it makes room; then messages, which may name another leader; then new calls.
+//
+// After an error or a panic the member must end. Each caller is then either with the member or
+// still in the inputs, never in both.
+func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
+	c := m.core
+	c.SetWallClock(now, wall)
+	if in.Written > 0 {
+		c.Written(now, in.Written)
+		in.Written = 0
+	}
+	if l.Room != m.levels.Room {
+		c.Room(now, l.Room)
+	}
+	if i := m.Applied.Load(); i > m.applied {
+		m.applied = i
+		c.Applied(now, i)
+	}
+	c.AppliedTime(now, l.AppliedTime)
+	c.Saving(now, l.Saving)
+	m.feedSnapshots(now, &in.Storage)
+	if err := m.feedFetched(now, &in.Storage); err != nil {
+		return err
+	}
+	m.feedMessages(now, in)
+	m.feedCommands(now, in)
+	if l.WantsTenure != m.levels.WantsTenure || l.Working != m.levels.Working {
+		c.HoldLease(now, l.WantsTenure, l.Working)
+	}
+	m.levels = l
+	m.feedAdmin(now, in)
+	m.feedReads(now, in)
+	return nil
+}
+
+// feedSnapshots gives the core the snapshots that were taken here or received from other members.
+func (m *Member[C]) feedSnapshots(now time.Duration, in *Storage) {
+	if in.Saved.Last.Index > 0 { // everything it covers is applied, and the core knows that by now
+		m.core.Saved(now, in.Saved)
+		in.Saved = raft.SnapshotMeta{}
+	}
+	if p := in.Installing; p.Last.Index > 0 {
+		m.core.InstallProgress(now, p.Last, p.Bytes)
+		in.Installing = InstallProgress{}
+	}
+	for i := range in.Installed {
+		end := &in.Installed[i]
+		available := end.Reader != nil
+		if available {
+			m.installed.Add(end.Reader)
+			end.Reader = nil
+		}
+		m.core.Installed(now, end.Meta, available)
+	}
+	in.Installed = emptied(in.Installed)
+}
+
+// feedFetched gives the core old entries. It returns the error of those that it can't do without.
+func (m *Member[C]) feedFetched(now time.Duration, in *Storage) error {
+	for _, f := range in.Fetched {
+		switch {
+		case f.Err == nil:
+			m.core.Fetched(now, f.Peer, f.Entries)
+		case !m.core.FetchFailed(now, f.Fetch):
+			return f.Err
+		case m.hooks.FetchFailed != nil:
+			m.hooks.FetchFailed(f.Peer, f.Err)
+		}
+	}
+	in.Fetched = emptied(in.Fetched)
+	return nil
+}
+
+// feedMessages gives the core the messages, and the events of streams where they occurred between
+// them.
+func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
+	next := 0
+	for _, e := range in.Streams {
+		for ; next < e.after; next++ {
+			m.core.Receive(now, in.Messages[next])
+		}
+		e.input(m.core, now, e.peer)
+	}
+	for ; next < len(in.Messages); next++ {
+		m.core.Receive(now, in.Messages[next])
+	}
+	in.Messages, in.Streams = emptied(in.Messages), emptied(in.Streams)
+}
+
+// feedCommands proposes the commands of this turn at once.
+func (m *Member[C]) feedCommands(now time.Duration, in *Inputs[C]) {
+	if len(in.Commands) == 0 {
+		return
+	}
+	for _, c := range in.Commands {
+		p, wanted := c.Proposal(now)
+		if !wanted {
+			c.Refused(raft.NotAppended, context.Canceled)
+			continue
+		}
+		p.ID = m.commands.Propose(c)
+		in.proposals = append(in.proposals, p)
+	}
+	in.Commands = emptied(in.Commands)
+	m.core.Propose(now, in.proposals)
+	in.proposals = emptied(in.proposals)
+}
+
+// feedAdmin gives the server the requests that arrived, and the core those that the server accepts.
+func (m *Member[C]) feedAdmin(now time.Duration, in *Inputs[C]) {
+	for i := range in.Admin {
+		if a := &in.Admin[i]; a.Withdrawn != nil {
+			m.admin.Withdraw(a.Request.ID, a.Withdrawn)
+		} else {
+			m.admin.Receive(now, a.Request, a.Caller)
+		}
+	}
+	in.Admin = emptied(in.Admin)
+	for t, ok := m.admin.Next(now); ok; t, ok = m.admin.Next(now) {
+		if m.hooks.AdminAccepted != nil {
+			t = m.hooks.AdminAccepted(t)
+		}
+		t.Do(now, m.core)
+		if m.hooks.AdminStarted != nil {
+			m.hooks.AdminStarted(now, t)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// Trial is what a host provides for an [apply.Trial]. The applier waits for each step.
+type Trial struct {
+	Store snapshot.Store
+	// Save takes a snapshot of the present state. With [raft.ErrBusy] the trial is postponed.
+	Save func() (raft.SnapshotMeta, error)
+	// Damaged reports that this snapshot can't be read back.
+	Damaged func()
+	// Run calls [apply.Trial.Run] while it keeps readers out, and closes own.
+	Run func(own snapshot.Reader) *apply.Verdict
+}
+
+// ErrNotTried is the verdict on a backup if there would have been no way back from trying it.
+var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
+	"and that failed")
+
+// Try returns the verdict on a backup; nil: there is none, and the sender asks again.
+func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
+	if v := t.Check(backup); v != nil {
+		return v
+	}
+	own, err := h.saveOwn(t)
+	switch {
+	case errors.Is(err, raft.ErrBusy):
+		return nil
+	case err != nil:
+		return &apply.Verdict{
+			Err: fmt.Errorf("%w: %w; remove the cause, or restore on another member", ErrNotTried, err),
+		}
+	}
+	return h.Run(own)
+}
+
+// saveOwn takes, verifies and opens the snapshot that a trial returns to.
+func (h Trial) saveOwn(t apply.Trial) (snapshot.Reader, error) {
+	meta, err := h.Save()
+	if err != nil {
+		return nil, err
+	}
+	if !t.CanReturnTo(meta) {
+		return nil, raft.ErrBusy // a newer one was installed
+	}
+	if err := h.Store.Verify(meta.Last); err != nil {
+		h.Damaged()
+		return nil, err
+	}
+	return h.Store.Open(meta.Last)
+}

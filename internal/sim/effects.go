@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// effects starts what a member wants done. Each part takes its own time.
+type effects struct{ *member }
+
+// Write implements member.Host.
+func (e effects) Write(w logmanager.Write) {
+	if w.Truncate > 0 {
+		e.c.report.Cuts++
+	}
+	if w.Compact > 0 {
+		e.c.report.Snapshots.Compactions++
+	}
+	if w.Reset.Index > 0 {
+		e.c.report.Snapshots.Resets++
+	}
+	e.checkEntryTimes(w.Entries)
+	e.disk.Write(w)
+}
+
+// Send implements member.Host.
+func (e effects) Send(msgs []raft.Message) {
+	for i := range msgs {
+		e.send(&msgs[i])
+	}
+}
+
+// Fetch implements member.Host.
+func (e effects) Fetch(f core.Fetch) { e.disk.Fetch(f) }
+
+// Apply implements member.Host.
+func (e effects) Apply(_ time.Duration, w *apply.Work) {
+	e.applyQueue.Add(w)
+	e.applyNext()
+}
+
+// Install implements member.Host.
+func (e effects) Install(i core.Install) { e.snapshots.Install(i) }
+
+// Restored implements member.Host.
+func (e effects) Restored(r snapshot.Reader) {
+	if e.core != nil { // else its files are gone with the process
+		e.Discard(r)
+	}
+}
+
+// Discard implements member.Host.
+func (e effects) Discard(r snapshot.Reader) { e.snapshots.Close(r) }
+
+// Offer implements member.Host.
+func (e effects) Offer() { e.snapshots.Offer() }
+
+// MakeRoom implements member.Host.
+func (e effects) MakeRoom() { e.snapshots.MakeRoom() }
+
+// SetTenure implements member.Host.
+func (e effects) SetTenure(t decide.Tenure) {
+	e.tenure = t
+	e.endTenure()
+}

@@ -1,0 +1,122 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// turn is what has gathered for a member's next turn.
+type turn struct {
+	in     decide.Inputs[*op]
+	levels decide.Levels
+	due    bool // the timer has fired, which may be late
+
+	scheduled bool            // the turn comes a little later
+	inputs    int             // since the last output
+	received  []*raft.Message // among these inputs
+}
+
+// arrived follows each addition to m.in and each change of m.levels. The member gets its turn at
+// once or, where the seed says so, a little later, so that several inputs share one.
+func (m *member) arrived() {
+	linger, wait := m.draw.Chance(m.c.swarm.Linger), m.draw.Unit()
+	m.inputs++
+	switch {
+	case m.scheduled:
+	case linger:
+		m.scheduled = true
+		m.after(time.Duration(wait*float64(m.c.swarm.SendDelay)), m.takeTurn)
+	default:
+		m.takeTurn()
+	}
+}
+
+// input lets f use the core itself, after all that has gathered. So the core also gets requests
+// that the admin client would never send.
+func (m *member) input(f func(now time.Duration)) {
+	m.feed()
+	f(m.clock())
+	m.arrived()
+}
+
+// streamEvent reports what the transport has noticed about a peer.
+func (m *member) streamEvent(input decide.StreamInput, peer *member) {
+	m.in.AddStreamEvent(input, peer.ID)
+	m.arrived()
+}
+
+// fetchFailed reports a read error. No other input can stop the member, so this one does not wait.
+func (m *member) fetchFailed(f decide.Fetched) {
+	m.in.Fetched = append(m.in.Fetched, f)
+	if m.feed(); m.core != nil {
+		m.arrived()
+	}
+}
+
+func (m *member) feed() {
+	wall := m.wallClock()
+	m.disturbed = false
+	m.shown.raise(m.c.now, wall)
+	if err := m.machine.Feed(m.clock(), wall, &m.in, m.levels); err != nil {
+		m.fails(err)
+	}
+}
+
+func (m *member) takeTurn() {
+	now := m.clock()
+	m.endTenure()
+	m.feed()
+	if m.due {
+		m.machine.Tick(now)
+	}
+	m.scheduled, m.due = false, false
+	outputs := 0
+	for ; m.machine.Dispatch(now, &m.out); outputs++ {
+		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
+	}
+	if outputs == 0 {
+		m.observe(&m.out) // the status may have changed all the same
+	}
+	m.beginTenure()
+	m.arm()
+}
+
+// observe lets the checkers look at the last step of the member.
+func (m *member) observe(o *core.Output) {
+	before, out := m.Status, *o
+	out.Placed = slices.Clone(out.Placed)
+	for i := range out.Placed { // the witness knows commands by their serial numbers
+		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
+	}
+	m.c.history.Observe(m.Member, &out, m.core.Status(), m.received, m.inputs == 1)
+	m.inputs, m.received = 0, nil
+	m.c.history.Remembers(m.Member, m.core.Sizes())
+	m.countChanges(&before)
+	if o.SituationChanged {
+		m.note("role "+m.Status.Role.String(), uint64(m.Status.Term))
+		m.admin.leaderChanged()
+	}
+	for i := range o.Placed {
+		m.onPlaced(&o.Placed[i])
+	}
+}
+
+// arm sets the timer to the member's next deadline. A deadline in the past is due now.
+func (m *member) arm() {
+	at := max(m.virtual(m.machine.Deadline()), m.c.now)
+	if at == m.timer || at > m.c.now+time.Hour {
+		return
+	}
+	m.timer = at
+	m.after(at-m.c.now, func() {
+		if m.timer == at {
+			m.timer, m.due = -1, true
+			m.note("tick")
+			m.arrived()
+		}
+	})
+}
