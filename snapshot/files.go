@@ -31,6 +31,7 @@ type Options struct {
 // group.
 type Files struct {
 	files    vfs.FS
+	sources  vfs.FS // has the files that a state machine adds
 	dir      string
 	o        Options
 	lock     io.Closer
@@ -84,7 +85,7 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &Files{files: files, dir: dir, o: o}
+	f := &Files{files: files, sources: files, dir: dir, o: o}
 	if err := files.MkdirAll(dir); err != nil {
 		return nil, failed("create "+dir, err)
 	}

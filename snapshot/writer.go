@@ -138,7 +138,7 @@ func (w *writer) AddFile(name, from string) error {
 
 // addCopy copies a file.
 func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
-	in, err := w.store.files.OpenRead(from)
+	in, err := w.store.sources.OpenRead(from)
 	if err != nil {
 		return fileInfo{}, err
 	}
