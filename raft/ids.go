@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -15,11 +16,12 @@ type Term uint64
 // Index is a position in the log (§5.3). The first entry has index 1; 0 is before the first entry.
 type Index uint64
 
-// PeerID identifies a member for as long as its data exists: 1 to 64 characters of [A-Za-z0-9._-].
-// It is not an address, which may change.
+// PeerID identifies a member for as long as its data exists: 1 to 64 characters of [A-Za-z0-9._-],
+// colons and square brackets. It may look like an address, but is never dialed, and stays when the
+// address changes. Not every id is a valid file name on Windows.
 type PeerID string
 
-// GroupID identifies a Raft group. It has the same alphabet as [PeerID].
+// GroupID identifies a Raft group: 1 to 64 characters of [A-Za-z0-9._-].
 type GroupID string
 
 // SessionID identifies a session, see node.Session. It is random, so nobody can guess it, and no
@@ -48,21 +50,21 @@ func (a LogID) String() string {
 const MaxIDBytes = 64
 
 // Validate returns an error that says what is wrong with the id, or nil.
-func (p PeerID) Validate() error { return validID("peer id", string(p)) }
+func (p PeerID) Validate() error { return validID("peer id", string(p), "._-:[]") }
 
 // Validate returns an error that says what is wrong with the id, or nil.
-func (g GroupID) Validate() error { return validID("group id", string(g)) }
+func (g GroupID) Validate() error { return validID("group id", string(g), "._-") }
 
 // ValidateCluster returns an error that says what is wrong with a cluster id, or nil. It has the
-// same alphabet as [PeerID], but may be empty.
+// same alphabet as [GroupID], but may be empty.
 func ValidateCluster(id string) error {
 	if id == "" {
 		return nil
 	}
-	return validID("cluster id", id)
+	return validID("cluster id", id, "._-")
 }
 
-func validID(what, s string) error {
+func validID(what, s, marks string) error {
 	if len(s) < 1 || len(s) > MaxIDBytes {
 		return fmt.Errorf("raft: %s %.80q has %d characters, allowed are 1 to %d", what, s, len(s),
 			MaxIDBytes)
@@ -70,10 +72,10 @@ func validID(what, s string) error {
 	for _, c := range s {
 		switch {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
-		case c == '.', c == '_', c == '-':
+		case strings.ContainsRune(marks, c):
 		default:
-			return fmt.Errorf("raft: %s %q contains %q, allowed are letters, digits, '.', '_' and '-'",
-				what, s, c)
+			return fmt.Errorf("raft: %s %q contains %q, allowed are letters, digits and any of %q",
+				what, s, c, marks)
 		}
 	}
 	return nil

@@ -13,8 +13,8 @@ func TestIDs(t *testing.T) {
 	long := strings.Repeat("x", raft.MaxIDBytes)
 	for id, valid := range map[string]bool{
 		"a": true, "n1": true, "A-Z_0.9": true, "...": true, long: true,
-		"": false, long + "x": false, "a b": false, "a/b": false, "a:1": false, "ä": false,
-		"a\x00": false, "127.0.0.1:80": false, "\xff": false,
+		"": false, long + "x": false, "a b": false, "a/b": false, "a=1": false, "ä": false,
+		"a\x00": false, "127.0.0.1/8": false, "\xff": false,
 	} {
 		require.Equal(t, valid, raft.PeerID(id).Validate() == nil, "%q", id)
 		require.Equal(t, valid, raft.GroupID(id).Validate() == nil, "%q", id)
@@ -35,4 +35,12 @@ func TestLogIDOrder(t *testing.T) {
 		}
 	}
 	require.Equal(t, "3/17", raft.LogID{Term: 3, Index: 17}.String())
+}
+
+func TestOnlyPeerIDsMayBeAddresses(t *testing.T) {
+	for _, id := range []string{"127.0.0.1:80", "host:4002", "[::1]:4002"} {
+		require.NoError(t, raft.PeerID(id).Validate())
+		require.Error(t, raft.GroupID(id).Validate())
+		require.Error(t, raft.ValidateCluster(id))
+	}
 }

@@ -26,7 +26,8 @@ type certificates struct{ own, authority string }
 // are in dir already. This is for trials on one machine, where every member can read the
 // authority's key. In production no member has that key.
 func makeCertificates(dir, id, addr string) (c certificates, err error) {
-	c = certificates{filepath.Join(dir, id+".pem"), filepath.Join(dir, "authority.pem")}
+	c = certificates{filepath.Join(dir, url.QueryEscape(id)+".pem"),
+		filepath.Join(dir, "authority.pem")}
 	if _, err := os.Stat(c.own); !errors.Is(err, fs.ErrNotExist) {
 		return c, err
 	}

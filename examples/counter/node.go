@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -58,7 +59,7 @@ func runNode(ctx context.Context, args []string) error {
 		if err != nil {
 			return fmt.Errorf("need --dir: %w", err)
 		}
-		o.Dir = filepath.Join(cache, "jraft-counter", o.ID)
+		o.Dir = filepath.Join(cache, "jraft-counter", url.QueryEscape(o.ID))
 	}
 	if *secure {
 		c, err := makeCertificates(filepath.Join(filepath.Dir(o.Dir), "tls"), o.ID, o.Addr)

@@ -93,6 +93,9 @@ func (c *Core) beginChange(ch *Change) error {
 	if err == nil {
 		err = c.checkForeign(conf, &target)
 	}
+	if err == nil {
+		err = c.checkIDs(conf, &target)
+	}
 	if err != nil {
 		return err
 	}

@@ -127,6 +127,18 @@ func TestCertificateNamesThePeer(t *testing.T) {
 	}, "the peer is not who it is for")
 }
 
+func TestCertificateNamesAnAddress(t *testing.T) {
+	m := heartbeat(1)
+	m[0].From, m[0].To = "host:4002", "[::1]:4002"
+	b := open(t, local, testTLS(t, "c", m[0].To).option())
+	in := member(t, b, "c", m[0].To)
+	a := open(t, local, WithCluster("c"), testTLS(t, "c", m[0].From).option())
+	until(t, func() bool {
+		a.Send(b.Addr(), m)
+		return len(in.Messages()) > 0
+	}, "a heartbeat arrives")
+}
+
 func TestWrongCertificatesAreRefused(t *testing.T) {
 	b := open(t, local, testTLS(t, "c", "B").option())
 	in := member(t, b, "c", "B")
