@@ -57,6 +57,7 @@ type Applier struct {
 	fault   error              // final: nothing more is applied
 	batch   fsm.Batch
 	history history
+	ledger  Ledger
 	staging staging
 	trying  bool // Try is being called
 
@@ -71,6 +72,7 @@ type Applier struct {
 func New(m fsm.StateMachine, applied raft.Index) *Applier {
 	a := &Applier{machine: m, applied: raft.LogID{Index: applied}}
 	a.sessions = newSessions(sessionLimits)
+	a.ledger.restart(applied)
 	a.durable, _ = m.(fsm.Durable)
 	a.batcher, _ = m.(fsm.BatchApplier)
 	a.leader, _ = m.(fsm.LeaderWatcher)

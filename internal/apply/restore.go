@@ -147,6 +147,7 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	a.configure(a.members)
 	a.sessions = known // what was applied since the backup is undone, and may be applied again
 	s.done = s.ID
+	a.ledger.note(e.Index)
 	return nil, true
 }
 

@@ -116,6 +116,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	a.discard()
 	a.sessions = known
 	a.history.jump(a.applied.Index+1, meta.Last)
+	a.ledger.restart(meta.Last.Index)
 	a.applied, a.time = meta.Last, meta.Time
 	a.configure(meta.Configuration.Clone())
 	finished = true
