@@ -16,6 +16,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		return
 	}
 	c.acceptLeader(from, true)
+	c.appendCommit = max(c.appendCommit, b.Commit)
 	if b.Prev.Index < c.tail.First()-1 {
 		// Everything before the log's first entry is committed, so the leader has the same (§5.4).
 		c.send(from, &message.AppendEntriesReply{

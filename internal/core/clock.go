@@ -34,15 +34,16 @@ const driftSteps = 16
 // looks like a jump. Some systems adjust the rate of the wall clock alone.
 func (c *Core) followDrift() {
 	step, apart := int64(c.ClockTolerance()/driftSteps), c.wallOffset-c.steadyOffset
-	if max(apart, -apart) >= step && c.now-c.driftedAt >= c.o.ElectionTimeout {
+	if max(apart, -apart) >= step && c.now-c.driftedAt >= c.shortestTimeout {
 		c.steadyOffset += min(max(apart, -step), step)
 		c.driftedAt = c.now
 	}
 }
 
-// ClockTolerance is by how much the two clocks may drift apart before a lease counts as lost.
+// ClockTolerance is by how much the two clocks may drift apart before a lease counts as lost. It
+// never rises, because a lease may rest on promises of an earlier, shorter timeout.
 func (c *Core) ClockTolerance() time.Duration {
-	return time.Duration(float64(c.o.ElectionTimeout) * c.o.ClockDrift / 4)
+	return time.Duration(float64(c.shortestTimeout) * c.o.ClockDrift / 4)
 }
 
 // ClocksAgree reports whether the monotonic clock and the wall clock have advanced alike since

@@ -98,6 +98,7 @@ type Core struct {
 	wallOffset, steadyOffset int64
 	steadySince              time.Duration
 	driftedAt                time.Duration // when steadyOffset last followed a drift
+	shortestTimeout          time.Duration // of all election timeouts since the start
 	groupClock               groupClock
 
 	observer observer
@@ -231,6 +232,7 @@ func New(
 		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
 	c.times, c.horizon = newTimes(&o), horizon{next: tail.Last().Index}
+	c.shortestTimeout = o.ElectionTimeout
 	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())
 	c.searchAt = now + c.times.search

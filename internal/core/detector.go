@@ -58,6 +58,15 @@ func newDetector(o *Options, t *times) detector {
 	}
 }
 
+// retime changes the timeouts. The leader's silence counts from now.
+func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.Duration) {
+	d.least, d.election, d.lateness.halfLife = o.SuspicionTimeout, o.ElectionTimeout, t.lateness
+	d.lostAt = now + timeout
+	if d.suspectAt != never {
+		d.trust(now)
+	}
+}
+
 // watch turns to another leader, or another term of the same one.
 func (d *detector) watch(leader raft.PeerID) {
 	d.leader, d.pace, d.suspectAt = leader, message.Pace{}, never

@@ -15,7 +15,7 @@ import (
 func (c *Core) beginRound() {
 	l := c.leading
 	l.round = max(uint64(c.now), l.round+1)
-	l.heartbeatAt = c.now + c.o.HeartbeatInterval
+	l.heartbeatAt = c.now + c.roundInterval()
 	c.beginInquiry()
 }
 

@@ -156,41 +156,6 @@ func (c *Core) openingConfiguration() raft.Configuration {
 // identity.go.
 func (c *Core) holdsCommands() bool { return c.role == Leader && c.tentativeFrom() != 0 }
 
-// hold keeps proposals until the group's life is committed, and reports whether it had to.
-func (c *Core) hold(ps []Proposal) bool {
-	h := &c.held
-	if len(h.proposals) == 0 && !c.holdsCommands() {
-		return false
-	}
-	for _, p := range ps {
-		bytes := int64(raft.FrameHead + len(p.Data))
-		switch {
-		case len(p.Data) > c.o.MaxCommandBytes:
-			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
-		case h.bytes+bytes > c.o.MaxPendingBytes:
-			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
-		default:
-			p.Data = slices.Clone(p.Data)
-			h.proposals, h.bytes = append(h.proposals, p), h.bytes+bytes
-		}
-	}
-	return true
-}
-
-// held is what waits for the group's life to be committed.
-type held struct {
-	proposals []Proposal
-	bytes     int64
-}
-
-// releaseHeld proposes what was held, once the life is committed or another member leads.
-func (c *Core) releaseHeld() {
-	if ps := c.held.proposals; len(ps) > 0 && !c.holdsCommands() {
-		c.held = held{}
-		c.Propose(c.now, ps)
-	}
-}
-
 // loneFounder reports whether this member has founded its group alone, and is still its only voter.
 // Nobody could object to that, so it may have been a mistake.
 func (c *Core) loneFounder() bool {

@@ -123,20 +123,54 @@ func (c *Core) releaseLease() uint64 {
 	return c.leading.released
 }
 
+// formerLease is for rounds that began before the election timeout last changed. A reply does not
+// say what was promised, and a round may be repeated with the new length. So the shortest counts.
+type formerLease struct {
+	round  uint64 // the last of them
+	length time.Duration
+}
+
+// changeLease is called before a leader's election timeout changes.
+func (c *Core) changeLease(to time.Duration) {
+	l, length := c.leading, min(c.o.ElectionTimeout, to)
+	if l.former.round == 0 || c.leasedRound() > l.former.round {
+		l.released = max(l.released, l.former.round) // their length is forgotten now
+	} else {
+		length = min(length, l.former.length)
+	}
+	l.former = formerLease{l.round, length}
+}
+
+// roundInterval returns the time until the next round. A longer promise counts only once it is
+// durable, so a second round must ask for it before the former lease ends.
+func (c *Core) roundInterval() time.Duration {
+	if f := c.leading.former; f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
+		return min(c.o.HeartbeatInterval, f.length/10)
+	}
+	return c.o.HeartbeatInterval
+}
+
+// leasedRound returns the latest round that a quorum has answered with a promise.
+func (c *Core) leasedRound() uint64 {
+	return c.quorumRound(func(p *replicator.Progress) uint64 { return p.LeasedRound })
+}
+
 // leaseEnd returns the time before which no other member can lead; 0: there is no lease.
 func (c *Core) leaseEnd() time.Duration {
 	l := c.leading
 	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.lacksState() {
 		return 0
 	}
-	began := uint64(c.now)
+	began, promised := uint64(c.now), c.o.ElectionTimeout
 	if !c.alone() {
-		promised := func(p *replicator.Progress) uint64 { return p.LeasedRound }
-		began = min(began, c.quorumRound(promised))
+		began = min(began, c.leasedRound())
 		if began <= l.released {
 			return 0
 		}
+		if began <= l.former.round {
+			promised = l.former.length
+		}
 	}
-	length := time.Duration(float64(c.o.ElectionTimeout) * (1 - c.o.ClockDrift))
+	length := time.Duration(float64(promised) * (1 - c.o.ClockDrift))
 	return time.Duration(began) + length
 }

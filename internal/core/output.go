@@ -14,6 +14,9 @@ type Proposal struct {
 	ExpectTerm raft.Term      // append it in this term only; 0: in any
 	NoForward  bool           // fail unless this member leads
 	Kind       raft.EntryKind // of the entry, see [message.Command]
+	// WaitForRoom delays it, and all after it, instead of refusing it with [raft.ErrBusy]. The host
+	// can't tell whether there is room: followers use it, too.
+	WaitForRoom bool
 }
 
 // Placed says where in the log a proposal is or, with Err, that it was not appended. A placed

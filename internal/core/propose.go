@@ -12,9 +12,16 @@ import (
 // unless this member stops. A follower forwards them to its leader.
 func (c *Core) Propose(now time.Duration, ps []Proposal) {
 	c.advance(now)
-	if c.hold(ps) {
-		return
+	n := 0
+	if len(c.held.proposals) == 0 {
+		n = c.decidable(ps)
 	}
+	c.decide(ps[:n])
+	c.hold(ps[n:])
+}
+
+// decide appends, forwards or refuses proposals.
+func (c *Core) decide(ps []Proposal) {
 	if c.role != Leader {
 		for i := range ps {
 			if err := c.enqueue(&ps[i]); err != nil {

@@ -26,6 +26,7 @@ type roleState struct {
 	// While another member leads:
 	forwards     forwards
 	leaderCommit raft.Index // the highest commit index in its heartbeats
+	appendCommit raft.Index // likewise with its entries, where it may be beyond this log
 }
 
 // leadership is what a member keeps while it leads.
@@ -42,6 +43,7 @@ type leadership struct {
 	seesDelivery bool                    // the transport has reported bytes that move, see Delivering
 
 	released uint64 // up to this round no promise counts, see lease.go
+	former   formerLease
 
 	committedAt  time.Duration // when the commit index last rose
 	waitingSince time.Duration // when it last rose, or entries began to wait, or last moved

@@ -21,6 +21,8 @@ type Status struct {
 	Last            raft.LogID
 	Durable         raft.Index // the log is on disk up to here
 	Committed       raft.Index
+	LeaderCommit    raft.Index    // the highest that the leader has named, at least Committed
+	LeaderHeardAt   time.Duration // when another member that led was last heard; 0: never
 	Applied         raft.Index
 	Configuration   raft.Configuration // shared: read only
 	Snapshot        raft.SnapshotMeta  // the newest one on this member
@@ -77,7 +79,8 @@ func (c *Core) Status() Status {
 		Awaited: c.missingConsents(), Removed: c.removed(), Blocked: c.blockedBy(),
 		MismatchedPeers: c.mismatchedPeers(),
 		Refused:         c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
-		DiskFull: c.room.full(),
+		DiskFull: c.room.full(), LeaderHeardAt: c.detector.heardAt,
+		LeaderCommit: max(c.box.Commit(), c.leaderCommit, c.appendCommit),
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.standing(p.ID).suspended() {

@@ -24,10 +24,9 @@ type Member[C Proposer] struct {
 	Readable Readable
 	Applied  Applied
 
-	id              raft.PeerID
-	electionTimeout time.Duration
-	host            Host
-	hooks           Hooks
+	id    raft.PeerID
+	host  Host
+	hooks Hooks
 
 	core      *core.Core
 	commands  Commands[C]
@@ -59,7 +58,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 		return nil, err
 	}
 	m := &Member[C]{
-		id: o.Core.ID, electionTimeout: o.Core.ElectionTimeout, host: o.Host, hooks: o.Hooks,
+		id: o.Core.ID, host: o.Host, hooks: o.Hooks,
 		core: c, admin: NewAdminServer(o.Core.ElectionTimeout),
 		levels: Levels{Room: UnlimitedRoom}, applied: o.Applier.Applied(),
 	}
@@ -73,6 +72,13 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 // Core returns the protocol. Only the member may take its output.
 func (m *Member[C]) Core() *core.Core { return m.core }
 
+// SetTimeouts changes the timeouts, between Feed and Tick.
+func (m *Member[C]) SetTimeouts(now time.Duration, t core.Timeouts) {
+	m.core.SetTimeouts(now, t)
+	m.admin.unit = adminUnit(t.Election)
+	m.Readable.Start(m.core.ClockTolerance())
+}
+
 // Unplaced returns the command that a [core.Placed] is about, during [Hooks].Output.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 
@@ -80,7 +86,9 @@ func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 // the member changes.
 func (m *Member[C]) Facts() health.Facts {
 	status, seen := m.core.Status(), m.core.Observations()
-	return health.Facts{ID: m.id, ElectionTimeout: m.electionTimeout, Status: &status, Seen: &seen}
+	return health.Facts{
+		ID: m.id, ElectionTimeout: m.core.Timeouts().Election, Status: &status, Seen: &seen,
+	}
 }
 
 // Deadline returns when the member needs a turn even if nothing happens.

@@ -15,7 +15,7 @@ import (
 // to a time is stored before that time. So each combination of old and new values that a reader can
 // see was true at some moment since it began.
 type Readable struct {
-	tolerance  time.Duration
+	tolerance  atomic.Int64
 	wallOffset atomic.Int64
 	leaseEnd   atomic.Int64
 	committed  atomic.Uint64
@@ -23,12 +23,13 @@ type Readable struct {
 	freshIndex atomic.Uint64
 }
 
-// Start must be called before anything else.
-func (r *Readable) Start(tolerance time.Duration) { r.tolerance = tolerance }
+// Start must be called before anything else, and when the tolerance has changed.
+func (r *Readable) Start(tolerance time.Duration) { r.tolerance.Store(int64(tolerance)) }
 
 // Publish must be called with each output, before anything else of it is carried out.
 func (r *Readable) Publish(now *core.Readable) {
-	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, r.tolerance) { // a jump, not a drift
+	tolerance := time.Duration(r.tolerance.Load())
+	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, tolerance) { // a jump, not a drift
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
 	}
@@ -60,7 +61,7 @@ func (r *Readable) Within(d, now time.Duration, wall time.Time) (raft.Index, boo
 }
 
 func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
-	return core.ClocksAgree(offset, wall.UnixNano()-int64(now), r.tolerance)
+	return core.ClocksAgree(offset, wall.UnixNano()-int64(now), time.Duration(r.tolerance.Load()))
 }
 
 // LeaseLeft returns how much is left of the lease; 0: there is none.

@@ -28,6 +28,7 @@ type SaveSchedule struct {
 	covered      raft.Index
 	coveredAt    time.Duration
 	coveredBytes int64
+	newestBytes  int64 // its size
 	// The policy wants the next snapshot after this many entries or bytes, or this long; 0: never.
 	entries raft.Index
 	size    int64
@@ -97,9 +98,6 @@ const (
 func NewSaveSchedule(
 	p snapshot.Policy, marks bool, seed uint64, now time.Duration, from raft.SnapshotMeta,
 ) *SaveSchedule {
-	if marks { // a mark is small, although the last snapshot may have the state for another member
-		p.Bytes = cmp.Or(p.Bytes, minSaveBytes)
-	}
 	s := &SaveSchedule{
 		policy: p, marks: marks, rand: rand.New(rand.NewPCG(seed, 0)), applied: from.Last.Index,
 	}
@@ -109,9 +107,6 @@ func NewSaveSchedule(
 
 // Covered notes that a snapshot is durable, whether it was taken here or installed. Bytes is what
 // the applier had counted at its last index; 0: unknown.
-//
-// The next thresholds are drawn at random, so that the members of a group don't all take their
-// snapshots at the same time.
 func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, bytes int64) {
 	if newest.Last.Index < s.covered {
 		return
@@ -119,26 +114,43 @@ func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, byte
 	if bytes == 0 {
 		bytes = s.bytes
 	}
-	spread := func(n int64) int64 { return int64(float64(n) * (0.75 + s.rand.Float64()/2)) }
 	s.covered, s.coveredBytes, s.coveredAt, s.replace = newest.Last.Index, bytes, now, false
-	s.entries, s.size, s.every = 0, 0, time.Duration(spread(int64(s.interval(newest))))
+	s.newestBytes = newest.Bytes
+	s.drawThresholds()
+}
+
+// SetPolicy replaces the policy. Its thresholds count from the newest snapshot.
+func (s *SaveSchedule) SetPolicy(p snapshot.Policy) {
+	s.policy = p
+	s.drawThresholds()
+}
+
+// drawThresholds draws them at random, so that the members of a group don't all take their
+// snapshots at the same time.
+func (s *SaveSchedule) drawThresholds() {
+	spread := func(n int64) int64 { return int64(float64(n) * (0.75 + s.rand.Float64()/2)) }
+	s.entries, s.size, s.every = 0, 0, time.Duration(spread(int64(s.interval())))
 	if n := s.policy.Entries; n > 0 {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
-	if n := cmp.Or(s.policy.Bytes, max(newest.Bytes, minSaveBytes)); n > 0 {
+	usual := max(s.newestBytes, minSaveBytes)
+	if s.marks { // a mark is small, although the last snapshot may have the state for another member
+		usual = minSaveBytes
+	}
+	if n := cmp.Or(s.policy.Bytes, usual); n > 0 {
 		s.size = max(1, spread(n))
 	}
 }
 
 // interval returns how long after the newest snapshot the next one is due; 0: never.
-func (s *SaveSchedule) interval(newest raft.SnapshotMeta) time.Duration {
+func (s *SaveSchedule) interval() time.Duration {
 	switch {
 	case s.policy.Every > 0 || s.policy.Bytes < 0:
 		return s.policy.Every
 	case s.marks:
 		return minSaveInterval
 	}
-	return max(minSaveInterval, time.Duration(newest.Bytes/quietBytesPerSecond)*time.Second)
+	return max(minSaveInterval, time.Duration(s.newestBytes/quietBytesPerSecond)*time.Second)
 }
 
 // Applied notes the last index that was applied, and the bytes of all entries applied since the

@@ -19,6 +19,13 @@ var leaseMutants = []mutant{
 var leaseScripted = []mutant{
 	{"a lease takes no account of wrong clocks", "internal/core/lease.go", [][2]string{
 		{"* (1 - c.o.ClockDrift))", "* 1)"}}},
+	{"a longer timeout extends what was promised before", "internal/core/lease.go", [][2]string{
+		{"if began <= l.former.round {", "if false {"}}},
+	{"a second change of the timeout forgets the first", "internal/core/lease.go", [][2]string{
+		{"length = min(length, l.former.length)", ""}}},
+	{"a shorter timeout shortens a voter's promise", "internal/core/tune.go", [][2]string{
+		{"c.times = newTimes(&c.o)",
+			"c.times, c.promised.until = newTimes(&c.o), min(c.promised.until, now+t.Election)"}}},
 	{"a voter forgets its promise when it restarts", "internal/core/core.go", [][2]string{
 		{"promised: rememberedPromise(now, s.HardState),", ""}}},
 	{"a promise counts before it is durable", "internal/core/lease.go", [][2]string{

@@ -20,7 +20,7 @@ import (
 type installer struct {
 	wake  chan struct{}   // capacity 1
 	ended chan struct{}   // closed when the goroutine has ended
-	limit *rate.Limiter   // nil: none
+	limit *rate.Limiter   // of bytes
 	last  *member.Install // the current or the previous install; nil: none
 
 	mu     sync.Mutex
@@ -236,7 +236,7 @@ func (i *install) onReply(r reply) {
 	i.inFlight--
 	now := i.snapshotter.o.Now()
 	i.machine.Replied(now, r.request, r.body, r.err)
-	if limit := i.snapshotter.installer.limit; limit != nil && len(r.body) > 0 {
+	if limit := i.snapshotter.installer.limit; len(r.body) > 0 {
 		wait := limit.ReserveN(time.Now(), min(len(r.body), limit.Burst())).Delay()
 		i.machine.Delay(now + wait)
 	}

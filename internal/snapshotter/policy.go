@@ -19,3 +19,14 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 			fmt.Sprintf("at least %d, or negative for no limit", minBytesPerSecond))
 	}
 }
+
+// SetPolicy replaces the policy by another one with its defaults. Installs in progress continue at
+// the new rate.
+func (s *Snapshotter) SetPolicy(p snapshot.Policy) {
+	s.server.limit.SetLimit(rateOf(p))
+	s.installer.limit.SetLimit(rateOf(p))
+	s.saver.mu.Lock()
+	s.saver.schedule.SetPolicy(p)
+	s.saver.mu.Unlock()
+	s.saver.wakeUp()
+}

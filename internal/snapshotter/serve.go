@@ -25,17 +25,21 @@ const (
 
 // server answers requests of other members for chunks of snapshots.
 type server struct {
-	limit   *rate.Limiter // nil: none
+	limit   *rate.Limiter
 	serving atomic.Int64
 	replies sync.Pool // of *[]byte
 }
 
 // newLimiter returns a limiter that lets any one chunk pass at once, and then delays the next.
 func newLimiter(p snapshot.Policy) *rate.Limiter {
+	return rate.NewLimiter(rateOf(p), snapshot.MaxReplyBytes)
+}
+
+func rateOf(p snapshot.Policy) rate.Limit {
 	if p.BytesPerSecond == 0 {
-		return nil
+		return rate.Inf
 	}
-	return rate.NewLimiter(rate.Limit(p.BytesPerSecond), snapshot.MaxReplyBytes)
+	return rate.Limit(p.BytesPerSecond)
 }
 
 func newServer(p snapshot.Policy) server { return server{limit: newLimiter(p)} }
@@ -74,17 +78,11 @@ var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is r
 
 // exhausted reports whether a full chunk would be refused now.
 func (v *server) exhausted() bool {
-	if v.limit == nil {
-		return false
-	}
 	missing := snapshot.MaxReplyBytes - v.limit.Tokens()
 	return missing > float64(v.limit.Limit())*maxThrottled.Seconds()
 }
 
 func (v *server) throttle(ctx context.Context, bytes int) error {
-	if v.limit == nil {
-		return nil
-	}
 	r := v.limit.ReserveN(time.Now(), bytes)
 	wait := r.Delay()
 	if wait > maxThrottled {

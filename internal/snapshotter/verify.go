@@ -57,11 +57,11 @@ func (s *Snapshotter) verify() (err error) {
 }
 
 func (s *Snapshotter) readSlowly(r snapshot.Reader) error {
-	limit := s.o.Policy.BytesPerSecond
-	if limit == 0 {
+	limit := s.server.limit.Limit()
+	if limit == rate.Inf {
 		limit = verifyBytesPerSecond
 	}
-	w := slowDiscard{s.life, rate.NewLimiter(rate.Limit(limit), snapshot.MaxReplyBytes)}
+	w := slowDiscard{s.life, rate.NewLimiter(limit, snapshot.MaxReplyBytes)}
 	_, err := io.Copy(w, r)
 	for _, name := range r.Files() {
 		if err != nil {

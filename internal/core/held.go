@@ -1,0 +1,62 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// held are the proposals that wait, in order: for the group's life to be committed, or for room.
+type held struct {
+	proposals []Proposal
+	bytes     int64
+}
+
+// decidable returns how many of the first proposals can be taken or refused now.
+func (c *Core) decidable(ps []Proposal) int {
+	if c.holdsCommands() {
+		return 0
+	}
+	pending := c.pendingBytes
+	for i := range ps {
+		bytes := int64(raft.FrameHead + len(ps[i].Data))
+		if ps[i].WaitForRoom && pending > 0 && pending+bytes > c.o.MaxPendingBytes {
+			return i
+		}
+		pending += bytes
+	}
+	return len(ps)
+}
+
+// hold keeps proposals behind those that wait already.
+func (c *Core) hold(ps []Proposal) {
+	h := &c.held
+	for _, p := range ps {
+		bytes := int64(raft.FrameHead + len(p.Data))
+		switch {
+		case len(p.Data) > c.o.MaxCommandBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
+		case h.bytes+bytes > c.o.MaxPendingBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
+		default:
+			p.Data = slices.Clone(p.Data)
+			h.proposals, h.bytes = append(h.proposals, p), h.bytes+bytes
+		}
+	}
+}
+
+// releaseHeld proposes what need not wait any longer.
+func (c *Core) releaseHeld() {
+	for h := &c.held; len(h.proposals) > 0; {
+		ps := h.proposals[:c.decidable(h.proposals)]
+		if len(ps) == 0 {
+			return
+		}
+		h.proposals = h.proposals[len(ps):]
+		for i := range ps {
+			h.bytes -= int64(raft.FrameHead + len(ps[i].Data))
+		}
+		c.decide(ps)
+		clear(ps)
+	}
+}

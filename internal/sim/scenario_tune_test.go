@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+)
+
+// tune changes the election timeout of a running member.
+func (m *member) tune(election time.Duration) {
+	m.note("tune", uint64(election))
+	m.input(func(now time.Duration) {
+		t := m.core.Timeouts()
+		t.Election = election
+		m.machine.SetTimeouts(now, t)
+	})
+}
+
+// A leader that is cut off raises its timeout, twice. Nobody has promised it that much.
+func TestScenarioLongerTimeoutExtendsNoLease(t *testing.T) {
+	playOften(t, leased(3, 0), func(c *Cluster) {
+		l := c.elect()
+		c.holdsLeaseSoon(l)
+		l.leave(c.but(l))
+		l.tune(3 * c.swarm.Election)
+		c.elapse(c.swarm.Heartbeat)
+		l.tune(4 * c.swarm.Election)
+		c.elect(c.but(l)...) // I24 compares
+		l.tune(c.swarm.Election)
+	})
+}
+
+// Members change their timeouts at random, before and after the leader is cut off. Until then it
+// keeps its term and its lease.
+func TestScenarioTimeoutsChangeUnderALease(t *testing.T) {
+	playOften(t, leased(3, 0), func(c *Cluster) {
+		l := c.elect()
+		c.elapse(c.swarm.Election)
+		tuneAll := func() {
+			for _, m := range c.members {
+				m.tune(m.draw.Between(c.swarm.Election, 5*c.swarm.Election)) // I34 assumes no less
+			}
+		}
+		for range 10 {
+			tuneAll()
+			c.elapse(l.draw.Wait(c.swarm.Heartbeat))
+			c.check(l.Status.Role == core.Leader && l.HoldsLease(), "I34 stable leadership",
+				"m%d has lost its lease to a change of timeouts", l.Index)
+		}
+		l.leave(c.but(l))
+		tuneAll()
+		c.elect(c.but(l)...) // I24 compares
+		for _, m := range c.members {
+			m.tune(c.swarm.Election)
+		}
+	})
+}
