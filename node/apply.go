@@ -20,10 +20,11 @@ type Result struct {
 type ApplyOption func(*applyOptions)
 
 type applyOptions struct {
-	expectTerm raft.Term
-	noForward  bool
-	restore    bool             // the command is a part of a backup: a message.RestoreChunk
-	session    *message.Session // the command belongs to a session; nil: to none
+	expectTerm  raft.Term
+	noForward   bool
+	waitForRoom bool
+	restore     bool             // the command is a part of a backup: a message.RestoreChunk
+	session     *message.Session // the command belongs to a session; nil: to none
 }
 
 // kind returns the kind of the command's entry; 0: an ordinary command.
@@ -130,9 +131,15 @@ func (n *Node) applyOnce(ctx context.Context, cmd []byte, o applyOptions) (Resul
 // afterwards. If tens of thousands of rejected commands are waiting for their functions to be
 // called, Submit calls done itself.
 func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption) {
-	if done == nil {
-		done = func(Result, error) {}
+	o, err := n.submitOptions(opts)
+	if err == nil {
+		err = n.admit(o.bytes(cmd))
 	}
+	n.submit(cmd, done, o, err)
+}
+
+// submitOptions returns the options of a command, and why it can't be submitted.
+func (n *Node) submitOptions(opts []ApplyOption) (applyOptions, error) {
 	o, err := collect(opts)
 	if err == nil {
 		err = o.check()
@@ -140,8 +147,13 @@ func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption)
 	if err == nil {
 		err = n.removed()
 	}
-	if err == nil {
-		err = n.admit(o.bytes(cmd))
+	return o, err
+}
+
+// submit queues a command that was admitted or, with an error, refuses one that was not.
+func (n *Node) submit(cmd []byte, done func(Result, error), o applyOptions, err error) {
+	if done == nil {
+		done = func(Result, error) {}
 	}
 	if err != nil {
 		n.callbacks.add(n, refusal{done: done, err: n.notAdmitted(err)})
@@ -166,12 +178,16 @@ func (n *Node) admit(bytes int) error {
 			raft.ErrTooLarge, bytes, n.opts.MaxCommandBytes)
 	}
 	size := int64(raft.FrameHead + bytes)
-	commands, total := n.pendingCommands.Add(1), n.pendingBytes.Add(size)
-	if commands > maxPendingCommands || total > n.maxPending {
+	if !n.fits(n.pendingCommands.Add(1), n.pendingBytes.Add(size)) {
 		n.release(size)
 		return raft.ErrBusy
 	}
 	return nil
+}
+
+// fits reports whether that much may be pending.
+func (n *Node) fits(commands, bytes int64) bool {
+	return commands <= maxPendingCommands && bytes <= n.maxPending
 }
 
 // notAdmitted returns the error for a command that was refused before it was queued. All that find
@@ -200,5 +216,6 @@ func (n *Node) release(size int64) {
 	if size > 0 {
 		n.pendingCommands.Add(-1)
 		n.pendingBytes.Add(-size)
+		n.line.notify()
 	}
 }

@@ -140,7 +140,7 @@ func (n *Node) handOver(ctx context.Context) {
 	if s.Role != Leader || !others || ctx.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.opts.ElectionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.electionTimeout())
 	defer cancel()
 	call := n.serveLocal(member.AdminRequest{ID: random(), Op: member.OpTransfer})
 	var reply member.AdminReply

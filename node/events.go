@@ -209,7 +209,7 @@ func (n *Node) setStatus(s *Status) {
 	if s.Removed && !before.Removed {
 		n.leader.wake() // callers that wait for a leader must no longer do so
 	}
-	for _, e := range changes(before, s, newMembers, n.opts.ElectionTimeout) {
+	for _, e := range changes(before, s, newMembers, n.electionTimeout()) {
 		switch e.Kind {
 		case EventPeerLost:
 			n.log.Warn("raft: a member does not answer; the group continues while a majority does",

@@ -26,6 +26,7 @@ type work struct {
 	member.Inputs[*waiter]
 	bulkBytes int // see bulkBytes, of all messages
 	resets    []*resetCall
+	tunes     []*tuneCall
 }
 
 const (

@@ -99,7 +99,7 @@ func (n *Node) explain(err error) error {
 // longLeaderless reports whether a running member has lacked a leader for longer than elections
 // take.
 func (n *Node) longLeaderless(s *Status) bool {
-	return s.leaderless != nil && n.now()-s.leaderless.since >= 4*n.opts.ElectionTimeout &&
+	return s.leaderless != nil && n.now()-s.leaderless.since >= 4*n.electionTimeout() &&
 		!s.Removed && n.life.Err() == nil
 }
 
@@ -126,7 +126,7 @@ func (n *Node) whyNoLeader(s *Status) string {
 	up, sep := 0, ": "
 	for _, p := range voters {
 		at, heard := without.heard[p.ID]
-		if p.ID == s.ID || heard && now-at < 4*n.opts.ElectionTimeout {
+		if p.ID == s.ID || heard && now-at < 4*n.electionTimeout() {
 			up++
 			continue
 		}

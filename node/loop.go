@@ -96,6 +96,7 @@ func (l *loop) turn(now time.Duration, wall time.Time) error {
 	}
 	l.reportDiskFull()
 	l.feedResets(now)
+	l.feedTunes(now)
 	if l.member.Tick(now) || saved {
 		l.stale = true // a stall or a snapshot shows in the status, even if there is no output
 	}

@@ -28,7 +28,11 @@ type Node struct {
 	snapshots                snapshot.Store
 	epoch                    time.Time // what now counts from
 	maxPending               int64     // bytes, see Options.maxPendingFrames
-	catchUpScales            bool      // Options.Snapshot.CatchUpBytes was left to its default
+
+	tuned      atomic.Pointer[tuned] // replaces the same fields of opts
+	tuning     sync.Mutex            // held during Tune
+	ledger     *apply.Ledger
+	storeInUse sync.RWMutex // keeps the store open for ReadLog
 
 	inbox       inbox
 	writer      logWriter
@@ -40,6 +44,7 @@ type Node struct {
 	waiters         sync.Pool    // of *waiter
 	pendingCommands atomic.Int64 // accepted and not completed
 	pendingBytes    atomic.Int64 // of these commands, with their frames
+	line            line
 	busy            atomic.Pointer[busyError]
 	readCalls       sync.Pool    // of *readCall
 	pendingReads    atomic.Int64 // callers in awaitApplied

@@ -21,7 +21,7 @@ import (
 )
 
 // Options configure one member. ID, Dir, StateMachine and Transport are required; a zero value of
-// any other field means its default.
+// any other field means its default. [Node.Tune] changes some of them later.
 //
 // It corresponds to com.alipay.sofa.jraft.option.NodeOptions and RaftOptions.
 type Options struct {
@@ -177,18 +177,7 @@ func (o Options) Validate() error {
 	if o.Dir == "" && (o.Store == nil || o.Snapshots == nil) {
 		bad("Dir", `""`, "a directory, or Store and Snapshots instead")
 	}
-	if o.ElectionTimeout < minElectionTimeout {
-		bad("ElectionTimeout", o.ElectionTimeout, "at least "+minElectionTimeout.String())
-	}
-	if most := max(o.ElectionTimeout, minElectionTimeout) / 3; o.HeartbeatInterval <= 0 ||
-		o.HeartbeatInterval > most {
-		bad("HeartbeatInterval", o.HeartbeatInterval,
-			fmt.Sprintf("more than 0 and at most a third of ElectionTimeout, %v", most))
-	}
-	if least := 3 * o.HeartbeatInterval; o.SuspicionTimeout < least {
-		bad("SuspicionTimeout", o.SuspicionTimeout,
-			fmt.Sprintf("at least three times HeartbeatInterval, %v", least))
-	}
+	o.validateTuning(bad)
 	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // NaN is out, too
 		bad("ClockDrift", o.ClockDrift, "0.001 to 0.5")
 	}
@@ -204,7 +193,6 @@ func (o Options) Validate() error {
 		bad("Bootstrap", o.Bootstrap, "BootstrapIfEmpty or BootstrapNever")
 	}
 	o.validateForeign(bad)
-	snapshotter.CheckPolicy(o.Snapshot, bad)
 	o.validateMessages(bad)
 	return errors.Join(errs...)
 }
@@ -224,6 +212,22 @@ func (o *Options) validateIdentity() (errs []error) {
 	first := o.firstConfiguration()
 	wrap("Peers", first.Validate())
 	return errs
+}
+
+func (o *Options) validateTuning(bad func(string, any, string)) {
+	if o.ElectionTimeout < minElectionTimeout {
+		bad("ElectionTimeout", o.ElectionTimeout, "at least "+minElectionTimeout.String())
+	}
+	if most := max(o.ElectionTimeout, minElectionTimeout) / 3; o.HeartbeatInterval <= 0 ||
+		o.HeartbeatInterval > most {
+		bad("HeartbeatInterval", o.HeartbeatInterval,
+			fmt.Sprintf("more than 0 and at most a third of ElectionTimeout, %v", most))
+	}
+	if least := 3 * o.HeartbeatInterval; o.SuspicionTimeout < least {
+		bad("SuspicionTimeout", o.SuspicionTimeout,
+			fmt.Sprintf("at least three times HeartbeatInterval, %v", least))
+	}
+	snapshotter.CheckPolicy(o.Snapshot, bad)
 }
 
 func (o *Options) validateReplication(bad func(string, any, string)) {

@@ -31,7 +31,7 @@ func (l *loop) statusOf(e evidence) *Status {
 		ID: id, Group: l.node.opts.Group, Role: Role(c.Role), Term: c.Term,
 		Leader: l.peer(&c.Configuration, c.Leader),
 		First:  c.First, Last: c.Last.Index, Durable: c.Durable,
-		Commit: c.Committed, Applied: c.Applied,
+		Commit: c.Committed, Applied: c.Applied, LastTerm: c.Last.Term, LeaderCommit: c.LeaderCommit,
 		Configuration: c.Configuration,
 		PendingChange: pendingChange(c), TransferTarget: c.Transferring,
 		Snapshot: c.Snapshot, Installing: c.Installing, InstallingBytes: c.InstalledBytes,
@@ -40,12 +40,15 @@ func (l *loop) statusOf(e evidence) *Status {
 		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited,
 		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded, doubting: c.Doubting,
 	}
+	if c.LeaderHeardAt != 0 {
+		s.LeaderContact = l.node.epoch.Add(c.LeaderHeardAt)
+	}
 	if w := l.leaderless; w != nil {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}
 	}
 	for i := range c.Peers {
 		p, seen := &c.Peers[i], &e.facts.Seen.Peers[i]
-		timeout := l.node.opts.ElectionTimeout
+		timeout := l.node.electionTimeout()
 		overdue := p.LastHeard > timeout || seen.Entries.Quiet > 2*timeout // one passes between pings
 		var unreachable error
 		if addr, ok := l.core.Address(p.ID); ok && overdue {

@@ -153,7 +153,7 @@ func (n *Node) runClient(ctx context.Context, r member.AdminRequest) member.Admi
 	if end, ok := ctx.Deadline(); ok {
 		until = max(end.Sub(n.epoch), 1)
 	}
-	client := member.NewAdminClient(n.opts.ID, n.opts.ElectionTimeout, r, until)
+	client := member.NewAdminClient(n.opts.ID, n.electionTimeout(), r, until)
 	if err := cmp.Or(n.ended(), ctx.Err()); err != nil {
 		client.Cancel(err)
 	}

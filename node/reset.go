@@ -165,7 +165,7 @@ func (n *Node) resetNow(ctx context.Context, r *resetCall) (raft.Outcome, error)
 // three if there is one, because a leader that died just before the call is still known for a
 // while.
 func (n *Node) checkNoLeader(ctx context.Context) error {
-	t := n.opts.ElectionTimeout
+	t := n.electionTimeout()
 	leader, err := n.awaitNoLeader(ctx, 3*t, 2*t)
 	if err == nil && leader.ID != "" {
 		err = fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, leader.ID)

@@ -200,11 +200,11 @@ func (n *Node) awaitRetryOf(
 	switch r {
 	case member.RetryTransfer:
 		// This member does not learn that a transfer has failed, so it has to try from time to time.
-		return n.awaitOtherLeader(ctx, leader, n.opts.HeartbeatInterval)
+		return n.awaitOtherLeader(ctx, leader, n.heartbeatInterval())
 	case member.RetryProgress:
 		// Callers that are refused at the same time come back one after the other. The leader may have
 		// room again without any progress here, so the pause has a limit.
-		pause, cancel := context.WithTimeout(ctx, n.opts.HeartbeatInterval)
+		pause, cancel := context.WithTimeout(ctx, n.heartbeatInterval())
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))
 		if _, err := n.awaitApplied(pause, until, Stale); errors.Is(err, raft.ErrBusy) {

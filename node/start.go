@@ -37,7 +37,7 @@ func Start(o Options) (*Node, error) {
 		return nil, err
 	}
 	n := newNode(o.withDefaults())
-	n.catchUpScales = o.Snapshot.CatchUpBytes == 0
+	n.tuned.Store(newTuned(o.tuning()))
 	err := n.openStores()
 	if err == nil {
 		err = n.start()
@@ -55,7 +55,7 @@ func newNode(o Options) *Node {
 		snapshots: o.Snapshots,
 		log:       o.Logger.With("group", string(o.Group), "peer", string(o.ID)),
 		inbox:     inbox{wake: make(chan struct{}, 1)},
-		writer:    newLogWriter(), reader: newLogReader(),
+		writer:    newLogWriter(), reader: newLogReader(), line: newLine(),
 		ending: make(chan struct{}), done: make(chan struct{}), closed: make(chan struct{}),
 	}
 	n.life, n.cancel = context.WithCancelCause(context.Background())
@@ -100,6 +100,8 @@ func (n *Node) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 
 // closeStores closes the stores that Start has opened.
 func (n *Node) closeStores() (err error) {
+	n.storeInUse.Lock()
+	defer n.storeInUse.Unlock()
 	if n.closeLog != nil {
 		err = n.closeLog()
 	}
@@ -116,6 +118,7 @@ func (n *Node) start() error {
 		return err
 	}
 	a := apply.New(n.opts.StateMachine, 0)
+	n.ledger = a.Ledger()
 	state, err := member.Recover(a, n.snapshots, &stored, n.passOver)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -178,7 +181,7 @@ func (n *Node) coreOptions() core.Options {
 		TrailingEntries: n.opts.Snapshot.TrailingEntries,
 		TrailingBytes:   n.opts.Snapshot.TrailingBytes,
 		CatchUpBytes:    n.opts.Snapshot.CatchUpBytes,
-		CatchUpScales:   n.catchUpScales,
+		CatchUpScales:   n.tuned.Load().catchUpScales(),
 		MaxEntryBytes:   n.opts.Transport.MaxMessageBytes() - n.opts.messageHeadBytes(),
 		KeepSnapshots:   n.opts.Snapshot.Keep,
 		DurableState:    n.durable(),

@@ -39,12 +39,20 @@ type Status struct {
 	// NoLeaderFor is for how long this member has known no leader. The log says why, and so do the
 	// errors of calls that wait for one.
 	NoLeaderFor time.Duration
+	// LeaderContact is when this member last heard from another one that led; zero: not since it
+	// started. That leader may have been replaced by then: to bound staleness, use [MaxStale].
+	LeaderContact time.Time
+	// LeaderCommit is the highest commit index that Leader has named, and at least Commit. It is above
+	// Last while this member catches up from the log.
+	LeaderCommit raft.Index
 
 	First   raft.Index // the oldest entry in the log; Last+1 if the log is empty
 	Last    raft.Index // the newest entry in the log
 	Durable raft.Index // the newest entry that is on this member's disk
 	Commit  raft.Index // the newest entry known to be committed
 	Applied raft.Index // the newest entry that the state machine has applied
+	// LastTerm is the term of the newest entry, also if a snapshot has replaced that.
+	LastTerm raft.Term
 
 	// Configuration is the newest one in this member's log, committed or not (§6).
 	Configuration raft.Configuration
@@ -256,7 +264,7 @@ func (n *Node) Status() Status {
 	s := *n.status.Load()
 	s.Applied = max(s.Applied, n.applied.Load())
 	s.Commit = max(s.Commit, s.Applied)
-	s.Last = max(s.Last, s.Commit)
+	s.Last, s.LeaderCommit = max(s.Last, s.Commit), max(s.LeaderCommit, s.Commit)
 	s.PendingBytes, s.PendingReads = n.pendingBytes.Load(), int(n.pendingReads.Load())
 	s.DroppedMessages = n.dropped.Load()
 	if s.leaderless != nil {

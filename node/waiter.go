@@ -63,7 +63,7 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	w.since = now
 	w.dropLarge() // the core makes a copy
 	return core.Proposal{
-		Data: data, Kind: w.options.kind(),
+		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
 		ExpectTerm: w.options.expectTerm, NoForward: w.options.noForward,
 	}, !w.Abandoned()
 }
