@@ -142,6 +142,17 @@ type Durable interface {
 // node.Query, and must not see a backup before it takes effect.
 type BackupChecker interface{ CheckBackup(r SnapshotReader) error }
 
+// Digester is an optional interface of a [StateMachine] whose state can be compared with that of
+// the other members, see node.Node.Verify.
+type Digester interface {
+	// Digest pins the current state as Snapshot does, and is called like it. The member hashes what
+	// the Saver writes, and stores nothing. Equal states must give equal bytes on all members of one
+	// node.Options.Version: write maps in sorted order, and leave out what is local, such as the
+	// layout of a database. If snapshots are written that way, return Snapshot(). Several Savers may
+	// be in use at once. After an error this member is left out of the comparison.
+	Digest() (Saver, error)
+}
+
 // Batch is a series of commands for a [BatchApplier].
 type Batch struct {
 	// Entries are the commands, in log order. Their data may be kept, but not changed; the slice must

@@ -45,6 +45,14 @@ type Configuration struct {
 	// or imported from a backup, gets another one, and the members of the two refuse each other. 0:
 	// the group has had no leader, or not all of its members have been upgraded to understand it.
 	Life uint64
+
+	// Descriptions has what members have said about themselves, see [Configuration.Description].
+	Descriptions []Description
+	// Version is the version of the state machine that all members understand. It rises when all of
+	// them run a later one, and never falls. See node.Options.Version.
+	Version uint32
+	// Verification says whether the states of the members were equal when they were last compared.
+	Verification Verification
 }
 
 // Joint reports whether the voters are being changed (§6): decisions need a majority of the old
@@ -89,6 +97,7 @@ func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
 		slices.Clone(c.Incarnations), c.Life,
+		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(),
 	}
 }
 
@@ -156,6 +165,13 @@ func (c *Configuration) Validate() error {
 	}
 	if !lead && len(c.Voters) > 0 {
 		errs = append(errs, errors.New("raft: every voter has priority NeverLeader"))
+	}
+	for _, d := range c.Descriptions {
+		errs = append(errs, d.Validate())
+	}
+	v := &c.Verification
+	for _, id := range slices.Concat(v.Agreed, v.Diverged, v.Disputed) {
+		errs = append(errs, id.Validate())
 	}
 	return errors.Join(append(errs, c.validIncarnations()...)...)
 }

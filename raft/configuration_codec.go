@@ -19,6 +19,21 @@ type wireConfiguration struct {
 
 	Incarnations []wireIncarnation `codec:"incarnations,omitempty"`
 	Life         uint64            `codec:"life,omitempty"`
+
+	Descriptions []wireDescription `codec:"descriptions,omitempty"`
+	Version      uint32            `codec:"version,omitempty"`
+
+	Verified  Index    `codec:"verified,omitempty"`
+	Agreed    []PeerID `codec:"agreed,omitempty"`
+	Diverged  []PeerID `codec:"diverged,omitempty"`
+	Disputed  []PeerID `codec:"disputed,omitempty"`
+	Verifying Index    `codec:"verifying,omitempty"`
+}
+
+type wireDescription struct {
+	ID      PeerID            `codec:"id"`
+	Version uint32            `codec:"version,omitempty"`
+	Labels  map[string]string `codec:"labels,omitempty"`
 }
 
 type wireIncarnation struct {
@@ -41,9 +56,15 @@ func msgpack() *codec.MsgpackHandle {
 // EncodeConfiguration returns the data of a configuration entry. It does not contain the index,
 // which is that of the entry.
 func EncodeConfiguration(c Configuration) []byte {
+	v := &c.Verification
 	w := wireConfiguration{
 		Voters: toWire(c.Voters), Learners: toWire(c.Learners), Outgoing: toWire(c.Outgoing),
-		Origin: c.Origin, Life: c.Life,
+		Origin: c.Origin, Life: c.Life, Version: c.Version,
+		Verified: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
+		Verifying: v.Pending,
+	}
+	for _, d := range c.Descriptions {
+		w.Descriptions = append(w.Descriptions, wireDescription(d))
 	}
 	for _, i := range c.Incarnations {
 		w.Incarnations = append(w.Incarnations, wireIncarnation{string(i.ID), i.Number})
@@ -73,7 +94,16 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 	}
 	c := Configuration{
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
-		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life,
+		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life, Version: w.Version,
+		Verification: Verification{
+			w.Verified, orNil(w.Agreed), orNil(w.Diverged), orNil(w.Disputed), w.Verifying,
+		},
+	}
+	for _, d := range w.Descriptions {
+		if len(d.Labels) == 0 {
+			d.Labels = nil
+		}
+		c.Descriptions = append(c.Descriptions, Description(d))
 	}
 	for _, n := range w.Incarnations {
 		c.Incarnations = append(c.Incarnations, Incarnation{PeerID(n.ID), n.Number})
@@ -100,6 +130,10 @@ func checkSize(data []byte) error {
 		Outgoing codec.Raw `codec:"outgoing"`
 
 		Incarnations codec.Raw `codec:"incarnations"`
+		Descriptions codec.Raw `codec:"descriptions"`
+		Agreed       codec.Raw `codec:"agreed"`
+		Diverged     codec.Raw `codec:"diverged"`
+		Disputed     codec.Raw `codec:"disputed"`
 	}
 	if err := codec.NewDecoderBytes(data, msgpack()).Decode(&lists); err != nil {
 		return err
@@ -111,6 +145,11 @@ func checkSize(data []byte) error {
 	}
 	if n := listLength(lists.Incarnations); n > 2*MaxMembers { // of new and of outgoing voters
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
+	}
+	for _, list := range [][]byte{lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed} {
+		if n := listLength(list); n > 2*MaxMembers {
+			return fmt.Errorf("it has notes about %d members, the limit is %d", n, 2*MaxMembers)
+		}
 	}
 	return nil
 }
@@ -125,6 +164,9 @@ func listLength(raw []byte) int {
 	}
 	return 0
 }
+
+// orNil returns nil for an empty list, which is what its encoding decodes to.
+func orNil(ids []PeerID) []PeerID { return append([]PeerID(nil), ids...) }
 
 func toWire(list []Peer) (out []wirePeer) {
 	for _, p := range list {

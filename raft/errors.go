@@ -75,6 +75,10 @@ var (
 	// treat it as damage: keep the data, and run the program that wrote it.
 	ErrFormat = errors.New("unsupported format")
 
+	// A command or a backup needs a later version of the state machine than all members run, or a
+	// program is too old for its group. See node.Options.Version.
+	ErrVersion = errors.New("version too old")
+
 	// Another member or a data directory belongs to another cluster or group, or a member may not do
 	// what it asks for.
 	ErrWrongCluster = errors.New("wrong cluster")

@@ -68,7 +68,8 @@ const (
 	kindExtended = 16 // a binary body of another kind, after its extension
 	kindHello    = 17
 	kindLocated  = 18
-	lastKind     = kindLocated
+	kindReport   = 19
+	lastKind     = kindReport
 
 	// kindRequest is the first of the kinds of requests, which are not sent among messages.
 	kindRequest = 64

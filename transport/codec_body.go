@@ -83,6 +83,8 @@ func kindOf(body raft.Body) byte {
 		return kindHello
 	case *message.Located:
 		return kindLocated
+	case *message.Report:
+		return kindReport
 	}
 	return 0
 }

@@ -13,6 +13,7 @@ import (
 // InstallSnapshot and Members have a configuration.
 const (
 	maxControlBytes = 512
+	maxReportBytes  = 2 << 10 // it has labels
 	maxInstallBytes = 64 << 10
 
 	maxFiles = 1 << 20 // of a snapshot
@@ -56,6 +57,15 @@ type wireHello struct {
 
 type wireLocated struct {
 	ID uint64 `codec:"id,omitempty"`
+}
+
+type wireReport struct {
+	Round       uint64            `codec:"round,omitempty"`
+	Version     uint32            `codec:"version,omitempty"`
+	Labels      map[string]string `codec:"labels,omitempty"`
+	DigestIndex uint64            `codec:"digest_index,omitempty"`
+	Digest      []byte            `codec:"digest,omitempty"`
+	VerifyAfter uint64            `codec:"verify_after,omitempty"`
 }
 
 type wireMembers struct {
@@ -120,6 +130,9 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireAskMembers{Addr: b.Addr, Locate: b.ID}
 	case *message.Located:
 		w = &wireLocated{b.ID}
+	case *message.Report:
+		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
+			uint64(b.VerifyAfter)}
 	case *message.Hello:
 		w = &wireHello{b.Mismatched}
 	case *message.Members:
@@ -174,6 +187,8 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		var w wireLocated
 		err := decodeMap(body, &w)
 		return &message.Located{ID: w.ID}, err
+	case kindReport:
+		return decodeReport(body)
 	case kindHello:
 		var w wireHello
 		err := decodeMap(body, &w)
@@ -207,6 +222,23 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 			Incarnation: w.Incarnation}, err
 	}
 	return nil, fmt.Errorf("%w: %d", ErrUnknownKind, kind)
+}
+
+func decodeReport(body []byte) (raft.Body, error) {
+	var w wireReport
+	if err := decodeMapUpTo(maxReportBytes, body, &w, &w.DigestIndex, &w.VerifyAfter); err != nil {
+		return nil, err
+	}
+	if len(w.Digest) != len(message.Sum{}) {
+		return nil, corrupt("digest of %d bytes", len(w.Digest))
+	}
+	if len(w.Labels) == 0 {
+		w.Labels = nil
+	}
+	return &message.Report{
+		Round: w.Round, Version: w.Version, Labels: w.Labels, VerifyAfter: raft.Index(w.VerifyAfter),
+		Digest: message.Digest{Index: raft.Index(w.DigestIndex), Sum: message.Sum(w.Digest)},
+	}, nil
 }
 
 // decodeInstallSnapshot accepts only a snapshot of at least one entry, with a valid configuration

@@ -91,6 +91,20 @@ func goldenOfRevision1() map[string]raft.Message {
 		"located":                 &message.Located{ID: 7},
 		"request_vote_envelope":   &message.RequestVote{Pre: true, Origin: 9},
 		"append_entries_envelope": &message.AppendEntries{Commit: 4, Origin: 9},
+		"members_notes": &message.Members{Configuration: raft.Configuration{
+			Index: 9, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}}, Version: 1,
+			Descriptions: []raft.Description{
+				{ID: "a", Version: 2, Labels: map[string]string{"zone": "a", "http": "a:80"}},
+			},
+			Verification: raft.Verification{
+				Index: 5, Pending: 9,
+				Agreed: []raft.PeerID{"a"}, Diverged: []raft.PeerID{"b"}, Disputed: []raft.PeerID{"c"},
+			},
+		}},
+		"report": &message.Report{
+			Round: 5, Version: 2, Labels: map[string]string{"zone": "a", "http": "a:80"},
+			Digest: message.Digest{Index: 8, Sum: message.Sum{1, 2}}, VerifyAfter: 6,
+		},
 	} {
 		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body,
 			Envelope: fullEnvelope}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -46,6 +47,11 @@ type Applier struct {
 	Try func(Trial) *Verdict
 	// Took, if set, is told how long each Apply of at least one entry took.
 	Took func(time.Duration)
+	// Compare, if set, is told of each comparison of the members' states. Pin is nil if this member
+	// can't take part.
+	Compare func(at raft.Index, pin PinDigest)
+	// Version is that of the state machine. The applier stops where the group gets a later one.
+	Version uint32
 
 	applied raft.LogID
 	kept    raft.Index         // the last entry in the state; see Begin
@@ -59,7 +65,8 @@ type Applier struct {
 	history history
 	ledger  Ledger
 	staging staging
-	trying  bool // Try is being called
+	offered raft.Index // the last comparison that Compare was told of
+	trying  bool       // Try is being called
 
 	sessions *sessions
 	series   series // of the current batch
@@ -176,11 +183,15 @@ func (a *Applier) one(e *raft.Entry) (value any, ok bool) {
 		return value, true
 	case e.Kind == raft.EntryConfiguration:
 		c, err := raft.DecodeConfiguration(e.Index, e.Data)
+		if err == nil {
+			err = message.CheckProgram(a.Version, &c)
+		}
 		if err != nil {
 			a.fault = fmt.Errorf("apply: %w", err)
 			return nil, false
 		}
 		a.configure(c)
+		a.offerDigest(c.Verification.Pending == e.Index)
 	case e.Kind == raft.EntryRestore:
 		return a.stage(e)
 	case e.Kind == raft.EntrySession:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -97,6 +98,9 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 		a.fault = fmt.Errorf("apply: snapshot %v is not newer than the state, which is at entry %d",
 			meta.Last, a.applied.Index)
 	}
+	if a.fault == nil {
+		a.fault = message.CheckProgram(a.Version, &meta.Configuration)
+	}
 	if a.fault != nil {
 		return a.fault
 	}
@@ -119,6 +123,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	a.ledger.restart(meta.Last.Index)
 	a.applied, a.time = meta.Last, meta.Time
 	a.configure(meta.Configuration.Clone())
+	a.offerDigest(false)
 	finished = true
 	if a.Progress != nil {
 		a.Progress(meta.Last.Index)

@@ -50,11 +50,23 @@ func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 
 // Check returns the verdict if that takes no [Trial.Run]; otherwise nil.
 func (t Trial) Check(backup Snapshot) *Verdict {
+	if err := t.a.checkBackupVersion(backup.Meta()); err != nil {
+		return &Verdict{err}
+	}
 	if _, err := t.a.readSessions(backup); err != nil {
 		return &Verdict{err}
 	}
 	if c, ok := t.a.machine.(fsm.BackupChecker); ok {
 		return verdictOf(c.CheckBackup(t.a.placed(backup, t.first)))
+	}
+	return nil
+}
+
+// checkBackupVersion refuses a backup that some members may not understand.
+func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
+	if v := backup.Configuration.Version; v > a.members.Version {
+		return fmt.Errorf("%w: the backup is of version %d, but the group has version %d: upgrade all "+
+			"members first; the group keeps its state", raft.ErrVersion, v, a.members.Version)
 	}
 	return nil
 }

@@ -53,6 +53,8 @@ type change struct {
 type joiner struct {
 	peer  raft.Peer
 	since time.Duration
+
+	unreportedAt time.Duration // since when it answers without a version; 0: it does not
 }
 
 // leaver is a peer that is no longer in the newest configuration. It is sent the log a little
@@ -219,6 +221,7 @@ func (c *Core) advanceChange() {
 			if ready {
 				ch.appended = true
 				next := ch.target.Clone()
+				message.CopyNotes(&next, conf) // they may be newer than the target
 				if !message.SameVoters(conf, &next) {
 					next.Outgoing = slices.Clone(conf.Voters)
 				}
@@ -226,6 +229,9 @@ func (c *Core) advanceChange() {
 				return
 			}
 		}
+	}
+	if c.votes() && l.transfer.until == 0 {
+		c.reviewNotes()
 	}
 	if !c.votes() && l.transfer.until == 0 {
 		c.handOver()
@@ -262,6 +268,11 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 		j := &ch.joiners[i]
 		p := c.peer(j.peer.ID)
 		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
+		known, err := c.checkJoinerVersion(j)
+		if err != nil {
+			return false, err
+		}
+		done = done && known
 		if c.caughtUp(p) && !c.standing(p.ID).suspended() {
 			continue
 		}
@@ -319,6 +330,7 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 		"voters change through a joint configuration (§6)", uint64(before.Index))
 	message.SetIncarnations(&next, c.nextIncarnation)
 	checkRelisted(before, &next)
+	c.trimNotes(&next)
 	for _, p := range next.Members() {
 		c.forgetLeaver(p.ID)
 	}

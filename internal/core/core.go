@@ -22,6 +22,7 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -51,6 +52,10 @@ type Options struct {
 	Peers raft.Configuration
 	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
 	NeverFounds bool
+
+	Version        uint32            // of the state machine, see version.go
+	Labels         map[string]string // valid, and never changed
+	VerifyInterval time.Duration     // between comparisons of the states, see verify.go; 0: on request
 
 	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
@@ -102,6 +107,7 @@ type Core struct {
 	groupClock               groupClock
 
 	observer observer
+	verifier verifier
 
 	roleState
 
@@ -210,6 +216,9 @@ func New(
 	if s.HardState.Incarnation == 0 {
 		return nil, errors.New("core: the store has no incarnation: see logmanager.InitialWrite")
 	}
+	if err := message.CheckProgram(o.Version, tail.Configuration()); err != nil {
+		return nil, err
+	}
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
 	c := &Core{
@@ -236,6 +245,7 @@ func New(
 	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())
 	c.searchAt = now + c.times.search
+	c.verifier.digestedAt = now
 	c.seen = c.situation()
 	return c, nil
 }

@@ -100,5 +100,5 @@ func (c *Core) previousConfiguration() *raft.Configuration {
 func (c *Core) electableIn(conf *raft.Configuration) bool {
 	p, _ := conf.Peer(c.o.ID)
 	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&
-		(p.Priority != raft.NeverLeader || c.mustStandIn())
+		(c.priority(p) != raft.NeverLeader || c.mustStandIn())
 }

@@ -49,6 +49,9 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admit(len(p.Data), p.ExpectTerm); err != nil {
 		return err
 	}
+	if err := c.admitVersion(p.Version); err != nil {
+		return err
+	}
 	kept := *p
 	kept.Data = bytes.Clone(p.Data)
 	c.forwards.queue = append(c.forwards.queue, kept)

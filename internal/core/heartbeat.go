@@ -135,6 +135,7 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
 		Applied: max(c.applied, 1), Replaying: c.hasBacklog(),
 	})
+	c.report(b.Round)
 }
 
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {

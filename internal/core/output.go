@@ -17,6 +17,7 @@ type Proposal struct {
 	// WaitForRoom delays it, and all after it, instead of refusing it with [raft.ErrBusy]. The host
 	// can't tell whether there is room: followers use it, too.
 	WaitForRoom bool
+	Version     uint32 // of the state machine that it needs
 }
 
 // Placed says where in the log a proposal is or, with Err, that it was not appended. A placed

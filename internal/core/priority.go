@@ -37,7 +37,7 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 	p, voter := peerOf(conf.Voters, candidate)
 	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked || !voter ||
-		self.Priority != raft.NeverLeader && !c.lacksState() || p.Priority == raft.NeverLeader {
+		c.priority(self) != raft.NeverLeader && !c.lacksState() || c.priority(p) == raft.NeverLeader {
 		return
 	}
 	if c.leaderless.refusedAt == 0 {
@@ -55,11 +55,13 @@ func (c *Core) mustStandIn() bool {
 // askForStandIn is for a voter that may lead, but whose vote does not count because its
 // directory was replaced. Only a leader can give it its vote back, and if all others have priority
 // NeverLeader, nobody campaigns. So it asks for pre-votes as a candidate with an empty log. It is
-// refused, and that makes one of the others campaign: see noteRefusedCandidate.
+// refused, and that makes one of the others campaign: see noteRefusedCandidate. A voter that is
+// noted as diverged asks, too: the others may have a later result that clears it.
 func (c *Core) askForStandIn() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)
-	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) ||
+	diverged := c.priority(p) != p.Priority
+	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
 		p.Priority == raft.NeverLeader {
 		return
 	}
@@ -92,13 +94,13 @@ func (c *Core) leadsBetter(p *replicator.Progress) bool {
 	case p.DiskFull || p.Match+yieldEntries < c.tail.Last().Index:
 		return false
 	case c.mustMakeWay():
-		return c.takesNoCommands() || other.Priority > self.Priority
+		return c.takesNoCommands() || c.priority(other) > c.priority(self)
 	case c.peerReplays(p):
 		return false
 	case c.replays(c.applied) && c.applied < inherited && p.Applied > inherited:
 		return true
 	}
-	return other.Priority > self.Priority
+	return c.priority(other) > c.priority(self)
 }
 
 // noteSuccessor learns from each new leader whether handing over has worked: the target must have

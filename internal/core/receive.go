@@ -74,6 +74,8 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.onAppendEntriesReply(m.From, b)
 	case *message.HeartbeatReply:
 		c.onHeartbeatReply(m.From, b)
+	case *message.Report:
+		c.onReport(m.From, b)
 	case *message.ReadIndexReply:
 		c.onReadIndexReply(m.From, b)
 	case *message.ProposeReply:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -31,6 +32,8 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, c.leader)
 	}
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
+	message.CopyNotes(&next, c.configuration())
+	next.Verification = raft.Verification{} // the operator has chosen whose state counts
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}

@@ -25,8 +25,9 @@ type roleState struct {
 
 	// While another member leads:
 	forwards     forwards
-	leaderCommit raft.Index // the highest commit index in its heartbeats
-	appendCommit raft.Index // likewise with its entries, where it may be beyond this log
+	leaderCommit raft.Index    // the highest commit index in its heartbeats
+	appendCommit raft.Index    // likewise with its entries, where it may be beyond this log
+	reportAt     time.Duration // when it may be sent the next report
 }
 
 // leadership is what a member keeps while it leads.
@@ -56,6 +57,9 @@ type leadership struct {
 	leavers  []leaver
 	catchUps map[raft.PeerID]*catchUp // one for each of peers
 	transfer transfer
+
+	reports    reports
+	comparison comparison
 }
 
 // becomeFollower makes this member a follower in the given term. The leader may be empty: not

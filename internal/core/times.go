@@ -84,6 +84,13 @@ type times struct {
 	// largeEntry is how long a large entry is tried before a snapshot is. The rest of catchUp is for
 	// beginning that snapshot.
 	largeEntry time.Duration
+
+	// report is the least time between two reports of a follower, and between two reviews of them.
+	// Both happen with heartbeats, and none of those should be missed for being a little early.
+	report time.Duration
+	// joinerReport is how long a new voter that has answered may take to report its version. It is
+	// less than catchUp, so that the error names the version.
+	joinerReport time.Duration
 }
 
 func newTimes(o *Options) times {
@@ -121,6 +128,9 @@ func newTimes(o *Options) times {
 		repeat:     2 * heartbeat,
 		catchUp:    10 * election,
 		largeEntry: 5 * election,
+
+		report:       heartbeat / 2,
+		joinerReport: 5 * election,
 	}
 }
 

@@ -84,6 +84,8 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	case to == c.o.ID:
 		c.callOffTransfer()
 		return to, nil
+	case c.priority(p) != p.Priority:
+		return to, fmt.Errorf("%w: the state of %s has diverged", raft.ErrNotElectable, to)
 	case p.Priority == raft.NeverLeader:
 		return to, fmt.Errorf("%w: %s has priority NeverLeader", raft.ErrNotElectable, to)
 	case c.standing(to).suspended():
@@ -113,7 +115,7 @@ func (c *Core) startTransfer(to raft.PeerID) {
 
 // mayLead reports whether another voter may lead after this member.
 func (c *Core) mayLead(v raft.Peer) bool {
-	return v.ID != c.o.ID && v.Priority != raft.NeverLeader && !c.standing(v.ID).suspended()
+	return v.ID != c.o.ID && c.priority(v) != raft.NeverLeader && !c.standing(v.ID).suspended()
 }
 
 // handOver is the end of a leader that is no longer a voter: the best of the others is to take over
@@ -284,13 +286,13 @@ func (c *Core) successor() raft.PeerID {
 			better = p.Declined < best.Declined
 		case c.peerReplays(p) != c.peerReplays(best):
 			better = c.peerReplays(best)
-		case v.Priority != priority:
-			better = v.Priority > priority
+		case c.priority(v) != priority:
+			better = c.priority(v) > priority
 		default:
 			better = p.Match > best.Match
 		}
 		if better {
-			best, priority, able = p, v.Priority, takes
+			best, priority, able = p, c.priority(v), takes
 		}
 	}
 	if best == nil {

@@ -59,7 +59,7 @@ func (c *Core) allTurns() time.Duration {
 // with a handicap comes after all priorities.
 func (c *Core) deference() time.Duration {
 	self, _ := c.configuration().Peer(c.o.ID)
-	n := c.rank(self.Priority)
+	n := c.rank(c.priority(self))
 	if c.fitness() != fit && !c.alone() && !c.mustStandIn() {
 		n = c.rank(raft.NeverLeader)
 	}
@@ -73,8 +73,8 @@ func (c *Core) deference() time.Duration {
 func (c *Core) rank(priority int) (above int) {
 	voters := c.configuration().Voters
 	for i, v := range voters {
-		same := func(p raft.Peer) bool { return p.Priority == v.Priority }
-		if v.Priority > priority && !slices.ContainsFunc(voters[:i], same) {
+		same := func(p raft.Peer) bool { return c.priority(p) == c.priority(v) }
+		if c.priority(v) > priority && !slices.ContainsFunc(voters[:i], same) {
 			above++
 		}
 	}
@@ -92,8 +92,8 @@ func (c *Core) precedes(id raft.PeerID) bool {
 		case c.o.ID:
 			first = false
 		case id:
-			return p.Priority != raft.NeverLeader &&
-				(p.Priority > self.Priority || p.Priority == self.Priority && first)
+			return c.priority(p) != raft.NeverLeader &&
+				(c.priority(p) > c.priority(self) || c.priority(p) == c.priority(self) && first)
 		}
 	}
 	return false

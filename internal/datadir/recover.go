@@ -49,7 +49,9 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configurati
 		return next, err
 	}
 	before := tail.Configuration().Clone()
-	next = raft.Configuration{Voters: voters, Origin: before.Origin, Life: before.Life}
+	next = raft.Configuration{
+		Voters: voters, Origin: before.Origin, Life: before.Life, Version: before.Version,
+	}
 	if err := next.Validate(); err != nil {
 		return next, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}

@@ -71,6 +71,7 @@ const (
 	Stalled     = "stalled"
 	Behind      = "behind"
 	Changing    = "changing"
+	Diverged    = "diverged"
 
 	Clock      = "clock"
 	TimeAhead  = "time-ahead"
@@ -97,6 +98,7 @@ func Judge(f *Facts) Verdict {
 	default:
 		j.Leads = f.Status.Role == core.Leader
 		j.judgeSelf()
+		j.judgeStates()
 		if j.Leads {
 			j.judgeGroup()
 		} else if f.Status.Leader != "" {
@@ -112,6 +114,21 @@ func (j *judge) problem(id raft.PeerID, kind, format string, args ...any) {
 
 func (j *judge) warn(id raft.PeerID, kind, format string, args ...any) {
 	j.Warnings = append(j.Warnings, Finding{id, kind, fmt.Sprintf(format, args...)})
+}
+
+// judgeStates reports what the last comparison of the states has found.
+func (j *judge) judgeStates() {
+	v := &j.Status.Configuration.Verification
+	for _, id := range v.Diverged {
+		if j.Leads || id == j.ID {
+			j.problem(id, Diverged, "its state differs from that of the majority: stop it, move its data "+
+				"away, and start it empty")
+		}
+	}
+	if len(v.Disputed) > 0 && (j.Leads || slices.Contains(v.Disputed, j.ID)) {
+		j.problem("", Diverged, "the states of %s differ, and no majority tells which is right: verify "+
+			"again while all voters run, and check that Apply and Digest are deterministic", v.Disputed)
+	}
 }
 
 func (j *judge) judgeGroup() {

@@ -28,6 +28,10 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	}
 	c.AppliedTime(now, l.AppliedTime)
 	c.Saving(now, l.Saving)
+	c.VerifyAfter(now, l.Verifying.After)
+	if l.Verifying.Digest.Index != m.levels.Verifying.Digest.Index {
+		c.Digested(now, l.Verifying.Digest)
+	}
 	m.feedSnapshots(now, &in.Storage)
 	if err := m.feedFetched(now, &in.Storage); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -46,6 +47,13 @@ type Levels struct {
 	Saving      bool      // the state is being written to a snapshot
 	WantsTenure bool      // there is work that needs a [Tenure]
 	Working     bool      // some of it is running
+	Verifying   Verifying
+}
+
+// Verifying is a member's part in the comparison of states.
+type Verifying struct {
+	After  raft.Index     // a caller waits for a comparison at a later index
+	Digest message.Digest // the newest one, see [apply.Applier].Compare
 }
 
 // UnlimitedRoom is the room of a log that knows of no limit.

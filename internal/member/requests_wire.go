@@ -235,7 +235,7 @@ var adminErrors = [...]error{
 	raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring, raft.ErrBusy,
 	raft.ErrTooLarge, raft.ErrStopped, raft.ErrFailed, raft.ErrChangeInProgress,
 	raft.ErrConfigurationStale, raft.ErrCatchUp, raft.ErrBadConfiguration, raft.ErrNotElectable,
-	raft.ErrNotAllowed, errNeglected,
+	raft.ErrNotAllowed, errNeglected, raft.ErrVersion,
 }
 
 func numbersOf(err error) (numbers []int) {

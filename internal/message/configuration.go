@@ -30,6 +30,7 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	sum := slices.Concat(raft.EncodeConfiguration(first), raft.EncodeConfiguration(old),
 		[]byte(backup.Last.String()))
 	first.Origin = max(1, raft.Checksum(sum))
+	first.Version = backup.Configuration.Version
 	return first
 }
 
@@ -59,4 +60,21 @@ func SameVoters(a, b *raft.Configuration) bool {
 		}
 	}
 	return true
+}
+
+// CopyNotes gives a configuration the version of an earlier one, and what that says about the
+// members that remain: their descriptions, and how their states compared.
+func CopyNotes(next, before *raft.Configuration) {
+	gone := func(id raft.PeerID) bool {
+		_, member := next.Peer(id)
+		return !member
+	}
+	notes := before.Clone()
+	v := &notes.Verification
+	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Diverged, &v.Disputed} {
+		*list = slices.DeleteFunc(*list, gone)
+	}
+	next.Version, next.Verification = notes.Version, *v
+	next.Descriptions = slices.DeleteFunc(notes.Descriptions,
+		func(d raft.Description) bool { return gone(d.ID) })
 }

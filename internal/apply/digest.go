@@ -1,0 +1,82 @@
+package apply
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/message"
+)
+
+// PinDigest pins the state for a digest. It is valid during a call of [Applier].Compare.
+type PinDigest func() (fsm.Saver, error)
+
+// offerDigest offers the state once for each pending comparison. Exact means that the entry which
+// began it was applied just now; a snapshot or a durable state may be past it.
+func (a *Applier) offerDigest(exact bool) {
+	at := a.members.Verification.Pending
+	if at <= a.offered || a.Compare == nil {
+		return
+	}
+	a.offered = at
+	var pin PinDigest
+	if d, ok := a.machine.(fsm.Digester); ok && exact && a.kept <= at {
+		pin = d.Digest
+	}
+	a.Compare(at, pin)
+}
+
+// Sum hashes a pinned state, and releases it. Members of all releases must get the same result:
+// docs/FORMAT.md defines it.
+func Sum(ctx context.Context, state fsm.Saver) (message.Sum, error) {
+	if state == nil {
+		return message.Sum{}, errors.New("the state machine returned neither a Saver nor an error")
+	}
+	defer state.Release()
+	w := &digestWriter{hasher{ctx, sha256.New()}, map[string][]byte{}}
+	if err := errors.Join(state.Save(ctx, w), ctx.Err()); err != nil {
+		return message.Sum{}, err
+	}
+	all := w.hash.Sum(nil)
+	for _, name := range slices.Sorted(maps.Keys(w.files)) {
+		all = fmt.Appendf(all, "%s\x00%s", name, w.files[name])
+	}
+	return sha256.Sum256(all), nil
+}
+
+// hasher is a writer that hashes until its context ends.
+type hasher struct {
+	ctx  context.Context
+	hash hash.Hash
+}
+
+func (h hasher) Write(p []byte) (int, error) {
+	if err := h.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return h.hash.Write(p)
+}
+
+// digestWriter is a [fsm.SnapshotWriter] that keeps only hashes.
+type digestWriter struct {
+	hasher
+	files map[string][]byte
+}
+
+func (w *digestWriter) AddFile(name, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	h := hasher{w.ctx, sha256.New()}
+	_, err = io.Copy(h, f)
+	w.files[name] = h.hash.Sum(nil)
+	return errors.Join(err, f.Close())
+}

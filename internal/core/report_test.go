@@ -1,0 +1,46 @@
+package core
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestNothingIsReportedOrAppendedByDefault(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	last := a.index()
+	c.pass(30 * testHeartbeat)
+	require.Nil(t, a.leading.reports.newest)
+	require.Equal(t, last, a.index())
+}
+
+func TestLabelsThatDoNotFitAreLeftOut(t *testing.T) {
+	c := newClusterOf(t, func(o *Options) {
+		o.MaxEntryBytes, o.Version = 4000, 1
+		o.Labels = map[string]string{"large": strings.Repeat("x", 500)}
+	}, "a", "b", "c")
+	a := c.elect("a")
+	c.pass(5 * testHeartbeat)
+	conf := a.configuration().Clone()
+	require.Len(t, conf.Descriptions, 3)
+	require.Equal(t, uint32(1), conf.Version)
+	require.InDelta(t, 750, len(raft.EncodeConfiguration(conf)), 250, "the labels of one member")
+
+	c.pass(30 * testHeartbeat)
+	require.Equal(t, conf.Index, a.index(), "the leader does not try again and again")
+}
+
+func TestResetKeepsTheVersion(t *testing.T) {
+	c := newClusterOf(t, func(o *Options) { o.Version = 2 }, "a", "b")
+	a, b := c.elect("a"), c.member("b")
+	c.pass(5 * testHeartbeat)
+	a.crash()
+	c.pass(50 * testHeartbeat)
+	require.NoError(t, b.ResetPeers(c.now, peersOf("b")))
+	require.Equal(t, uint32(2), b.configuration().Version)
+	require.Equal(t, []raft.Description{{ID: "b", Version: 2}}, b.configuration().Descriptions)
+}

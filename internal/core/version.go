@@ -1,0 +1,83 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The version of a group is one that all its state machines understand. It never falls. So a member
+// that knows a version to be committed may propose commands that need it, without asking anybody:
+// they follow that configuration in the log, and a program that is too old stops there.
+
+// raiseVersion raises the version to the lowest that the members run, and reports whether it did.
+// Each has to have said so lately. Its description is not enough: a member that is down may be on
+// its way back to the earlier program.
+func (c *Core) raiseVersion(next *raft.Configuration) bool {
+	lowest := c.o.Version
+	for _, p := range c.peers() {
+		r := c.reportOf(p.ID)
+		if r == nil {
+			return false
+		}
+		lowest = min(lowest, r.Version)
+	}
+	if lowest <= next.Version {
+		return false
+	}
+	next.Version = lowest
+	return true
+}
+
+// admitVersion returns why a command that needs a version can't be taken; nil: it can.
+func (c *Core) admitVersion(needs uint32) error {
+	if needs == 0 {
+		return nil
+	}
+	has := c.tail.ConfigurationAt(c.box.Commit()).Version
+	if needs <= has {
+		return nil
+	}
+	var lagging []string
+	conf := c.configuration()
+	for _, p := range conf.Members() {
+		if v := conf.Description(p.ID).Version; v < needs {
+			lagging = append(lagging, fmt.Sprintf("%s (version %d)", p.ID, v))
+		}
+	}
+	advice := "all members have been upgraded, and it rises as soon as they all answer the leader"
+	if len(lagging) > 0 {
+		advice = "upgrade or remove " + strings.Join(lagging, ", ")
+	}
+	return fmt.Errorf("%w: the command needs version %d, but the group has version %d: %s",
+		raft.ErrVersion, needs, has, advice)
+}
+
+// checkJoinerVersion reports whether a new voter is known to run the group's version. An error
+// means that it does not: it would stop as soon as the group depends on it.
+func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
+	conf := c.configuration()
+	if conf.Version == 0 {
+		return true, nil
+	}
+	runs, r := conf.Description(j.peer.ID).Version, c.reportOf(j.peer.ID)
+	if r != nil {
+		runs, j.unreportedAt = r.Version, 0
+	}
+	if runs >= conf.Version {
+		return true, nil
+	}
+	if r == nil { // a program without a version reports nothing, so silence has to be timed
+		if j.unreportedAt == 0 || !c.peer(j.peer.ID).HasReplied {
+			j.unreportedAt = c.now
+		}
+		if c.now-j.unreportedAt < c.times.joinerReport {
+			return false, nil
+		}
+		return false, fmt.Errorf("%w: the group has version %d, but %s reports none: see that it runs, "+
+			"with that version; nothing was changed", raft.ErrVersion, conf.Version, j.peer.ID)
+	}
+	return false, fmt.Errorf("%w: the group has version %d, but %s runs version %d: upgrade it; "+
+		"nothing was changed", raft.ErrVersion, conf.Version, j.peer.ID, runs)
+}

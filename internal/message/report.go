@@ -1,0 +1,41 @@
+package message
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Report tells the leader about a follower. It goes with the answer to a heartbeat, but only while
+// the leader needs something in it.
+type Report struct {
+	Round   uint64 // of that heartbeat; it orders reports, and tells their age
+	Version uint32
+	Labels  map[string]string
+	Digest  Digest
+	// VerifyAfter asks for a comparison of the states at a later index than this; 0: for none.
+	VerifyAfter raft.Index
+}
+
+// Bulk implements [raft.Body].
+func (*Report) Bulk() bool { return false }
+
+// Digest is the hash of a member's state after an entry.
+type Digest struct {
+	Index raft.Index
+	Sum   Sum // zero: the member can't compute it
+}
+
+// Sum is a SHA-256 hash.
+type Sum [sha256.Size]byte
+
+// CheckProgram returns an error if a program of that version is too old for a group.
+func CheckProgram(version uint32, group *raft.Configuration) error {
+	if version >= group.Version {
+		return nil
+	}
+	return fmt.Errorf("%w: the group has version %d, but Options.Version of this program is %d, so "+
+		"it may not understand the commands and snapshots; the data is intact: run a program of "+
+		"version %[2]d or later", raft.ErrVersion, group.Version, version)
+}
