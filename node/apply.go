@@ -25,6 +25,7 @@ type applyOptions struct {
 	waitForRoom bool
 	restore     bool             // the command is a part of a backup: a message.RestoreChunk
 	session     *message.Session // the command belongs to a session; nil: to none
+	version     uint32
 }
 
 // kind returns the kind of the command's entry; 0: an ordinary command.
@@ -80,7 +81,7 @@ func (n *Node) applyCommand(ctx context.Context, cmd []byte, opts []ApplyOption)
 	if err != nil {
 		return Result{}, n.wrap("apply", raft.NotAppended, err)
 	}
-	return n.applyRepeatedly(ctx, cmd, o, member.Attempts{Plain: o.session == nil})
+	return n.applyGated(ctx, cmd, o, member.Attempts{Plain: o.session == nil})
 }
 
 // collect applies the options of a call.

@@ -112,6 +112,7 @@ func (n *Node) levels() member.Levels {
 	return member.Levels{
 		Room: n.writer.loadRoom(), AppliedTime: seen, Saving: n.snapshotter.SavingState(),
 		WantsTenure: n.tenure.wanted.Load() > 0, Working: n.tenure.working.Load() > 0,
+		Verifying: n.verifier.load(),
 	}
 }
 

@@ -40,6 +40,7 @@ type Node struct {
 	applier     *apply.Runner
 	snapshotter *snapshotter.Snapshotter
 	callbacks   callbacks
+	verifier    verifier
 
 	waiters         sync.Pool    // of *waiter
 	pendingCommands atomic.Int64 // accepted and not completed

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -53,6 +54,19 @@ type Options struct {
 	// transport.NewNetwork one for tests. Several groups may share it, and [Node.Stop] does not close
 	// it.
 	Transport transport.Transport
+
+	// Labels describe this member to the others: the address for its clients, or its zone. They are
+	// replicated shortly after each start, see [raft.Configuration.Description]. At most 8, with 512
+	// bytes in all; a name consists of letters, digits and "-_./".
+	Labels map[string]string
+	// Version is the version of StateMachine. Raise it when that learns a new command, and apply the
+	// command with [NeedsVersion]. Once all members run a version it becomes the group's, for good: a
+	// program with a lower one then fails with [raft.ErrVersion] when it starts or joins. To keep a
+	// way back, roll out the new program first and the new Version later.
+	Version uint32
+	// VerifyInterval is how often the states of the members are compared while this one leads, see
+	// [Node.Verify]. StateMachine must be a [fsm.Digester]. Default: only on request.
+	VerifyInterval time.Duration
 
 	// ElectionTimeout is how long a follower waits for a leader that is silent before it gives it
 	// up: a random time between one and two of these (§5.2). Default 1s.
@@ -150,6 +164,7 @@ func (o Options) withDefaults() Options {
 		o.Logger = logs.Default()
 	}
 	o.Peers, o.Learners = sorted(o.Peers), sorted(o.Learners)
+	o.Labels = maps.Clone(o.Labels)
 	return o
 }
 
@@ -168,6 +183,7 @@ func (o Options) Validate() error {
 		errs = append(errs, fmt.Errorf("raft: Options.%s is %v, need %s", field, value, need))
 	}
 	errs = append(errs, o.validateIdentity()...)
+	errs = append(errs, o.validateNotes()...)
 	if o.StateMachine == nil {
 		bad("StateMachine", "nil", "a state machine")
 	}

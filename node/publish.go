@@ -15,6 +15,7 @@ func (l *loop) publish(now time.Duration) {
 	s := l.statusOf(evidence{now, &facts, l.outbox.connected})
 	l.reportIdentity(c)
 	l.report(l.node.status.Load(), s, c.Refused)
+	l.node.reportNotes(l.node.status.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
 	l.reportClocks(now, s)

@@ -99,15 +99,19 @@ func (s *Session) ID() raft.SessionID { return s.id }
 //
 // After [raft.ErrSessionExpired] begin another session.
 func (s *Session) Apply(ctx context.Context, cmd []byte) (Result, error) {
+	return s.apply(ctx, cmd, 0)
+}
+
+func (s *Session) apply(ctx context.Context, cmd []byte, version uint32) (Result, error) {
 	number, answered, err := s.begin(ctx)
 	if err != nil {
 		return s.node.counted(Result{}, s.node.wrap("apply", raft.NotAppended, err))
 	}
 	defer s.end(number)
-	o := applyOptions{session: &message.Session{
+	o := applyOptions{version: version, session: &message.Session{
 		Op: message.SessionCommand, ID: s.id, Number: number, Answered: answered,
 	}}
-	return s.node.counted(s.node.applyRepeatedly(ctx, cmd, o, member.Attempts{All: true}))
+	return s.node.counted(s.node.applyGated(ctx, cmd, o, member.Attempts{All: true}))
 }
 
 // begin returns the number of the next command. It waits while the oldest one without an answer is

@@ -119,6 +119,7 @@ func (n *Node) start() error {
 	}
 	a := apply.New(n.opts.StateMachine, 0)
 	n.ledger = a.Ledger()
+	a.Version, a.Compare = n.opts.Version, n.beginDigest
 	state, err := member.Recover(a, n.snapshots, &stored, n.passOver)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -174,6 +175,7 @@ func (n *Node) coreOptions() core.Options {
 		Foreign:          n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
 		LeaseReads: n.opts.LeaseReads, ClockDrift: n.opts.ClockDrift,
 		Peers: n.opts.firstConfiguration(), NeverFounds: n.opts.Bootstrap == BootstrapNever,
+		Version: n.opts.Version, Labels: n.opts.Labels, VerifyInterval: n.opts.VerifyInterval,
 		Seed: random(), Sender: random(),
 		Replication:     n.opts.Replication,
 		MaxCommandBytes: n.opts.MaxCommandBytes, MaxPendingBytes: n.maxPending,

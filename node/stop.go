@@ -118,6 +118,7 @@ func (l *loop) shutdown() {
 	<-n.reader.ended
 	<-n.applier.Ended()
 	n.snapshotter.Wait()
+	n.verifier.running.Wait()
 	<-n.callbacks.drained()
 	if err := n.closeStores(); err != nil {
 		n.log.Error("raft: closing the log or the snapshots failed; check the disk before the next start",

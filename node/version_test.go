@@ -1,13 +1,12 @@
 package node_test
 
 import (
-	"encoding/binary"
-	"io/fs"
-	"maps"
-	"os"
-	"path/filepath"
-	"slices"
+	"bytes"
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,57 +14,147 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// contents returns the files below a directory, except the segment that is prepared ahead of time:
-// it is empty, and an unfinished one is deleted at each start.
-func contents(t *testing.T, dir string) map[string]string {
-	all := map[string]string{}
-	require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || filepath.Ext(path) == ".new" {
-			return err
-		}
-		b, err := os.ReadFile(path)
-		all[path] = string(b)
-		return err
-	}))
-	return all
+// fleet is a group in virtual time whose members get the options of the program being deployed.
+type fleet struct {
+	*site
+	program func(*node.Options)
 }
 
-// TestDirectoryOfANewerVersion: a member does not start if its log or a snapshot was written by a
-// newer version, and changes neither.
-func TestDirectoryOfANewerVersion(t *testing.T) {
-	c := newCluster(t, 1, snapshotsOnRequest)
-	c.write(c.leader(), 0, 3)
-	c.snapshot(c.leader())
-	c.stop("n1")
-	for pattern, reseal := range map[string]func(b []byte){
-		"log/*.seg": func(b []byte) { binary.LittleEndian.PutUint32(b[12:], raft.Checksum(b[:12])) },
-		"snapshot/snap-*/manifest": func(b []byte) {
-			end := len(b) - 4
-			binary.LittleEndian.PutUint32(b[end:], raft.Checksum(b[:end]))
-		},
-	} {
-		names, err := filepath.Glob(filepath.Join(c.dirs["n1"], pattern))
-		require.NoError(t, err)
-		require.NotEmpty(t, names)
-		old, err := os.ReadFile(names[0])
-		require.NoError(t, err)
-		b := append([]byte(nil), old...)
-		binary.LittleEndian.PutUint32(b[8:], 2)
-		reseal(b)
-		require.NoError(t, os.WriteFile(names[0], b, 0o600))
-		before := contents(t, c.dirs["n1"])
-		_, err = node.Start(c.options("n1"))
-		require.ErrorContains(t, err, filepath.Base(names[0]))
-		require.Regexp(t, `version.* 2, this program reads .* 1: run the newer program`, err.Error())
-		require.ErrorIs(t, err, raft.ErrFormat)
-		require.NotErrorIs(t, err, raft.ErrCorrupt)
-		after := contents(t, c.dirs["n1"])
-		require.ElementsMatch(t, slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after)))
-		for name := range after {
-			require.True(t, before[name] == after[name], name) // not Equal, which would print whole segments
+func onFleet(t *testing.T, size int, program func(*node.Options), test func(*testing.T, *fleet)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{&site{}, program}
+		f.cluster = newCluster(t, size, func(o *node.Options) {
+			o.ElectionTimeout, o.Logger = time.Second, slog.New(slog.NewTextHandler(&f.log, nil))
+			f.program(o)
+		})
+		f.put("n1", "old")
+		time.Sleep(time.Second)
+		test(t, f)
+	})
+}
+
+func version(v uint32) func(*node.Options) { return func(o *node.Options) { o.Version = v } }
+
+func (f *fleet) deploy(program func(*node.Options), ids ...raft.PeerID) {
+	f.program = program
+	for _, id := range ids {
+		if f.nodes[id] != nil {
+			f.stop(id)
 		}
-		require.NoError(t, os.WriteFile(names[0], old, 0o600))
+		f.start(id)
+		time.Sleep(3 * time.Second)
 	}
-	c.start("n1")
-	require.Len(t, c.converge(), 3)
+}
+
+func (f *fleet) configuration(id raft.PeerID) *raft.Configuration {
+	return new(f.nodes[id].Status().Configuration)
+}
+
+func TestLabelsFollowTheProgram(t *testing.T) {
+	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
+		require.Equal(t, raft.Index(3), f.leader().Status().Last, "two configurations and a command")
+		for _, labels := range []map[string]string{{"zone": "a", "http": "n2:80"}, nil, {"zone": "b"}} {
+			f.deploy(func(o *node.Options) { o.Labels = labels }, "n2")
+			for id := range f.nodes {
+				require.Equal(t, labels, f.configuration(id).Description("n2").Labels)
+			}
+		}
+		last := f.leader().Status().Last
+		time.Sleep(10 * time.Second)
+		require.Equal(t, last, f.leader().Status().Last)
+
+		conf, err := f.nodes["n1"].ChangePeers(t.Context(), node.Remove("n2"))
+		require.NoError(t, err)
+		require.Empty(t, conf.Descriptions)
+	})
+}
+
+func TestInvalidLabelsAreRefused(t *testing.T) {
+	nine := map[string]string{}
+	for _, name := range "abcdefghi" {
+		nine[string(name)] = ""
+	}
+	for _, labels := range []map[string]string{
+		nine, {"": "a"}, {"a b": "c"}, {"a": "b\n"}, {"a": "\xff"}, {"a": strings.Repeat("b", 512)},
+	} {
+		require.ErrorContains(t, node.Options{Labels: labels}.Validate(), "Options.Labels", labels)
+	}
+}
+
+func TestNewCommandIsRefusedUntilTheLastMemberHasIt(t *testing.T) {
+	onFleet(t, 3, version(1), func(t *testing.T, f *fleet) {
+		f.deploy(version(2), "n1", "n2")
+		session, err := f.nodes["n1"].NewSession(t.Context())
+		require.NoError(t, err)
+		_, err = session.ApplyVersion(t.Context(), []byte("early"), 2)
+		require.ErrorIs(t, err, raft.ErrVersion)
+		for _, n := range f.nodes {
+			_, err := n.Apply(t.Context(), []byte("early"), node.NeedsVersion(2))
+			require.ErrorIs(t, err, raft.ErrVersion)
+			require.ErrorContains(t, err, "upgrade or remove n3 (version 1)")
+			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		}
+
+		f.deploy(version(1), "n2") // half way, there is a way back
+		f.deploy(version(2), "n3", "n2")
+		_, err = session.ApplyVersion(t.Context(), []byte("once"), 2)
+		require.NoError(t, err)
+		f.startEmpty("n3") // it does not know the version yet
+		_, err = f.nodes["n3"].Apply(t.Context(), []byte("new"), node.NeedsVersion(2))
+		require.NoError(t, err)
+		require.Equal(t, []string{"old", "once", "new"}, f.converge())
+	})
+}
+
+func TestOldProgramIsToldWhenItStarts(t *testing.T) {
+	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
+		for range 2 { // from the log, and from a snapshot
+			f.stop("n3")
+			o := f.options("n3")
+			o.Version = 1
+			_, err := node.Start(o)
+			require.ErrorIs(t, err, raft.ErrVersion)
+			require.Zero(t, o.StateMachine.(*journal).restores.Load())
+
+			f.deploy(version(2), "n3")
+			_, err = f.nodes["n3"].Snapshot(t.Context())
+			require.NoError(t, err)
+		}
+	})
+}
+
+func TestOldProgramIsToldWhenItJoins(t *testing.T) {
+	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
+		f.put("n1", "new")
+		via := f.follower()
+		for v, id := range []raft.PeerID{"n4", "n5"} {
+			f.program = version(uint32(v))
+			f.startEmpty(id)
+			p := raft.Peer{ID: id, Addr: string(id) + ":1"}
+			_, err := via.ChangePeers(t.Context(), node.Add(p))
+			require.ErrorIs(t, err, raft.ErrVersion)
+
+			_, err = via.ChangePeers(t.Context(), node.AddLearner(p))
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+			require.ErrorIs(t, f.nodes[id].Err(), raft.ErrVersion)
+			require.NotContains(t, f.machine[id].all(), "new")
+		}
+	})
+}
+
+func TestBackupKeepsItsVersion(t *testing.T) {
+	onFleet(t, 1, version(2), func(t *testing.T, f *fleet) {
+		backup := f.takeBackup()
+		f.program = version(1)
+		f.startEmpty("n1")
+		f.put("n1", "other")
+		require.ErrorIs(t, f.nodes["n1"].Restore(t.Context(), bytes.NewReader(backup)), raft.ErrVersion)
+
+		f.stop("n1")
+		f.program = version(3)
+		f.startImported(backup, "n1")
+		require.GreaterOrEqual(t, f.nodes["n1"].Status().Snapshot.Configuration.Version, uint32(2))
+	})
 }

@@ -64,6 +64,7 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	w.dropLarge() // the core makes a copy
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
+		Version:    w.options.version,
 		ExpectTerm: w.options.expectTerm, NoForward: w.options.noForward,
 	}, !w.Abandoned()
 }
