@@ -9,10 +9,13 @@ import (
 
 // mistakes is the last phase of a seed: another group, whose operator makes mistakes. Its time
 // begins anew, so that it does the same with and without the phases before it.
-func (c *Cluster) mistakes() {
+func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
+
+// operate lets an operator play with a group of its own.
+func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	before := c.now
 	c.queue, c.now = eventQueue{}, 0
-	c.report.Mistakes = mistakes.Run(mistakes.Env{
+	c.report.Mistakes = play(mistakes.Env{
 		Seed: c.Seed, Now: func() time.Duration { return c.now }, After: c.after, RunUntil: c.runUntil,
 		Note: func(machine int, what string, nums ...uint64) {
 			c.trace.Note(c.now, machine, what, nums...)

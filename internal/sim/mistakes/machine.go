@@ -18,6 +18,7 @@ type machine struct {
 	w     *world
 	index int
 	disk  disk
+	program
 
 	never    bool // it is started with BootstrapNever
 	older    bool // it speaks revision 0
@@ -31,6 +32,7 @@ type machine struct {
 	timer     time.Duration
 	state     snapshot
 	changed   *core.Changed
+	digested  raft.Index
 }
 
 func (m *machine) life() uint64 { return m.core.Status().Configuration.Life }
@@ -52,6 +54,7 @@ func (m *machine) start() {
 	c, err := core.New(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
+		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
 		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
@@ -60,6 +63,8 @@ func (m *machine) start() {
 	w.check(err == nil, goesOn, "m%d does not start: %v", m.index, err)
 	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
 	m.core, m.state, m.timer = c, m.disk.snapshot, -1
+	m.digested = 0
+	m.digest()
 	m.input(c.Tick)
 }
 
@@ -87,6 +92,7 @@ func (m *machine) cutOff(d time.Duration) {
 func (m *machine) write() uint64 {
 	m.w.serial++
 	p := core.Proposal{ID: m.w.serial, Data: binary.BigEndian.AppendUint64(nil, m.w.serial)}
+	p = m.w.versioned(p)
 	m.input(func(now time.Duration) { m.core.Propose(now, []core.Proposal{p}) })
 	return p.ID
 }
@@ -141,6 +147,7 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 	}
 	if o.Restore != nil {
 		m.state = m.disk.snapshot
+		m.digest()
 	}
 	if len(o.Apply) > 0 || o.Restore != nil {
 		m.core.Applied(now, m.state.Last.Index)
@@ -165,8 +172,12 @@ func (m *machine) apply(e *raft.Entry) {
 	s := &m.state
 	switch s.Last = e.ID(); e.Kind {
 	case raft.EntryConfiguration:
+		before := s.Configuration
 		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // the core has decoded it
+		m.checkNotes(&before)
+		m.digest()
 	case raft.EntryCommand:
+		m.checkVersion(commandOf(e))
 		m.w.checkApplied(m, commandOf(e))
 		s.commands = append(s.commands, commandOf(e))
 	}

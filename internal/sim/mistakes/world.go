@@ -42,15 +42,23 @@ type world struct {
 	previous map[uint64]uint64   // the command that was applied before each one
 	applied  map[position]uint64 // the last command up to each position
 	counts   map[string]int
+
+	wantedVersion uint32            // the one that is being rolled out
+	needs         map[uint64]uint32 // the version that each command needs
 }
 
-// Run plays the operator of one seed, and returns how often each mistake and each outcome occurred.
-func Run(env Env) map[string]int {
+func newWorld(env Env) *world {
 	w := &world{
 		Env: env, draw: swarm.NewStream(env.Seed, 9000), counts: map[string]int{},
 		acked: map[uint64]uint64{}, previous: map[uint64]uint64{}, applied: map[position]uint64{},
 	}
 	w.snapshots = w.draw.Chance(0.5)
+	return w
+}
+
+// Run plays the operator of one seed, and returns how often each mistake and each outcome occurred.
+func Run(env Env) map[string]int {
+	w := newWorld(env)
 	w.found()
 	for range episodes {
 		before := w.awaitLeader(0).core.Status().Configuration

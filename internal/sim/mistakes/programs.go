@@ -1,0 +1,218 @@
+package mistakes
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The invariants about the notes in a configuration, as docs/INVARIANTS.md has them.
+const (
+	described  = "I70 descriptions are true"
+	understood = "I71 no member is given what it does not understand"
+	compared   = "I72 exactly the odd states are named"
+)
+
+// program is what the operator has installed on a machine.
+type program struct {
+	version        uint32
+	labels         map[string]string
+	verifyInterval time.Duration
+	tampered       bool // its state was changed behind the log
+	everTampered   bool
+}
+
+// RunPrograms plays an operator who upgrades and relabels members, takes upgrades back, and tampers
+// with states. It returns how often each occurred.
+func RunPrograms(env Env) map[string]int {
+	w := newWorld(env)
+	w.needs = map[uint64]uint32{}
+	w.found()
+	conf := w.awaitWhole(0)
+	for version := uint32(1); version <= 2; version++ {
+		w.rollOut(&conf, version)
+		w.addOutdated(&conf)
+		if len(conf.Voters) >= 3 {
+			w.tamper(&conf)
+		}
+	}
+	return w.counts
+}
+
+// deploy restarts a member with a version, and other labels or none.
+func (m *machine) deploy(version uint32) {
+	m.w.Note(m.index, "is given version", uint64(version))
+	m.version, m.labels = version, nil
+	if m.w.draw.Chance(0.7) {
+		m.labels = map[string]string{"zone": fmt.Sprint(m.w.draw.Pick(100))}
+	}
+	m.restart()
+}
+
+// rollOut upgrades one member after the other, while clients already try the new command. The
+// first may be stopped for a while, and come back with its earlier program.
+func (w *world) rollOut(conf *raft.Configuration, version uint32) {
+	w.wantedVersion = version
+	all := w.shuffled(conf.Voters)
+	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
+	if l := w.awaitLeader(0); w.draw.Chance(0.5) { // so that one leader hears it all
+		i := slices.Index(all, l)
+		all[i], all[len(all)/2] = all[len(all)/2], l
+	}
+	for i, m := range all {
+		if takesBack && i == len(all)-1 {
+			w.count("takes an upgrade back")
+			all[0].stop()
+			all[0].version--
+			w.pass(3 * election) // its last word has expired
+		}
+		m.deploy(version)
+		w.storm(4)
+	}
+	if w.calm(); takesBack {
+		w.awaitDescriptions(conf)
+		all[0].deploy(version)
+	}
+	w.awaitDescriptions(conf)
+	w.await(understood, "the new command is accepted once all members have it", func() bool {
+		command := w.awaitLeader(0).write()
+		w.RunUntil(w.Now() + heartbeat)
+		_, acked := w.acked[command]
+		return acked && w.needs[command] == version
+	})
+}
+
+// awaitDescriptions is I70: every member learns what every other one runs now.
+func (w *world) awaitDescriptions(conf *raft.Configuration) {
+	for _, m := range w.shuffled(conf.Voters) {
+		w.await(described, "all members know the labels and versions of all", func() bool {
+			return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
+				d, other := m.state.Configuration.Description(p.ID), w.machine(p.ID)
+				return d.Version != other.version || !maps.Equal(d.Labels, other.labels)
+			})
+		})
+	}
+}
+
+// addOutdated tries to add a voter whose program is too old, and adds it after an upgrade.
+func (w *world) addOutdated(conf *raft.Configuration) {
+	m := w.newMachine()
+	m.deploy(w.wantedVersion - 1)
+	add := message.Edit{Kind: message.EditAdd, Peers: []raft.Peer{m.Peer}}
+	w.await(understood, "a voter that is too old is told so", func() bool {
+		l := w.awaitLeader(0)
+		return !w.change(add) && errors.Is(l.changed.Err, raft.ErrVersion)
+	})
+	w.count("an old program is refused")
+	m.deploy(w.wantedVersion)
+	w.mustChange(add)
+	*conf = w.awaitWhole(0)
+	w.awaitDescriptions(conf)
+}
+
+// tamper changes the state of a member, often the leader's, and rebuilds it once it is named.
+func (w *world) tamper(conf *raft.Configuration) {
+	all, scheduled := w.shuffled(conf.Voters), w.draw.Chance(0.5)
+	for _, m := range all {
+		if m.verifyInterval = 0; scheduled {
+			m.verifyInterval = 2 * election
+		}
+		m.restart()
+	}
+	odd := all[0]
+	if w.awaitWhole(0); w.draw.Chance(0.5) {
+		w.count("tampers with the leader")
+		odd = w.awaitLeader(0)
+	}
+	odd.tampered, odd.everTampered = true, true
+	verify := func(what string, ok func(*raft.Verification) bool) {
+		w.await(compared, what, func() bool {
+			if m := all[w.draw.Pick(len(all))]; !scheduled {
+				m.input(func(now time.Duration) { m.core.VerifyAfter(now, m.state.Last.Index) })
+			}
+			w.storm(2)
+			w.calm()
+			w.pass(2 * election)
+			return ok(&w.awaitLeader(0).state.Configuration.Verification)
+		})
+	}
+	named := func(v *raft.Verification) bool { return slices.Contains(v.Diverged, odd.ID) }
+	verify("the odd member is named", named)
+	w.await(compared, "the odd member stops leading", func() bool { return w.awaitLeader(0) != odd })
+
+	odd.stop()
+	after := w.awaitLeader(0).core.Status().Last.Index
+	l := w.awaitLeader(0)
+	w.await(compared, "the others are compared while it is down", func() bool {
+		l = w.awaitLeader(0)
+		l.input(func(now time.Duration) { l.core.VerifyAfter(now, after) })
+		return l.state.Configuration.Verification.Index > after
+	})
+	w.check(named(&l.state.Configuration.Verification), compared, "m%d is cleared unseen", odd.index)
+
+	odd.wipe(true)
+	odd.tampered = false
+	odd.start()
+	w.await(compared, "a rebuilt member is cleared without a request", func() bool {
+		return !named(&w.awaitLeader(0).state.Configuration.Verification)
+	})
+	verify("all members agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
+	for _, m := range all {
+		m.verifyInterval = 0
+		m.restart()
+	}
+	*conf = w.awaitWhole(0)
+}
+
+// versioned makes half of the commands need the version that is being rolled out.
+func (w *world) versioned(p core.Proposal) core.Proposal {
+	if w.wantedVersion > 0 && w.draw.Chance(0.5) {
+		p.Version, w.needs[p.ID] = w.wantedVersion, w.wantedVersion
+	}
+	return p
+}
+
+// checkVersion is I71 for a command: it follows a configuration with the version that it needs.
+func (m *machine) checkVersion(command uint64) {
+	needs, has := m.w.needs[command], m.state.Configuration.Version
+	m.w.check(needs <= has, understood, "command %d needs version %d, the group has %d", command,
+		needs, has)
+}
+
+// checkNotes is I71 and I72 for a configuration that has just replaced another in the state.
+func (m *machine) checkNotes(before *raft.Configuration) {
+	w, conf := m.w, &m.state.Configuration
+	w.check(conf.Version >= before.Version, understood, "the version falls to %d", conf.Version)
+	for _, p := range conf.Members() {
+		w.check(w.machine(p.ID).version >= conf.Version, understood,
+			"the group has version %d, which %s does not run", conf.Version, p.ID)
+	}
+	for _, id := range conf.Verification.Diverged {
+		w.check(w.machine(id).everTampered, compared, "%s is named, although its state is right", id)
+	}
+}
+
+// digest reports the state for a pending comparison, after a while.
+func (m *machine) digest() {
+	d := message.Digest{Index: m.state.Configuration.Verification.Pending}
+	if d.Index <= m.digested {
+		return
+	}
+	if m.digested = d.Index; d.Index == m.state.Last.Index {
+		state, _ := binary.Append(fmt.Append(nil, m.tampered), binary.BigEndian, m.state.commands)
+		d.Sum = sha256.Sum256(state)
+	}
+	m.later(m.w.draw.Between(time.Millisecond, election), func(now time.Duration) {
+		if m.digested == d.Index {
+			m.core.Digested(now, d)
+		}
+	})
+}

@@ -1,0 +1,19 @@
+package sim
+
+// programScripted are defects in descriptions, the version gate and the comparison of states.
+var programScripted = []mutant{
+	{"a change of labels alone is not reported", "internal/core/report.go", [][2]string{
+		{" && maps.Equal(a.Labels, b.Labels)", ""}}},
+	{"the version rises without a member that is down", "internal/core/version.go", [][2]string{
+		{"if r == nil {\n\t\t\treturn false", "if r == nil {\n\t\t\tcontinue"}}},
+	{"a follower forwards a command of any version", "internal/core/forward.go", [][2]string{
+		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
+	{"a voter of any version is added", "internal/core/version.go", [][2]string{
+		{"if runs >= conf.Version {", "if true {"}}},
+	{"the first digest is taken to be right", "internal/core/verify.go", [][2]string{
+		{"r != nil && ballotbox.Agreed(conf, same)", "r != nil && same(p.ID)"}}},
+	{"a diverged member is cleared while it is down", "internal/core/verify.go", [][2]string{
+		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
+	{"a diverged member goes on leading", "internal/core/verify.go", [][2]string{
+		{"return raft.NeverLeader", "return p.Priority"}}},
+}

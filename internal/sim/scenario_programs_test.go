@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/sim/mistakes"
+)
+
+var programsFlag = flag.Int("programs", 0, "how many seeds TestScenarioPrograms runs")
+
+// TestScenarioPrograms rolls out versions and labels, and tampers with states, amid faults.
+func TestScenarioPrograms(t *testing.T) {
+	seen := map[string]int{}
+	script := func(c *Cluster) { c.operate(mistakes.RunPrograms) }
+	seeds := cmp.Or(*programsFlag, 20)
+	for i := range seeds {
+		seed := *fromFlag + uint64(i)
+		r := Run(Config{Seed: seed, Script: script})
+		if r.Failure != nil {
+			t.Fatalf("%v\nreplay: go test ./internal/sim -run TestScenarioPrograms -from %d -programs 1",
+				r.Failure, seed)
+		}
+		for what, n := range r.Mistakes {
+			seen[what] += n
+		}
+	}
+	for _, what := range []string{
+		"takes an upgrade back", "an old program is refused", "tampers with the leader",
+	} {
+		require.True(t, seen[what] > 0 || seeds < 20, what)
+	}
+}
