@@ -58,6 +58,7 @@ func WithReady(f func() error) Option {
 //	                if-index=N fails unless N is still the configuration_index of /members
 //	POST /transfer  makes to=ID the leader; without it the best voter
 //	POST /snapshot  takes a snapshot
+//	POST /verify    compares the states of all members; 200 also if they differ
 //	POST /backup    the response is a backup with everything that was acknowledged before. With
 //	                stale=true it has what this member has applied, and needs no leader
 //	POST /restore   replaces the state of the whole group with the backup in the body, which
@@ -91,6 +92,7 @@ func Handler(n *node.Node, opts ...Option) http.Handler {
 	mux.Handle("POST /members", h.post(&operation{do: h.changeMembers, parameters: changeNames}))
 	mux.Handle("POST /transfer", h.post(&operation{do: h.transfer, parameters: []string{"to"}}))
 	mux.Handle("POST /snapshot", h.post(&operation{do: h.snapshot}))
+	mux.Handle("POST /verify", h.post(&operation{do: h.verify}))
 	mux.Handle("POST /backup", h.post(&operation{do: h.backup, parameters: []string{"stale"}}))
 	mux.Handle("POST /restore", h.post(&operation{do: h.restore, upload: true}))
 

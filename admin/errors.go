@@ -37,6 +37,8 @@ var advice = []struct {
 	{raft.ErrWrongCluster, http.StatusBadRequest, "use a backup of this cluster and group"},
 	{raft.ErrCorrupt, http.StatusBadRequest, "use another backup"},
 	{raft.ErrFormat, http.StatusBadRequest, "upgrade all members, or use an older backup"},
+	{raft.ErrVersion, http.StatusBadRequest, "upgrade the members that lag, then repeat the request"},
+	{errors.ErrUnsupported, http.StatusNotImplemented, "run a program that supports it"},
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
 
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "make room, then repeat the request"},

@@ -56,6 +56,9 @@ func (h *handler) isReady(ctx context.Context) error {
 	if _, ok := s.Configuration.Peer(s.ID); !ok { // its state is fresh before it may ask the leader
 		return errors.New("this member has not been added to its group yet")
 	}
+	if slices.Contains(s.Configuration.Verification.Diverged, s.ID) {
+		return errors.New("the state of this member has diverged")
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	_, err := h.node.Read(ctx, node.MaxStale(readyLag))
@@ -102,6 +105,7 @@ type group struct {
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
 	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
 	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
+	notes
 }
 
 type member struct {
@@ -163,6 +167,7 @@ func groupOf(s *node.Status, h node.Health) group {
 	c := &s.Configuration
 	out := group{
 		Leader: s.Leader.ID, Index: c.Index, Members: []member{}, TransferTo: s.TransferTarget,
+		notes: notesOf(c),
 	}
 	if p := s.PendingChange; p != nil {
 		out.ChangingTo, out.CatchingUp = p.Target.String(), p.CatchingUp

@@ -63,7 +63,7 @@ function understand(body) {
       label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes" : role),
       term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
       total: body.load?.totals[id],
-      findings,
+      findings, description: best.descriptions?.find(d => d.id === id),
       snapshot: own?.snapshot?.index, follows: !own || own.leader,
     };
   });
@@ -174,6 +174,12 @@ function card(id) {
   return parts;
 }
 
+// described returns the version and the labels of a member, to go before its other facts.
+function described({ version, labels = {} } = {}) {
+  const parts = Object.entries(labels).map(([name, value]) => `${name}=${value} · `);
+  return (version ? `version ${version} · ` : "") + parts.join("");
+}
+
 function showMember(m, view, window) {
   const c = cards.get(m.id) ?? card(m.id);
   const behind = view.newest - m.durable;
@@ -186,10 +192,10 @@ function showMember(m, view, window) {
   c.moved += Math.max(0, m.durable - (c.durable ?? m.durable)) / window * 80 || 0;
   c.durable = m.durable;
   c.bar.style.backgroundPositionX = `${-c.moved}px`; // the log moves while it grows
-  show(c.facts, m.durable === 0 ? "Its log is empty."
+  show(c.facts, described(m.description) + (m.durable === 0 ? "Its log is empty."
     : !m.durable ? "Only the leader knows how far its log is."
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
-      (m.total === undefined ? "" : ` · counter ${number(m.total)}`));
+      (m.total === undefined ? "" : ` · counter ${number(m.total)}`)));
   show(c.problems, sentences(m.findings));
   buttons.forEach((b, i) => {
     const e = c.buttons[i], text = b.text(m) || "";

@@ -37,6 +37,9 @@ type status struct {
 
 	CaughtUpTo map[string]uint64 `json:"caught_up_to"`
 
+	Version      uint32        `json:"version"`
+	Descriptions []description `json:"descriptions"`
+
 	raw json.RawMessage
 }
 
@@ -56,6 +59,29 @@ type member struct {
 	Applied   uint64   `json:"applied"`
 	LastHeard string   `json:"last_heard"`
 	Problems  []string `json:"problems"`
+}
+
+type description struct {
+	ID      string
+	Version uint32
+	Labels  map[string]string
+}
+
+// described returns the version and the labels of a member as cells of a table, if any member has
+// some.
+func (s *status) described(id string) (cells []string) {
+	for _, d := range s.Descriptions {
+		if cells = []string{"-", "-"}; d.ID != id {
+			continue
+		}
+		var labels []string
+		for name, value := range d.Labels {
+			labels = append(labels, name+"="+value)
+		}
+		slices.Sort(labels)
+		return []string{fmt.Sprint(d.Version), cmp.Or(strings.Join(labels, " "), "-")}
+	}
+	return cells
 }
 
 func (s *status) names() string {
@@ -163,11 +189,19 @@ func (v *view) String() string {
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(&b, "group %s, leader %s, term %d\n\n", best.Group, leader, best.Term)
+	fmt.Fprintf(&b, "group %s, leader %s, term %d", best.Group, leader, best.Term)
+	if best.Version > 0 {
+		fmt.Fprintf(&b, ", version %d", best.Version)
+	}
+	b.WriteString("\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "MEMBER\tADDRESS\tROLE\tTERM\tDURABLE\tCOMMITTED\tAPPLIED\tLAG\tHEARD")
+	head := "MEMBER\tADDRESS\tROLE\tTERM\tDURABLE\tCOMMITTED\tAPPLIED\tLAG\tHEARD"
+	if len(best.Descriptions) > 0 {
+		head += "\tVERSION\tLABELS"
+	}
+	fmt.Fprintln(w, head)
 	for _, m := range best.Members {
-		fmt.Fprintln(w, strings.Join(v.row(best, &m), "\t"))
+		fmt.Fprintln(w, strings.Join(append(v.row(best, &m), best.described(m.ID)...), "\t"))
 	}
 	w.Flush()
 	for _, line := range v.conclusion() {

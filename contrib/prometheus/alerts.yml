@@ -51,6 +51,16 @@ groups:
           description: Run "raftctl members" for the cause. One more failure may stop the group.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+      - alert: RaftStateDiverged
+        expr: max by (cluster, namespace, job, raft_cluster, group, member) (jraft_finding{kind="diverged"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Members of group {{ $labels.group }} have different states after the same commands.
+          description: Run "raftctl verify" to see which. Rebuild a member that has diverged, and keep its data.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#a-state-has-diverged
+
       - alert: RaftClock
         expr: max by (cluster, namespace, job, raft_cluster, group, member, kind) (jraft_finding{kind=~"clock|time-ahead"})
         for: 10m

@@ -54,6 +54,7 @@ func TestAlertsOnSamples(t *testing.T) {
 	})
 	fires("1 GiB is free, as recommended", values{"jraft_log_room_bytes": (1 << 30) / 2})
 	fires("400 MiB are free", values{"jraft_log_room_bytes": (400 << 20) / 2}, "RaftDisk")
+	fires("an odd state", values{`jraft_finding{member="n2",kind="diverged"}`: 1}, "RaftStateDiverged")
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
 	fires("a member of another library", values{`jraft_finding{member="n2",kind="unreported"}`: 1})
 }

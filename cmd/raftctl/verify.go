@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// verification is what a member answers to POST /verify.
+type verification struct {
+	Index                                 uint64
+	Agreed, Diverged, Disputed, Unchecked []string
+}
+
+// String returns one line for each kind of result.
+func (v verification) String() string {
+	text := fmt.Sprintf("compared the states after entry %d", v.Index)
+	add := func(what string, ids []string) {
+		if len(ids) > 0 {
+			text += "\n" + what + ": " + strings.Join(ids, ", ")
+		}
+	}
+	add("equal", v.Agreed)
+	add("diverged", v.Diverged)
+	add("different, without a majority", v.Disputed)
+	add("not compared", v.Unchecked)
+	return text
+}
+
+// check returns an error unless all members have the same state.
+func (v verification) check() error {
+	differ := func(next string) error {
+		return &failure{Text: "the states differ", Changed: "no", Next: next, code: exitDamage}
+	}
+	switch {
+	case len(v.Diverged) > 0:
+		return differ("stop a member that has diverged, move its data away, and start it empty")
+	case len(v.Disputed) > 0:
+		return differ("repeat this while all voters run; check that Apply and Digest are deterministic")
+	case len(v.Unchecked) > 0:
+		return failed(errors.New("not all members were compared"),
+			"see that they run the same version and have caught up, then repeat the command")
+	}
+	return nil
+}
+
+func (t *tool) verifyCommand() *cobra.Command {
+	return t.limited(&cobra.Command{Use: "verify", Args: cobra.NoArgs,
+		Short: "Compare the states of all members",
+		Long: `Every member hashes its state at the same index, while commands go on. The state machine must
+implement fsm.Digester. The exit code is 4 if states differ, and 1 if a member was not compared.`,
+		RunE: action(func(ctx context.Context, _ []string) error {
+			v, raw, err := call(ctx, &t.client, request{path: "/verify", harmless: true},
+				func(v verification) bool { return v.Index > 0 })
+			if err != nil {
+				return err
+			}
+			return errors.Join(t.print(raw, v.String()), v.check())
+		})})
+}

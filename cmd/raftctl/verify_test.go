@@ -1,0 +1,45 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+)
+
+type digestedText struct{ *text }
+
+func (d digestedText) Digest() (fsm.Saver, error) { return d.Snapshot() }
+
+func TestVerifyNamesTheOddMember(t *testing.T) {
+	t.Parallel()
+	g := newGroupWith(t, func(o *node.Options) {
+		state := o.StateMachine.(*text)
+		if o.ID == "n3" {
+			state.WriteString("not from the log")
+		}
+		o.StateMachine, o.Version = digestedText{state}, 2
+		o.Labels = map[string]string{"zone": "z-" + string(o.ID), "rack": "7"}
+	}, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.state("n2")
+	g.state("n3")
+
+	out := ctl(t, exitDamage, "verify", "-a", g.urls["n1"])
+	require.Contains(t, out, "equal: n1, n2\ndiverged: n3\n")
+	out = ctl(t, 0, "members", "-a", g.urls["n1"], "-a", g.urls["n2"], "-a", g.urls["n3"])
+	require.Regexp(t, `(?m)^group default, .*, version 2$`, out)
+	require.Regexp(t, `(?m)^n2 .* 2 +rack=7 zone=z-n2$`, out)
+	require.Contains(t, out, "its state differs")
+
+	ctl(t, 0, "remove", "n3", "--yes", "-a", g.urls["n1"])
+	require.Contains(t, ctl(t, 0, "verify", "-a", g.urls["n1"]), "equal: n1, n2\n")
+}
+
+func TestVerifyNeedsDigests(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, "n1")
+	require.Contains(t, ctl(t, exitFailed, "verify", "-a", g.urls["n1"]), "fsm.Digester")
+}
