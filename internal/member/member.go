@@ -18,7 +18,7 @@ import (
 //	for m.Dispatch(now, &output) {
 //	}
 //
-// It keeps neither inputs nor output, so one goroutine can run many members with the same buffers.
+// It keeps neither inputs nor output, so one goroutine can run many members, with one output.
 type Member[C Proposer] struct {
 	// These two are for readers in any goroutine. All else belongs to the one that gives the turns.
 	Readable Readable

@@ -53,6 +53,8 @@ type Cluster struct {
 	entryTimes ceiling
 	// filter returns how often a message is delivered; scripts may set it.
 	filter func(from, to int, data []byte) int
+
+	out core.Output // one for all members: none may rely on it after its turn
 }
 
 // eventBudget is far more than any seed needs.

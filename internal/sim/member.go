@@ -25,7 +25,6 @@ type member struct {
 	machine *decide.Member[*op] // nil while it is down
 	core    *core.Core          // that of machine
 	turn
-	out   core.Output
 	cause error // why it has stopped by itself
 
 	addr       string // where it listens

@@ -75,11 +75,11 @@ func (m *member) takeTurn() {
 	}
 	m.scheduled, m.due = false, false
 	outputs := 0
-	for ; m.machine.Dispatch(now, &m.out); outputs++ {
+	for ; m.machine.Dispatch(now, &m.c.out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
 	if outputs == 0 {
-		m.observe(&m.out) // the status may have changed all the same
+		m.observe(&m.c.out) // the status may have changed all the same
 	}
 	m.beginTenure()
 	m.arm()
