@@ -184,7 +184,7 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.move
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	if len(voters) == 1 || !slices.ContainsFunc(voters, moves) {
+	if len(voters) == 1 || c.o.Revision0 || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}
 	if mv.round == 0 {
