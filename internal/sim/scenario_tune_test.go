@@ -56,3 +56,21 @@ func TestScenarioTimeoutsChangeUnderALease(t *testing.T) {
 		}
 	})
 }
+
+// Voters that have lost their leader lower their timeouts. They have promised it more.
+func TestScenarioShorterTimeoutBreaksNoPromise(t *testing.T) {
+	playOften(t, leased(3, 0), func(c *Cluster) {
+		l := c.elect()
+		for _, m := range c.members {
+			m.tune(5 * c.swarm.Election)
+		}
+		c.elapse(c.swarm.Election)
+		c.holdsLeaseSoon(l)
+		l.leave(c.but(l))
+		for _, m := range c.but(l) {
+			m.tune(c.swarm.Election)
+		}
+		c.elect(c.but(l)...) // I24 compares
+		l.tune(c.swarm.Election)
+	})
+}
