@@ -43,7 +43,12 @@ func TestSubmitWaitLosesNothingAndKeepsTheOrder(t *testing.T) {
 		}
 		wg.Wait()
 		by := map[string][]string{}
-		for _, command := range c.converge() {
+		for i, command := range c.converge() {
+			if i == 300 {
+				for id := range c.nodes {
+					require.Greater(t, len(by[string(id)]), 10, "%s gets its turns", id)
+				}
+			}
 			by[command[:2]] = append(by[command[:2]], command)
 		}
 		for id := range c.nodes {

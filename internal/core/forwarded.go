@@ -134,6 +134,7 @@ func (c *Core) takeBatches(t *forwarder) {
 		b := t.waiting[at]
 		t.waiting = slices.Delete(t.waiting, 0, at+1) // the sender has given up those before it
 		reply := c.appendForwarded(t.from, b)
+		c.held.overtaken = len(c.held.proposals) > 0
 		t.remember(b, reply)
 		c.send(t.from, reply)
 	}
@@ -143,7 +144,7 @@ func (c *Core) takeBatches(t *forwarder) {
 // refused, the follower would send the next one at once, and most of what is sent would be in vain.
 // As it is, commands are refused where they come from.
 func (c *Core) roomForBatch(b *message.Propose) bool {
-	if c.holdsCommands() {
+	if c.holdsCommands() || c.held.overtaken {
 		return false
 	}
 	return c.pendingBytes == 0 || c.pendingBytes+int64(batchBytes(b)) <= c.o.MaxPendingBytes ||
@@ -153,6 +154,9 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 // takeWaiting takes the batches for which there is room now. Members take turns to be the first,
 // because one window may fill all the room.
 func (c *Core) takeWaiting() {
+	if c.leading == nil {
+		return
+	}
 	list := c.leading.batches
 	first := -1
 	for i, t := range list {

@@ -7,9 +7,11 @@ import (
 )
 
 // held are the proposals that wait, in order: for the group's life to be committed, or for room.
+// They take turns with forwarded batches, because either could fill all the room for ever.
 type held struct {
 	proposals []Proposal
 	bytes     int64
+	overtaken bool // by a forwarded batch, so they are next
 }
 
 // decidable returns how many of the first proposals can be taken or refused now.
@@ -20,12 +22,21 @@ func (c *Core) decidable(ps []Proposal) int {
 	pending := c.pendingBytes
 	for i := range ps {
 		bytes := int64(raft.FrameHead + len(ps[i].Data))
-		if ps[i].WaitForRoom && pending > 0 && pending+bytes > c.o.MaxPendingBytes {
+		if ps[i].WaitForRoom && pending > 0 && (pending+bytes > c.o.MaxPendingBytes || c.batchIsNext()) {
 			return i
 		}
 		pending += bytes
 	}
 	return len(ps)
+}
+
+// batchIsNext reports whether a forwarded batch waits for room, and gets it first.
+func (c *Core) batchIsNext() bool {
+	return c.leading != nil && !c.held.overtaken &&
+		slices.ContainsFunc(c.leading.batches, func(t *forwarder) bool {
+			_, member := c.configuration().Peer(t.from)
+			return member && slices.ContainsFunc(t.waiting, t.isNext)
+		})
 }
 
 // hold keeps proposals behind those that wait already.
@@ -58,5 +69,9 @@ func (c *Core) releaseHeld() {
 		}
 		c.decide(ps)
 		clear(ps)
+		if h.overtaken {
+			h.overtaken = false
+			c.takeWaiting()
+		}
 	}
 }
