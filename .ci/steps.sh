@@ -111,7 +111,7 @@ step_cross() {
 
 # Seeds count from 1, so that the same tree always gets the same answer.
 step_seeds() {
-    JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario' -timeout 0
+    JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario|^TestDeterminism' -timeout 0
     go test -count=1 ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
 }
 

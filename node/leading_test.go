@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -47,11 +48,19 @@ func (s *shift) begun() int {
 	return s.count
 }
 
-// TestLeadershipsNeverOverlap cuts leaders off, hangs their state machines and transfers
-// leadership, a thousand times in virtual time.
-func TestLeadershipsNeverOverlap(t *testing.T) {
+func TestLeadershipsNeverOverlap(t *testing.T) { disturbLeaders(t, 200) }
+
+func TestLongLeadershipsNeverOverlap(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("plays a thousand rounds: set JRAFT_LONG=1")
+	}
+	disturbLeaders(t, 1000)
+}
+
+// disturbLeaders cuts leaders off, hangs their state machines and transfers leadership, in virtual
+// time.
+func disturbLeaders(t *testing.T, rounds int) {
 	synctest.Test(t, func(t *testing.T) {
-		const rounds = 1000
 		var hung sync.Map // of the gates of members whose state machine does not return
 		c := newCluster(t, 3, func(o *node.Options) {
 			id := o.ID

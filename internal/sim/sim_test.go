@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -356,7 +357,7 @@ func TestShrinkingIsBoundedInAll(t *testing.T) {
 
 // TestDeterminism runs some seeds twice.
 func TestDeterminism(t *testing.T) {
-	for seed := uint64(1000); seed < 1008; seed++ {
+	for seed := uint64(1000); seed < 1000+uint64(sample(10)); seed++ {
 		a, b := Run(Config{Seed: seed}), Run(Config{Seed: seed})
 		require.Equal(t, a.Hash, b.Hash, "seed %d is not the same twice", seed)
 		require.Equal(t, a.Faults, b.Faults)
@@ -364,8 +365,11 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// TestShrink shrinks a failure that takes two faults, and replays the result.
-func TestShrink(t *testing.T) {
+// TestLongShrink shrinks a failure that takes two faults, and replays the result.
+func TestLongShrink(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("replays a seed many times: set JRAFT_LONG=1")
+	}
 	twoIsolations := func(c *Cluster) {
 		n := c.report.Fired[swarm.Isolate]
 		c.check(n < 2, "two isolations", "there are %d", n)
