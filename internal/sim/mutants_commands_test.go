@@ -8,9 +8,6 @@ var commandMutants = []mutant{
 		"internal/member/commands.go", [][2]string{
 			{"one.Refused(raft.Unknown, raft.ErrLeadershipLost)",
 				"one.Refused(raft.NotAppended, raft.ErrLeadershipLost)"}}},
-	{"a command covered by an installed snapshot is reported as not appended",
-		"internal/member/commands.go",
-		[][2]string{{"one.Refused(raft.Unknown, covered)", "one.Refused(raft.NotAppended, covered)"}}},
 	{"a command waits for an entry that is already applied", "internal/member/commands.go",
 		[][2]string{{"case p.At.Index <= c.dispatched:", "case false:"}}},
 	{"the apply queue drops late waiters", "internal/apply/work.go",
@@ -25,6 +22,9 @@ var commandMutants = []mutant{
 
 // commandScripted are found by a scenario.
 var commandScripted = []mutant{
+	{"a command covered by an installed snapshot is reported as not appended",
+		"internal/member/commands.go",
+		[][2]string{{"one.Refused(raft.Unknown, covered)", "one.Refused(raft.NotAppended, covered)"}}},
 	{"an installed snapshot does not move the applied index of waiting commands",
 		"internal/member/commands.go", [][2]string{{"c.dispatched = last.Index", ""}}},
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -295,6 +296,39 @@ func TestScenarioReplyAfterTheSnapshot(t *testing.T) {
 		c.filter = nil
 		c.writeOne(l)
 		c.elapse(c.swarm.Election)
+		c.check(o.Fate == witness.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
+	})
+}
+
+// A follower is slow to apply its command, and installs a snapshot of the next leader that covers
+// it. The snapshot does not show whether the command has survived the change of leader.
+func TestScenarioSnapshotOfALaterTerm(t *testing.T) {
+	w := calm(3)
+	w.Limits.MaxApplyBytes = 1
+	playIn(t, w, func(c *Cluster) {
+		l := c.elect()
+		c.elapse(c.swarm.Election)
+		f, next := c.but(l)[0], c.but(l)[1]
+		f.hang()
+		c.writeOne(l) // fills the follower's apply queue
+		c.elapse(c.swarm.Election / 2)
+		o := c.writeOne(f)
+		c.elapse(c.swarm.Election / 2)
+		c.filter = func(_, to int, data []byte) int {
+			msg := c.decoded(data)
+			return int(record.Bit(to != f.Index || len(entriesOf(&msg)) == 0))
+		}
+		c.askTransfer(l, next.ID)
+		c.elect(next)
+		for range 5 {
+			c.writeTo(next, commands{n: 8, bytes: 20})
+			c.elapse(c.swarm.Election / 10)
+		}
+		next.snapshots.Request()
+		c.await("the command has an outcome", func() bool { return o.err != nil },
+			c.now+10*c.swarm.Election)
+		c.filter = nil
+		c.check(errors.Is(o.err, raft.ErrCompacted), "I35 not vacuous", "it has failed with %v", o.err)
 		c.check(o.Fate == witness.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
 	})
 }
