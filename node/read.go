@@ -76,21 +76,14 @@ func (o *ReadOption) validate() error {
 // On a member that was removed only [Stale] reads without [MaxStale] work; others fail at once with
 // [raft.ErrRemoved].
 func (n *Node) Read(ctx context.Context, opts ...ReadOption) (raft.Index, error) {
-	i, _, err := n.admitRead(ctx, opts)
-	return i, err
-}
-
-// admitRead is Read. It also returns how many backups this member has tried so far.
-func (n *Node) admitRead(ctx context.Context, opts []ReadOption) (raft.Index, uint64, error) {
 	i, err := n.awaitFresh(ctx, opts)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	trials, err := n.snapshotter.AwaitState(ctx)
-	if err != nil {
-		return 0, 0, n.wrap("read", raft.NotAppended, err)
+	if err := n.snapshotter.AwaitState(ctx); err != nil {
+		return 0, n.wrap("read", raft.NotAppended, err)
 	}
-	return i, trials, nil
+	return i, nil
 }
 
 // awaitFresh waits until this member has applied what the read must see.
@@ -167,7 +160,7 @@ func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 		_, err = n.awaitApplied(ctx, i, Stale)
 	}
 	if err == nil {
-		_, err = n.snapshotter.AwaitState(ctx)
+		err = n.snapshotter.AwaitState(ctx)
 	}
 	if err != nil {
 		return n.wrap("wait", raft.NotAppended, err)
@@ -217,7 +210,7 @@ func (n *Node) awaitApplied(
 
 // Query calls f when the local state machine may be read, see [Node.Read], and returns f's result.
 // The state machine may apply commands while f runs, so f must hold whatever lock protects its
-// state.
+// state. [Node.Restore] on this member tries no backup while f runs.
 func Query[T any](
 	ctx context.Context, n *Node, f func() (T, error), opts ...ReadOption,
 ) (T, error) {
@@ -225,14 +218,12 @@ func Query[T any](
 	if f == nil {
 		return zero, n.wrap("query", raft.NotAppended, errors.New("the function is nil"))
 	}
-	_, trials, err := n.admitRead(ctx, opts)
-	if err != nil {
+	if _, err := n.awaitFresh(ctx, opts); err != nil {
 		return zero, err
 	}
-	result, err := f()
-	if n.snapshotter.Trials() != trials {
-		return zero, n.wrap("query", raft.NotAppended, fmt.Errorf("%w: this member tried a backup "+
-			"while the function ran; try again", raft.ErrBusy))
+	if err := n.snapshotter.HoldState(ctx); err != nil {
+		return zero, n.wrap("read", raft.NotAppended, err)
 	}
-	return result, err
+	defer n.snapshotter.ReleaseState()
+	return f()
 }

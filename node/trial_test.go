@@ -149,12 +149,18 @@ func TestNoReadSeesABackupOnTrial(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wait func() error
-		_, err := node.Query(t.Context(), n, func() ([]string, error) {
+		seen, err := node.Query(t.Context(), n, func() ([]string, error) {
 			wait = restoring(ctx, n, g.file)
-			<-holding
-			return m.all(), nil
+			time.Sleep(2 * time.Second)
+			_, err := n.Read(within(t, time.Minute)) // the trial gives way, or both would wait
+			return m.all(), err
 		})
-		require.ErrorIs(t, err, raft.ErrBusy)
+		require.NoError(t, err)
+		require.Len(t, seen, 5)
+		<-holding
+		_, err = node.Query(within(t, time.Second), n, func() ([]string, error) { return m.all(), nil },
+			node.Mode(node.Stale))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
 		for _, mode := range []node.ReadMode{node.ReadIndex, node.Lease, node.Stale} {
 			_, err := n.Read(within(t, time.Second), node.Mode(mode))
 			require.ErrorIs(t, err, context.DeadlineExceeded)

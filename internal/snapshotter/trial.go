@@ -17,7 +17,7 @@ import (
 type trials struct {
 	waiting sync.Map                      // *candidate by [apply.Trial].ID, one for each Restore
 	barrier atomic.Pointer[chan struct{}] // closed when the state may be read again; nil: it may
-	begun   atomic.Uint64
+	holders atomic.Int64                  // see [Snapshotter.HoldState]
 }
 
 // candidate is the local copy of a backup.
@@ -27,6 +27,7 @@ type candidate struct {
 	mu      sync.Mutex // held during a trial
 	backup  snapshot.Staged
 	verdict *apply.Verdict // kept, because the entries of a trial may be repeated
+	retries int            // of the trial, because readers held the state
 }
 
 // discard removes a candidate whose context has ended. It does not wait for a trial that is in
@@ -58,7 +59,7 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.verdict == nil && c.ctx.Err() == nil {
-		c.verdict = s.try(c.ctx, t, stoppable{c.backup, c.ctx})
+		c.verdict = s.try(c, t)
 	}
 	if c.ctx.Err() != nil {
 		return nil // an error of the state machine says nothing about the backup
@@ -66,57 +67,91 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 	return c.verdict
 }
 
-func (s *Snapshotter) try(ctx context.Context, t apply.Trial, b apply.Snapshot) *apply.Verdict {
+func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
+	b := stoppable{c.backup, c.ctx}
 	return member.Trial{
 		Store: s.o.Store, Damaged: s.replaceDamaged,
 		Save: func() (meta raft.SnapshotMeta, err error) {
-			s.applier.PinDuring(func() { meta, err = s.Snapshot(ctx, s.o.Applied(), true) })
+			s.applier.PinDuring(func() { meta, err = s.Snapshot(c.ctx, s.o.Applied(), true) })
 			return meta, err
 		},
-		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, b, own) },
+		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(c, t, b, own) },
 	}.Try(t, b)
 }
 
 // runTrial keeps readers out while the state machine holds the backup.
 func (s *Snapshotter) runTrial(
-	t apply.Trial, b apply.Snapshot, own snapshot.Reader,
+	c *candidate, t apply.Trial, b apply.Snapshot, own snapshot.Reader,
 ) *apply.Verdict {
 	defer s.close(own)
 	s.log.Info("raft: trying a backup; reads on this member wait")
 	over := make(chan struct{})
 	s.trials.barrier.Store(&over)
-	select {
-	case <-time.After(s.o.ReadGrace):
-	case <-s.life.Done():
-		return nil
+	var v *apply.Verdict
+	if s.awaitReaders(c) {
+		if v = t.Run(b, own); v == nil {
+			return nil // the member fails, and the readers with it
+		}
 	}
-	s.trials.begun.Add(1)
-	v := t.Run(b, own)
-	if v != nil { // otherwise the member fails, and the readers with it
-		s.trials.barrier.Store(nil)
-		close(over)
-	}
+	s.trials.barrier.Store(nil)
+	close(over)
 	return v
 }
 
-// AwaitState waits while the state machine holds a backup on trial. What is read from it afterwards
-// is the group's state for as long as [Snapshotter.Trials] returns the same number.
-func (s *Snapshotter) AwaitState(ctx context.Context) (trials uint64, err error) {
+// readerPatience is how many times Options.ReadGrace the first attempt waits for readers.
+const readerPatience = 10
+
+// awaitReaders reports whether the reads that had begun are over. One of them may wait for a
+// command or another read, and so for the trial. Therefore the trial gives way, and waits twice as
+// long the next time.
+func (s *Snapshotter) awaitReaders(c *candidate) bool {
+	for range readerPatience << min(c.retries, 16) {
+		select {
+		case <-time.After(s.o.ReadGrace):
+		case <-c.ctx.Done():
+			return false
+		case <-s.life.Done():
+			return false
+		}
+		if s.trials.holders.Load() == 0 {
+			return true
+		}
+	}
+	c.retries++
+	s.log.Info("raft: a Query still runs, so the backup is tried later")
+	return false
+}
+
+// AwaitState waits while the state machine holds a backup on trial.
+func (s *Snapshotter) AwaitState(ctx context.Context) error {
 	for {
-		trials = s.Trials()
 		over := s.trials.barrier.Load()
 		if over == nil {
-			return trials, nil
+			return nil
 		}
 		select {
 		case <-*over:
 		case <-ctx.Done():
-			return 0, fmt.Errorf("%w: this member is trying a backup", ctx.Err())
+			return fmt.Errorf("%w: this member is trying a backup", ctx.Err())
 		case <-s.life.Done():
-			return 0, context.Cause(s.life)
+			return context.Cause(s.life)
 		}
 	}
 }
 
-// Trials returns how often the state machine was given a backup on trial.
-func (s *Snapshotter) Trials() uint64 { return s.trials.begun.Load() }
+// HoldState is AwaitState, and keeps the next trial from beginning until ReleaseState is called.
+func (s *Snapshotter) HoldState(ctx context.Context) error {
+	for {
+		s.trials.holders.Add(1) // first: a trial sets the barrier, and then counts
+		if s.trials.barrier.Load() == nil {
+			return nil
+		}
+		s.ReleaseState()
+		if err := s.AwaitState(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// ReleaseState ends a successful call of HoldState.
+func (s *Snapshotter) ReleaseState() { s.trials.holders.Add(-1) }
