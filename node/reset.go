@@ -96,7 +96,8 @@ func (l *loop) finishResets(now time.Duration) {
 // Call it on one surviving member only: the one with the longest log. Voters must contain that
 // member, with a priority that lets it lead. The next election waits for all of them, for up to
 // four election timeouts if one is silent, so name only members that are running and add the others
-// later. Read docs/OPERATIONS.md first.
+// later. If they include a majority of the old voters, one with a longer log may be elected
+// instead, which undoes the reset. Read docs/OPERATIONS.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then
 // knows a leader, the error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters

@@ -52,7 +52,7 @@ func (c *Core) requestPreVotes() {
 	c.eachVoter(func(id raft.PeerID) {
 		c.sendTerm(id, c.term()+1, &message.RequestVote{
 			Pre: true, Transfer: k.wantedByLeader(), Released: k.released,
-			Last: c.tail.Last(), Addr: addr,
+			Last: c.lastWithoutDoubt(), Addr: addr,
 		})
 	})
 	c.recordVote(c.self(), true)
@@ -205,7 +205,9 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 }
 
 // outdated reports whether a candidate's log is behind this member's (§5.4.1).
-func (c *Core) outdated(last raft.LogID) bool { return last.Less(c.tail.Last()) }
+func (c *Core) outdated(last raft.LogID) bool {
+	return last.Less(c.tail.Last()) && !c.lastWithoutDoubt().Less(last)
+}
 
 // protectsLeader reports whether a candidate is refused a pre-vote because there is a leader. A
 // candidate that the leader has asked to take over is not; the leader itself knows whether it still

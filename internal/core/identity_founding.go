@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 type founding struct {
 	majorityAt time.Duration // when a majority may elect the leader
 	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
+	refusedAt  time.Duration // of the first refusal; 0: there was none
 }
 
 // foundingPatience is how many election timeouts the first election waits for every voter once a
@@ -61,6 +63,7 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 		f.objectors = slices.DeleteFunc(f.objectors, func(id raft.PeerID) bool { return id == from })
 		if !b.Granted { // it has a longer log than a new group has, or hears a leader
 			f.objectors = append(f.objectors, from)
+			f.refusedAt = cmp.Or(f.refusedAt, c.now)
 		}
 	}
 }
