@@ -246,7 +246,7 @@ new group: with the same backup and the same --voter and --learner everywhere, a
 FILE may be compressed with gzip. - is the standard input.
 
 To try a backup, you need not stop the old group, if the new one has other addresses: members find
-each other by those in --voter and --learner. With the same addresses, the two groups would mix.`,
+each other by those in --voter and --learner. If the two groups meet, they refuse each other.`,
 		Example: `  raftctl dir import /data/n1 backup --id n1 --voter n1=10.0.0.1:7000 --voter n2=10.0.0.2:7000`,
 		RunE: action(func(ctx context.Context, args []string) error {
 			first, badVoters := message.SplitPeers(voters)

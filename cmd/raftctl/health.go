@@ -89,7 +89,7 @@ func (v *view) unconfirmed(committed uint64) (lines []string) {
 }
 
 func (v *view) problems(best *status) []string {
-	out := []string{}
+	out := append([]string{}, v.splits()...)
 	add := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
 		if !slices.Contains(out, line) { // a member and the leader may say the same

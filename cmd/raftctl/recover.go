@@ -26,14 +26,16 @@ command that is not in the log of the chosen survivor is lost.
    last entry and then by its index, and says what it would do.
 4. Run it again with --yes. It changes the directory of the chosen one only. Before that it copies
    the log to DIR/recover-TIME, and it writes to DIR/audit.log what it does.
-5. Put that directory back, and start the members that the command names.`
+5. Put that directory back, and start the members that the command names.
+
+If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.`
 
 func (t *tool) recoverCommand() *cobra.Command {
 	var yes bool
 	var voters []string
 	c := &cobra.Command{Use: "recover DIR...", Args: cobra.MinimumNArgs(1),
 		Short: "Let the survivors of a lost quorum continue, with the longest log", Long: recoverHelp,
-		RunE: action(func(_ context.Context, dirs []string) error {
+		RunE: action(func(ctx context.Context, dirs []string) error {
 			peers, err := message.SplitPeers(voters)
 			if err != nil {
 				return failed(err, "correct --voter")
@@ -50,6 +52,9 @@ func (t *tool) recoverCommand() *cobra.Command {
 				if !t.json {
 					fmt.Fprintln(t.out, printable(r.comparison()))
 				}
+				return err
+			}
+			if err := t.refuseIfLed(ctx, r.survivor); err != nil {
 				return err
 			}
 			next, err := node.Recover(r.survivor.Dir, r.voters, node.DryRun())
@@ -73,6 +78,48 @@ func (t *tool) recoverCommand() *cobra.Command {
 		"chosen survivor, and others that have data and will be started (default: all whose "+
 		"directories are given)")
 	return yesFlag(c, &yes)
+}
+
+// refuseIfLed fails if a running member knows a leader of the directory's group. No answer is no
+// obstacle: the members should be stopped.
+func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
+	if c.connect() != nil {
+		return nil
+	}
+	conf := &d.report.Configuration
+	own := &status{Group: string(d.Group)}
+	if conf.Life != 0 {
+		own.Life = fmt.Sprintf("%x", conf.Life)
+	}
+	if conf.Origin != 0 {
+		own.Origin = fmt.Sprintf("%x", conf.Origin)
+	}
+	v, _ := c.look(ctx)
+	for _, s := range v.Answers {
+		if s.Leader != "" && !s.inOtherGroup(own) {
+			return failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",
+				s.ID, s.Leader), "start "+string(d.ID)+" as it is, or with an empty directory. To recover "+
+				"a copy that will never reach that group, unset "+addrVariable)
+		}
+	}
+	return nil
+}
+
+// splits reports leaders that don't know of another leader, as after the recovery of a group whose
+// majority was not lost.
+func (v *view) splits() (lines []string) {
+	leaders := slices.DeleteFunc(v.largestGroup(), func(s *status) bool { return s.Role != "leader" })
+	for _, s := range leaders {
+		for _, other := range leaders {
+			if other.ID != s.ID &&
+				!slices.ContainsFunc(s.Members, func(m member) bool { return m.ID == other.ID }) {
+				lines = append(lines, fmt.Sprintf("%s: leads without %s, which leads as well: if that "+
+					"lasts, a recovery has split the group, and both sides take writes; stop one side",
+					s.ID, other.ID))
+			}
+		}
+	}
+	return lines
 }
 
 // recovery is what the command decides and does.
