@@ -51,5 +51,5 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 				"learner in one step: remove %s, and then add it as a learner", raft.ErrBadConfiguration, p.ID)
 		}
 	}
-	return nil
+	return c.checkPortable(from, to)
 }

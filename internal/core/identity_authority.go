@@ -62,7 +62,8 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 func (c *Core) mayCommand(id raft.PeerID) bool {
 	conf := c.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.standing(c.o.ID).suspended()
-	return !c.founded() || nobodyToAsk || c.knownVoter(id) || c.o.Foreign || c.outwaited(id)
+	return !c.founded() || nobodyToAsk || c.knownVoter(id) || c.o.Foreign || c.outwaited(id) ||
+		c.portable()
 }
 
 // outwaited reports whether a peer is believed although no known voter has vouched for it.

@@ -90,6 +90,9 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 			return raft.ErrCorrupt
 		}
 	case raft.EntrySession:
+		if c.portable() {
+			return errPortableSession
+		}
 		if _, err := message.DecodeSession(data); err != nil {
 			c.refuse(from, "it sent a command of a session that this member can't decode")
 			return raft.ErrCorrupt

@@ -58,7 +58,8 @@ func (c *Core) votes() bool { return c.standing(c.o.ID) == counts }
 // nothing is committed, and nobody is elected, without a voter that remembers.
 func (c *Core) waiveRenewal(p *replicator.Progress) {
 	counting := func(id raft.PeerID) bool { return c.standing(id) == counts }
-	if p.LostLog() && (c.o.Foreign || !ballotbox.Agreed(c.configuration(), counting)) {
+	fixed := c.o.Foreign || c.portable()
+	if p.LostLog() && (fixed || !ballotbox.Agreed(c.configuration(), counting)) {
 		p.StartOver()
 	}
 }

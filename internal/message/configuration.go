@@ -11,6 +11,10 @@ import (
 // the Raft paper, and a member whose disk was replaced must be removed before it comes back.
 const ForeignIncarnation = 1
 
+// PortableLife is the life of every group that keeps its data in the format of another library,
+// which has no place for a random one. Its lowest bits say that it was adopted, not founded.
+const PortableLife = 1
+
 // WithOrigin returns the first configuration of a group with its Origin set. It is the same on all
 // members if they list the same peers in the same order.
 func WithOrigin(first raft.Configuration) raft.Configuration {
