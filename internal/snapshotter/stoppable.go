@@ -14,6 +14,9 @@ type stoppable struct {
 	life context.Context
 }
 
+// Unwrap returns the store's own reader, for a state machine that knows its store.
+func (s stoppable) Unwrap() snapshot.Reader { return s.Reader }
+
 // Read implements io.Reader.
 func (s stoppable) Read(p []byte) (int, error) {
 	if err := context.Cause(s.life); err != nil {
