@@ -1,6 +1,7 @@
 package message
 
 import (
+	"errors"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -224,7 +225,7 @@ func (r Refusal) Err() error {
 // RefusalOf is the inverse of [Refusal.Err]. It returns [RefusedBusy] for any other error.
 func RefusalOf(err error) Refusal {
 	for r := RefusedNot; r < refusalsEnd; r++ {
-		if r.Err() == err {
+		if errors.Is(err, r.Err()) {
 			return r
 		}
 	}

@@ -18,6 +18,7 @@ func TestRefusals(t *testing.T) {
 		require.Equal(t, r, message.RefusalOf(want))
 	}
 	require.Error(t, message.Refusal(255).Err(), "a reason not known is a refusal all the same")
+	require.Equal(t, message.RefusedSender, message.RefusalOf(&raft.Error{Err: raft.ErrNotAllowed}))
 	require.Equal(t, message.RefusedBusy, message.RefusalOf(io.EOF))
 }
 
