@@ -72,7 +72,7 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 // group, it may have done so before, and then lost its disk. The group may have more members by
 // now, and their leader gets the time to say so.
 func (c *Core) loneFounderWait() time.Duration {
-	if c.founded() {
+	if c.founded() && !c.foundsPortable() {
 		return 0
 	}
 	return min(c.o.ElectionTimeout, time.Second)

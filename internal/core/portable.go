@@ -11,17 +11,21 @@ import (
 // any moment (contrib/hashicorp). Its members speak our protocol, but nothing may depend on what
 // that library would drop or misread:
 //
-//   - The log has no sessions.
+//   - Commands are plain ones: there are no sessions.
 //   - Voters change one at a time. The other library reads a joint configuration as its new voters,
 //     which is then a single-server change (thesis §4.1).
 //   - Every directory keeps the same incarnation, also after a rollback.
 //   - Whoever has won the votes of a term leads, as in the Raft paper: there is no list of peers
 //     with which an operator could vouch for a leader.
 
-var errPortableSession = fmt.Errorf("%w: this group keeps its data in the format of another "+
-	"library, which has no sessions", raft.ErrNotAllowed)
+var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
+	"library, which has only plain commands", raft.ErrNotAllowed)
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
+
+// foundsPortable reports whether the log has only the first configuration of a portable group. That
+// lists incarnations although there has been no leader.
+func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
 
 // checkPortable returns why a portable group can't go from one configuration to another.
 func (c *Core) checkPortable(from, to *raft.Configuration) error {

@@ -78,6 +78,9 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 	if c.o.Foreign && kind != 0 && kind != raft.EntryCommand {
 		return errForeign
 	}
+	if kind > raft.EntryRestore && c.portable() {
+		return errPortable
+	}
 	switch kind {
 	case 0, raft.EntryCommand:
 	case raft.EntryRestore:
@@ -90,9 +93,6 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 			return raft.ErrCorrupt
 		}
 	case raft.EntrySession:
-		if c.portable() {
-			return errPortableSession
-		}
 		if _, err := message.DecodeSession(data); err != nil {
 			c.refuse(from, "it sent a command of a session that this member can't decode")
 			return raft.ErrCorrupt
