@@ -92,6 +92,24 @@ func TestLostBulkConnectionIsNoticed(t *testing.T) {
 	})
 }
 
+// A stream that was lost with large frames in it might have been slow. The next one shows that the
+// link is not.
+func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
+	withEachRevision(t, func(t *testing.T, w *wan, peer Option) {
+		a, _ := w.link(newest, peer)
+		for i := range 2 {
+			for range 6 {
+				a.Send(wanAddr("B"), bulk(40<<10))
+				time.Sleep(time.Second)
+			}
+			w.bulkConn("A", "B").Hold("A")
+			time.Sleep(3*time.Second + w.roundTrip)
+			require.EqualValues(t, i+1, a.failures())
+			w.Heal()
+		}
+	})
+}
+
 func TestBytesThatMoveAreProgress(t *testing.T) {
 	withEachRevision(t, func(t *testing.T, w *wan, peer Option) {
 		a, b := w.link(newest, peer)
@@ -127,6 +145,12 @@ func TestOneMessageMayTakeMinutes(t *testing.T) {
 		a.Send(wanAddr("B"), bulk(1<<20))
 		time.Sleep(140 * time.Second)
 		require.Len(t, b.Messages(), 3)
+		a.KeepConnected("g", []raft.Peer{{ID: "B", Addr: wanAddr("B")}})
+		for range 2 {
+			a.Send(wanAddr("B"), bulk(64<<10))
+			time.Sleep(20 * time.Second)
+		}
+		require.Len(t, b.Messages(), 5, "timely pongs in between don't prove the link fast")
 	})
 }
 

@@ -19,6 +19,7 @@ type watchdog struct {
 	heard     time.Time     // the last pong
 	partial   bool          // it was for a part of a frame
 	receivers []raft.PeerID // of large frames; only appended to
+	largeAt   time.Time     // when the first of those was sent
 
 	// For a peer of revision 0.
 	unpinged int   // bytes sent since the last ping
@@ -28,6 +29,9 @@ type watchdog struct {
 func (w *watchdog) addReceivers(msgs []raft.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.largeAt.IsZero() {
+		w.largeAt = time.Now()
+	}
 	for i := range msgs {
 		if to := msgs[i].To; len(w.receivers) < maxSenders && !slices.Contains(w.receivers, to) {
 			w.receivers = append(w.receivers, to)
@@ -76,6 +80,9 @@ func (w *watchdog) state() (silence time.Duration, pieces int) {
 func (s *outbound) onPong(partial bool) {
 	w := &s.watchdog
 	w.mu.Lock()
+	if !w.largeAt.IsZero() {
+		s.l.judgeSpeed(w.largeAt, time.Since(w.heard), partial)
+	}
 	w.heard, w.partial = time.Now(), partial
 	if len(w.pings) > 0 {
 		if w.pings[0] >= pieceBytes {
@@ -98,6 +105,17 @@ func (s *outbound) reportProgress() {
 // slowLinkFactor lengthens the limit on silence for a minute after a stream with large frames has
 // exceeded it. The link may be too slow for one piece in that time, and no attempt would succeed.
 const slowLinkFactor = 4
+
+// judgeSpeed learns from a pong on a stream that has carried large frames since largeAt. If these
+// arrive and no pong has been late, the stream before this one was lost, and not slow.
+func (l *lane) judgeSpeed(largeAt time.Time, silence time.Duration, partial bool) {
+	switch limit, lateAt := l.t.o.times.silence, l.lateAt.Load(); {
+	case silence >= limit:
+		l.lateAt.Store(new(time.Now()))
+	case lateAt != nil && !lateAt.After(largeAt) && !partial && time.Since(largeAt) > limit:
+		l.lateAt.CompareAndSwap(lateAt, nil)
+	}
+}
 
 // watch ends the stream when it has been silent for too long.
 func (s *outbound) watch() {
