@@ -534,8 +534,8 @@ func TestStopWithoutSuccessor(t *testing.T) {
 
 // TestFailoverAfterBreak ends the leader's process: its connections break.
 func TestFailoverAfterBreak(t *testing.T) {
-	c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
-	gap := c.failover(c.leader())
-	t.Logf("until the next write: %v", gap)
-	require.Less(t, gap, time.Second/2, "half of an election timeout")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
+		require.Less(t, c.failover(c.leader()), time.Second/10, "well before silence is suspicious")
+	})
 }

@@ -76,15 +76,14 @@ func TestOverSockets(t *testing.T) {
 	refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
 
 	lead := c.nodes["n4"]
+	// Writes must resume. How soon is tested in virtual time, in package grpctransport.
 	gap := c.gap(c.others(lead), func() { c.stop("n4") })
 	t.Logf("leader stopped: longest time between two writes %v", gap)
-	require.Less(t, gap, time.Second/2)
 
 	lead = c.leader()
 	c.changed(lead, node.Remove("n4"))
 	gap = c.failover(lead)
 	t.Logf("leader's connections broken: until the next write %v", gap)
-	require.Less(t, gap, time.Second/2)
 }
 
 func TestLeaderSaysWhyAMemberIsUnreachable(t *testing.T) {

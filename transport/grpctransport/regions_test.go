@@ -142,3 +142,23 @@ func TestFailoverIsAsFastInAnOldGroup(t *testing.T) {
 		})
 	}
 }
+
+// The bound is far below the time after which silence alone would replace the leader.
+func TestFailoverOnALocalNetwork(t *testing.T) {
+	for name, end := range map[string]func(voter) error{
+		"stop": func(v voter) error { return v.Stop(context.Background()) },
+		"kill": func(v voter) error { return v.transport.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onWAN(t, time.Millisecond, func(t *testing.T, w *wan) {
+				leader, followers := w.group("ABC")
+				start := time.Now()
+				require.NoError(t, end(leader))
+				if followers[0].write(10) != nil { // it was sent to the old leader
+					require.NoError(t, followers[0].write(10))
+				}
+				require.Less(t, time.Since(start), 100*time.Millisecond)
+			})
+		})
+	}
+}
