@@ -23,8 +23,6 @@ const (
 	// slewShare: while the log is ahead, its time loses one part in so many. What expires is then late
 	// by a ninth, never early, and an error of an hour is gone after ten.
 	slewShare = 10
-	// clockMemory is for how many election timeouts the clock of a silent voter still counts.
-	clockMemory = 10
 )
 
 // reading is what a clock showed at a monotonic time of this member.
@@ -103,7 +101,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	g := &c.groupClock
 	if c.alone() || c.configuration().IsVoter(from) {
 		maps.DeleteFunc(g.peers, func(_ raft.PeerID, r reading) bool {
-			return c.now-r.at > clockMemory*c.o.ElectionTimeout
+			return c.now-r.at > c.times.clockMemory
 		})
 	}
 	if shown, _ := raft.DecodeTime(wall); !shown.IsZero() {

@@ -56,6 +56,8 @@ type times struct {
 	// revision is how long the word of a silent peer holds on what it understands. A leader that has
 	// not heard a majority for half of that has stepped down.
 	revision time.Duration
+	// clockMemory is how long the wall clock of a silent voter still counts: enough for a restart.
+	clockMemory time.Duration
 	// outsiderTerm must pass before a peer without a vote may end a term of this leader again. A peer
 	// that lies must not keep the group busy with elections.
 	outsiderTerm time.Duration
@@ -117,6 +119,7 @@ func newTimes(o *Options) times {
 		yieldPause:     10 * election,
 
 		revision:     2 * election,
+		clockMemory:  10 * election,
 		outsiderTerm: 10 * election,
 		saveAgain:    10 * election,
 
