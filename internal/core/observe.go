@@ -60,6 +60,7 @@ type observer struct {
 
 type peerObserver struct {
 	incarnation       uint64
+	installed         raft.Index // up to here its log may have come with a snapshot
 	log, apply        lagMeter
 	entries, forwards streamObserver
 	pingAt            time.Duration // when the next ping to it is due
@@ -113,6 +114,9 @@ func (c *Core) observeMessage(m *raft.Message) {
 		if !b.Reject && b.Match == c.tail.Last().Index {
 			c.peerObserver(p).entries = streamObserver{true, c.now}
 		}
+	case *message.InstallSnapshotReply:
+		o := c.peerObserver(p)
+		o.installed = max(o.installed, min(b.Last.Index, c.snapshot.Last.Index))
 	case *message.Propose:
 		c.peerObserver(p).forwards = streamObserver{true, c.now}
 	}
@@ -130,7 +134,7 @@ func (c *Core) observeHeartbeat(b *message.Heartbeat) {
 // observeFollower measures a follower that has answered a heartbeat.
 func (c *Core) observeFollower(p *replicator.Progress) {
 	o, last := c.peerObserver(p), c.tail.Last()
-	if o.log.begun && p.Match > o.log.index {
+	if o.log.begun && p.Match > max(o.log.index, o.installed) {
 		o.entries = streamObserver{true, c.now}
 	}
 	o.log.note(c.now, p.Match, last.Index)

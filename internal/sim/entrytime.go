@@ -34,7 +34,7 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	for i := range entries {
 		e := &entries[i]
 		t := e.Time.Add(-time.Second - c.swarm.Election) // clocks this close count as equal
-		conf := &m.Status.Configuration                  // the entries up to it were made under the one before
+		conf := &m.Status.Configuration                  // it is not in force for its own entry
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
 		vouched := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
