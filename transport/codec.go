@@ -205,8 +205,10 @@ func decodeEnvelope(head []byte) (raft.Message, []byte, error) {
 		To:      raft.PeerID(id(3)),
 		Term:    raft.Term(binary.LittleEndian.Uint64(head[termAt:])),
 	}
-	err := errors.Join(raft.ValidateCluster(m.Cluster), m.Group.Validate(), m.From.Validate(),
-		m.To.Validate())
+	err := errors.Join(raft.ValidateCluster(m.Cluster), m.Group.Validate(), m.From.Validate())
+	if m.To != "" || head[kindAt] != kindRequest+byte(JoinRequest) {
+		err = errors.Join(err, m.To.Validate())
+	}
 	switch {
 	case err != nil:
 		return raft.Message{}, nil, fmt.Errorf("%w: %w", raft.ErrCorrupt, err)

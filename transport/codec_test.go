@@ -458,7 +458,7 @@ func TestRequestsRoundTrip(t *testing.T) {
 		_, err = DecodeRequest(bad)
 		require.ErrorIs(t, err, raft.ErrCorrupt, name)
 	}
-	r.Kind = AdminRequest + 1
+	r.Kind = JoinRequest + 1
 	_, err = DecodeRequest(encoded(t, *r))
 	require.ErrorIs(t, err, ErrUnknownKind)
 

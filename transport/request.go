@@ -57,9 +57,14 @@ const (
 	SnapshotRequest RequestKind = iota
 	// AdminRequest asks the leader to change the membership or to transfer leadership.
 	AdminRequest
+	// JoinRequest is from a machine that looks for its group, see package autopilot. It knows only an
+	// address, so To may be empty: the request is then for whoever is registered for the group.
+	JoinRequest
 )
 
-func (r *Request) receiver() Member { return Member{r.Cluster, r.Group, r.To} }
+func (r *Request) isFor(m Member) bool {
+	return r.Cluster == m.Cluster && (r.To == m.ID || r.To == "" && r.Kind == JoinRequest)
+}
 
 // MaxEncodedRequestBytes is the most that [EncodeRequest] returns.
 const MaxEncodedRequestBytes = minBytes + 4*raft.MaxIDBytes + MaxRequestBytes
@@ -96,7 +101,7 @@ func DecodeRequest(b []byte) (Request, error) {
 		return Request{}, err
 	case kind < kindRequest:
 		return Request{}, corrupt("message of kind %d instead of a request", kind)
-	case kind > kindRequest+byte(AdminRequest):
+	case kind > kindRequest+byte(JoinRequest):
 		return Request{}, fmt.Errorf("%w: request of kind %d", ErrUnknownKind, kind-kindRequest)
 	case m.Term != 0 || len(rest) > 0 || len(body) > MaxRequestBytes:
 		return Request{}, corrupt("request of %d bytes, term %d, %d bytes after it", len(body), m.Term,
@@ -147,7 +152,7 @@ func (r *Registry) receiver(req *Request) (*registration, error) {
 			raft.ErrWrongCluster, req.Cluster, r.cluster)
 	}
 	reg := r.members[req.Group]
-	if reg == nil || reg.member != req.receiver() {
+	if reg == nil || !req.isFor(reg.member) {
 		return nil, fmt.Errorf("transport: group %s, member %s: %w", req.Group, req.To, ErrNoMember)
 	}
 	return reg, nil

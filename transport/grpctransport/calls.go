@@ -115,7 +115,7 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 }
 
 // invoke makes the call. It accepts the reply only from a process of the cluster, whose certificate
-// names the receiving member.
+// names the receiving member, if the request has one.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
 	var header, trailer metadata.MD
@@ -139,7 +139,7 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 	if err != nil {
 		return nil, err
 	}
-	if !identity.allows(r.To) {
+	if anybody := r.Kind == transport.JoinRequest && r.To == ""; !anybody && !identity.allows(r.To) {
 		return nil, fmt.Errorf("%w: it does not name %s", errIdentity, r.To)
 	}
 	if cc.renewAt.Load() == 0 {
