@@ -47,6 +47,12 @@ func (d Dir) files() vfs.FS {
 	return vfs.OS()
 }
 
+// HasLog reports whether a log may have been created in the directory.
+func (d Dir) HasLog() bool {
+	_, err := d.files().List(filepath.Join(d.Path, logDir))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
 // OpenLog opens the log, and creates it if it does not exist. It refuses the log of another group:
 // the member would start with an empty log beside it.
 func (d Dir) OpenLog() (*logmanager.Segments, error) {

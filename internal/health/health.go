@@ -185,7 +185,7 @@ func (j *judge) whyNoCommit() string {
 func (j *judge) spare(voters []raft.Peer) int {
 	healthy, electable := 0, 0
 	for _, p := range voters {
-		if j.impaired(p.ID) || slices.Contains(j.Unconfirmed, p.ID) {
+		if !j.Healthy(p.ID) {
 			continue
 		}
 		healthy++
@@ -196,10 +196,15 @@ func (j *judge) spare(voters []raft.Peer) int {
 	return max(min(healthy-(len(voters)/2+1), electable-1), 0)
 }
 
+// Healthy reports whether a leader has seen a member do its part.
+func (v *Verdict) Healthy(id raft.PeerID) bool {
+	return !v.impaired(id) && !slices.Contains(v.Unconfirmed, id)
+}
+
 // impaired reports whether a problem keeps a member from doing its part now. A certificate or a
 // stranger that does so shows as another problem, too.
-func (j *judge) impaired(id raft.PeerID) bool {
-	return slices.ContainsFunc(j.Problems, func(f Finding) bool {
+func (v *Verdict) impaired(id raft.PeerID) bool {
+	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
 		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched
 	})
 }

@@ -76,7 +76,15 @@ var mayImport = map[string][]string{
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes",
 	},
+	"internal/discovery": {"raft", "internal/address"},
+	"internal/policy":    {"raft", "internal/health"},
+	"autopilot": {
+		"raft", "node", "transport", "internal/discovery", "internal/policy", "internal/health",
+		"internal/address", "internal/datadir", "internal/vfs",
+		"fsm", // only in tests
+	},
 	"internal/sim/mistakes": {
+		"internal/discovery", "internal/policy", "internal/health",
 		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
 	},
 	"internal/sim/storage": {

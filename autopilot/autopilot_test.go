@@ -1,0 +1,258 @@
+package autopilot_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+type stateless struct{}
+
+func (stateless) Apply(raft.Entry) any                           { return nil }
+func (stateless) Snapshot() (fsm.Saver, error)                   { return stateless{}, nil }
+func (stateless) Restore(fsm.SnapshotReader) error               { return nil }
+func (stateless) Save(context.Context, fsm.SnapshotWriter) error { return nil }
+func (stateless) Release()                                       {}
+
+// site is machines in virtual time. Each has a digit as its id and rank, and the address m<id>:1.
+type site struct {
+	*testing.T
+	autopilot.Options
+	template node.Options
+	network  *transport.Network
+	dir      string
+	pilots   [10]*autopilot.Pilot
+	ports    [10]transport.Transport
+}
+
+func inSite(t *testing.T, f func(*site)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{T: t, network: transport.NewNetwork(1), dir: t.TempDir(), Options: autopilot.Options{
+			Seeds: []string{"m0:1", "m1:1", "m2:1"}, Expect: 3, Admit: autopilot.AdmitAll,
+			StableAfter: time.Second, DeadAfter: 5 * time.Second,
+		}}
+		defer s.stop("0123456789")
+		f(s)
+	})
+}
+
+func (s *site) member(id rune) node.Options {
+	o, name := s.template, string(id)
+	if s.ports[id-'0'] == nil {
+		s.ports[id-'0'] = s.network.Transport("m" + name + ":1")
+	}
+	o.ID, o.Dir, o.Transport = raft.PeerID(name), filepath.Join(s.dir, name), s.ports[id-'0']
+	o.StateMachine, o.Labels = stateless{}, map[string]string{autopilot.RankLabel: name}
+	o.HeartbeatInterval, o.Logger = time.Second/3, slog.New(slog.NewTextHandler(s.Output(), nil))
+	return o
+}
+
+// try starts machines at the same time, and gives them 20 seconds.
+func (s *site) try(ids string) error {
+	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Second)
+	defer cancel()
+	var starts sync.WaitGroup
+	errs := make([]error, len(ids))
+	for i, id := range ids {
+		starts.Go(func() { s.pilots[id-'0'], errs[i] = autopilot.Start(ctx, s.member(id), s.Options) })
+	}
+	starts.Wait()
+	return errors.Join(errs...)
+}
+
+func (s *site) start(ids string) {
+	s.Helper()
+	require.NoError(s, s.try(ids))
+}
+
+func (s *site) stop(ids string) {
+	for _, id := range ids {
+		if p := s.pilots[id-'0']; p != nil {
+			require.NoError(s, p.Stop(s.Context()))
+		}
+		if t := s.ports[id-'0']; t != nil {
+			require.NoError(s, t.Close())
+		}
+		s.pilots[id-'0'], s.ports[id-'0'] = nil, nil
+	}
+}
+
+func (s *site) wipe(ids string) {
+	s.stop(ids)
+	for _, id := range ids {
+		require.NoError(s, os.RemoveAll(filepath.Join(s.dir, string(id))))
+	}
+}
+
+func ids(peers []raft.Peer) string {
+	var list []string
+	for _, p := range peers {
+		list = append(list, string(p.ID))
+	}
+	slices.Sort(list)
+	return strings.Join(list, "")
+}
+
+// await waits for a healthy group of these members, and returns its leader.
+func (s *site) await(voters, learners string) (leader *autopilot.Pilot) {
+	s.Helper()
+	require.Eventually(s, func() bool {
+		return slices.ContainsFunc(s.pilots[:], func(p *autopilot.Pilot) bool {
+			if leader = p; p == nil {
+				return false
+			}
+			c, h := p.Node().Status().Configuration, p.Node().Health()
+			return h.Leads && h.OK() && ids(c.Voters) == voters && ids(c.Learners) == learners
+		})
+	}, time.Minute, time.Second)
+	return leader
+}
+
+// TestScaling does what a StatefulSet does, with the settings of examples/kv/kubernetes.yaml.
+func TestScaling(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.Voters = 5
+		s.start("012")
+		require.Contains(s, s.await("012", "").Doing(), "has 3 voters and should have 5")
+		s.template.Bootstrap = node.BootstrapNever
+		s.start("56")
+		s.await("01256", "")
+		s.start("34")
+		s.await("01234", "56")
+		s.stop("3456")
+		s.await("012", "")
+		s.start("34") // with their old volumes
+		s.await("01234", "")
+		s.stop("4")
+		s.await("012", "3")
+	})
+}
+
+func TestAllAddressesOfANameMustAgree(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.Seeds, s.SeedName = nil, "group.test:1"
+		s.LookupHost = func(context.Context, string) ([]string, error) {
+			return nil, errors.New("no such host")
+		}
+		require.ErrorContains(s, s.try("0"), "no such host")
+		s.LookupHost = func(_ context.Context, host string) ([]string, error) {
+			return map[string][]string{"group.test": {"m3", "m0", "m1", "m2", "m0"}}[host], nil
+		}
+		require.ErrorContains(s, s.try("012"), "needs 4 seeds, and has 3")
+		s.start("0123")
+		s.await("012", "3")
+	})
+}
+
+func TestEmptySeedsFoundNothingIfForbidden(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.template.Bootstrap = node.BootstrapNever
+		err := s.try("012")
+		require.ErrorIs(s, err, context.DeadlineExceeded)
+		require.ErrorContains(s, err, "may not found one")
+	})
+}
+
+func TestLeaderFindsItsOnlySeedAgain(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.Seeds, s.Expect = s.Seeds[:1], 1
+		s.start("0123")
+		s.await("012", "3")
+		s.wipe("0")
+		s.await("123", "")
+		s.start("0") // which could found a group alone
+		s.await("012", "3")
+	})
+}
+
+func TestAdmitDecides(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.Admit = func(a autopilot.Applicant) error {
+			if a.ID == "5" {
+				panic("unexpected")
+			}
+			if a.ID == "4" || a.Removed {
+				return errors.New("not wanted")
+			}
+			return nil
+		}
+		s.start("0123")
+		leader := s.await("012", "3").Node()
+		removed, err := leader.ChangePeers(s.Context(), node.Remove("3"))
+		require.NoError(s, err)
+		err = s.try("45")
+		require.ErrorContains(s, err, "does not admit 4: not wanted")
+		require.ErrorContains(s, err, "does not admit 5: Options.Admit panicked")
+		require.Equal(s, removed.Index, leader.Status().Configuration.Index)
+	})
+}
+
+func TestExistingGroupTakesSeeds(t *testing.T) {
+	inSite(t, func(s *site) {
+		seeded := s.Options
+		s.Options, s.template.Peers = autopilot.Options{}, []raft.Peer{{ID: "0", Addr: "m0:1"}}
+		s.start("0")
+		life := s.await("0", "").Node().Status().Configuration.Life
+		s.stop("0")
+		s.Options, s.template.Peers = seeded, nil
+		s.start("0") // waits for nobody
+		s.start("12")
+		require.Equal(s, life, s.await("012", "").Node().Status().Configuration.Life)
+
+		s.stop("2")
+		record := filepath.Join(s.dir, "2", "founding")
+		require.NoError(s, os.Truncate(record, 20))
+		require.ErrorIs(s, s.try("2"), raft.ErrCorrupt)
+		require.NoError(s, os.Remove(record))
+		s.start("2")
+		s.await("012", "")
+	})
+}
+
+func TestAnEmptyLogIsNoGroup(t *testing.T) {
+	inSite(t, func(s *site) {
+		require.NoError(s, os.MkdirAll(filepath.Join(s.dir, "0", "log", "lost+found"), 0o700))
+		n, err := node.Start(s.member('1'))
+		require.NoError(s, err)
+		require.NoError(s, n.Stop(s.Context()))
+		s.start("012")
+		s.await("012", "")
+	})
+}
+
+func TestBadOptions(t *testing.T) {
+	for want, spoil := range map[string]func(*site){
+		"Admit must say":     func(s *site) { s.Admit = nil },
+		"odd number":         func(s *site) { s.Voters = 4 },
+		"Expect is 5":        func(s *site) { s.Expect = 5 },
+		"Expect needs":       func(s *site) { s.Seeds = nil },
+		"not both":           func(s *site) { s.SeedName = "group.test:1" },
+		"Seeds: ":            func(s *site) { s.Seeds = []string{""} },
+		"negative":           func(s *site) { s.DeadAfter = -1 },
+		"Peers and Learners": func(s *site) { s.template.Peers = []raft.Peer{{ID: "0", Addr: "m0:1"}} },
+	} {
+		t.Run(want, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				spoil(s)
+				require.ErrorContains(s, s.try("0"), want)
+			})
+		})
+	}
+}

@@ -1,0 +1,285 @@
+package autopilot
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+const (
+	// callPauses is how long a round waits for its replies. Even with such rounds, a leader must greet
+	// an empty seed before that loses patience.
+	callPauses = 2 * discovery.RoundsPerTimeout
+
+	lookupTime  = 15 * time.Second // enough to fall back to another name server
+	warnPauses  = 15 * discovery.RoundsPerTimeout
+	warnBackoff = 4 // each warning of a machine that is left out waits so many times longer
+)
+
+// joiner runs a [discovery.Agent] on a real transport and disk.
+type joiner struct {
+	o      Options
+	member node.Options
+	log    *slog.Logger
+	pause  time.Duration // between rounds
+	node   atomic.Pointer[node.Node]
+
+	outSince  time.Time     // since when this machine has known no leader
+	warnAfter time.Duration // from outSince
+
+	mu    sync.Mutex
+	agent *discovery.Agent
+}
+
+// start starts the member as soon as it is clear whether that is a founder.
+func (j *joiner) start(ctx context.Context) (*node.Node, error) {
+	m := j.member
+	record, err := loadRecord(m.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if record.Exists || len(record.Chosen) == 0 && hasLog(&m) {
+		return j.resume(ctx, record)
+	}
+	if err := j.listen(record); err != nil {
+		return nil, err
+	}
+	var n *node.Node
+	if m.Peers, err = j.settle(ctx); err == nil {
+		m.Bootstrap = node.BootstrapIfEmpty // without peers, that founds nothing
+		n, err = node.Start(m)
+	}
+	if err != nil {
+		j.unregister()
+	}
+	j.node.Store(n)
+	return n, err
+}
+
+// resume starts a member whose group exists. The member goes first: it checks that the directory is
+// its own.
+func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
+	n, err := node.Start(j.member)
+	if err != nil {
+		return nil, err
+	}
+	j.node.Store(n)
+	if err := j.listen(r); err != nil {
+		return nil, errors.Join(err, n.Stop(ctx))
+	}
+	return n, nil
+}
+
+// listen makes the agent, and has it answer requests.
+func (j *joiner) listen(r discovery.Record) (err error) {
+	m := &j.member
+	j.agent, err = discovery.New(discovery.Options{
+		Self: raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}, Expect: j.o.Expect,
+		Terms:     raft.Checksum(fmt.Appendf(nil, "%s%s", j.o.Seeds, j.o.SeedName)),
+		Unanimous: j.o.SeedName != "", Random: rand.Uint64(),
+		Save: func(r discovery.Record) error { return saveRecord(m.Dir, r) },
+	}, r)
+	if err == nil {
+		_, err = j.observe()
+	}
+	if err == nil {
+		err = m.Transport.Register(transport.Member{Cluster: m.Cluster, Group: j.group(), ID: m.ID}, j)
+	}
+	if err != nil {
+		return fmt.Errorf("autopilot: %w", err)
+	}
+	return nil
+}
+
+// group is the name under which agents register with the transport, beside their members.
+func (j *joiner) group() raft.GroupID {
+	return raft.GroupID(fmt.Sprintf("join-%.8x", sha256.Sum256([]byte(j.member.Group))))
+}
+
+func (j *joiner) unregister() { j.member.Transport.Unregister(j.group()) }
+
+// settle runs rounds until the founding is settled, and returns the member's first peers.
+func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
+	why := errors.New("no seed has answered yet")
+	for {
+		j.mu.Lock()
+		peers, ok := j.agent.Settled()
+		j.mu.Unlock()
+		if ok {
+			j.log.Info("autopilot: the seeds have settled on a group", "founder", len(peers) > 0)
+			return peers, nil
+		}
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("autopilot: no group was found: %w: %v", ctx.Err(), why)
+		}
+		hurry, err := j.round(ctx, false)
+		if hurry || ctx.Err() != nil {
+			continue
+		}
+		j.mu.Lock()
+		why = errors.Join(errors.New(j.agent.Waiting()), err)
+		j.mu.Unlock()
+		j.leftOut(why)
+		select {
+		case <-time.After(j.pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// keepInTouch runs one round for a running member.
+func (j *joiner) keepInTouch(ctx context.Context) {
+	idle, err := j.observe()
+	_, failed := j.round(ctx, idle)
+	if s := j.node.Load().Status(); s.Leader.ID != "" && !s.Removed && err == nil {
+		j.outSince = time.Time{}
+	} else if err = errors.Join(err, failed); err != nil && ctx.Err() == nil {
+		j.leftOut(err)
+	}
+}
+
+// leftOut logs, less and less often, why this machine is not in its group.
+func (j *joiner) leftOut(why error) {
+	if j.outSince.IsZero() {
+		j.outSince, j.warnAfter = time.Now(), warnPauses*j.pause
+	}
+	if d := time.Since(j.outSince); d >= j.warnAfter {
+		j.warnAfter = min(warnBackoff*d, d+time.Hour)
+		j.log.Warn("autopilot: this machine is still looking for its group", "reason", why)
+	}
+}
+
+// observe tells the agent how the member is doing, and reports whether the agent is idle.
+func (j *joiner) observe() (idle bool, err error) {
+	n := j.node.Load()
+	if n == nil {
+		return false, nil
+	}
+	s := n.Status()
+	m := discovery.Member{Configuration: s.Configuration, Commit: s.Commit, Leader: s.Leader}
+	for _, f := range n.Health().Problems {
+		if f.Kind == health.Silent {
+			m.Silent = append(m.Silent, f.Member)
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	err = j.agent.Observe(m)
+	return j.agent.Idle(), err
+}
+
+// round runs one round of the agent. The error lists all that went wrong in it.
+func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
+	var seeds []string
+	if !idle {
+		lookup, cancel := context.WithTimeout(ctx, lookupTime)
+		seeds, err = j.o.seeds(lookup)
+		cancel()
+	}
+	j.mu.Lock()
+	card, to := j.agent.Begin(seeds)
+	j.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
+	defer cancel()
+	cards, errs := make([]discovery.Card, len(to)), make([]error, len(to))
+	var calls sync.WaitGroup
+	for i, addr := range to {
+		calls.Go(func() { cards[i], errs[i] = j.call(ctx, addr, card) })
+	}
+	calls.Wait()
+	replies := map[string]discovery.Card{}
+	for i, addr := range to {
+		if errs[i] == nil {
+			replies[addr] = cards[i]
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	hurry, unsaved := j.agent.End(replies)
+	return hurry && unsaved == nil, errors.Join(append(errs, err, unsaved)...)
+}
+
+func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (discovery.Card, error) {
+	if addr == c.Addr {
+		return j.answer(c)
+	}
+	reply, err := j.member.Transport.Call(ctx, addr, &transport.Request{
+		Cluster: j.member.Cluster, Group: j.group(), From: c.ID, Kind: transport.JoinRequest,
+		Body: discovery.Encode(c),
+	})
+	if err != nil {
+		return discovery.Card{}, err
+	}
+	return discovery.Decode[discovery.Card](reply)
+}
+
+// Receive implements [transport.Handler]. Agents send no messages.
+func (j *joiner) Receive([]raft.Message) {}
+
+// Serve implements [transport.Server].
+func (j *joiner) Serve(_ context.Context, r *transport.Request) ([]byte, func(), error) {
+	c, err := discovery.Decode[discovery.Card](r.Body)
+	if err == nil && c.ID != r.From {
+		err = fmt.Errorf("%w: %s speaks for %s", raft.ErrNotAllowed, r.From, c.ID)
+	}
+	if err == nil {
+		c, err = j.answer(c)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return discovery.Encode(c), nil, nil
+}
+
+// answer passes a card to the agent, if it is from a member or the application admits its sender.
+func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
+	var s node.Status
+	if n := j.node.Load(); n != nil {
+		s = n.Status()
+	}
+	listed, member := s.Configuration.Peer(c.ID)
+	leads, stranger := s.Role == node.Leader, listed.Addr != c.Addr
+	if stranger {
+		if err := j.admit(Applicant{c.ID, c.Addr, leads && c.HasLog && !member}); err != nil {
+			return discovery.Card{}, fmt.Errorf("%s does not admit %s: %w", j.member.ID, c.ID, err)
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.agent.Answer(c, leads && stranger)
+}
+
+// admit calls the application's function. What comes from outside must not end the process.
+func (j *joiner) admit(a Applicant) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("Options.Admit panicked: %v", p)
+		}
+	}()
+	return j.o.Admit(a)
+}
+
+func (j *joiner) applicants() []raft.Peer {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.agent.Applicants()
+}
+
+func (j *joiner) dismiss(peers []raft.Peer) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.agent.Dismiss(peers)
+}

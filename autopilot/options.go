@@ -1,0 +1,156 @@
+package autopilot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Keys of node.Options.Labels that guide the choice of voters.
+const (
+	// ZoneLabel names what fails together. Votes are spread over zones as evenly as possible.
+	ZoneLabel = policy.ZoneLabel
+	// RankLabel is an integer, by default 0. Where zones and priorities leave a choice, the members
+	// with the lowest ranks vote. Give high ranks to the machines that are taken away first.
+	RankLabel = policy.RankLabel
+	// LearnerLabel, with the value "true", keeps a learner from being promoted.
+	LearnerLabel = policy.LearnerLabel
+)
+
+// Options say how members find their group, and what it should look like. Give the same to all.
+// Without Seeds and SeedName, the member starts from node.Options.Peers, and nobody joins by
+// itself.
+type Options struct {
+	// Seeds are the transport addresses of some or all machines, each of one machine. A majority of
+	// them must agree to found the group. To join it later, one is enough.
+	Seeds []string
+	// SeedName, instead of Seeds, is a host:port whose host resolves to the addresses of all machines,
+	// ready or not. All of them must agree to found the group, and they must be at least Expect.
+	SeedName string
+	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// Expect is how many machines found the group as its first voters. With 0, or with
+	// [node.BootstrapNever], this machine only joins. Use either once the group exists: seeds that
+	// have lost their disks, and hear nobody who knows better, found another one.
+	Expect int
+	// Admit decides who may found or join the group, or change its own address; an error refuses. It
+	// is required with seeds. It is called often and concurrently, on any machine, for callers that
+	// the machine does not know as members.
+	Admit func(Applicant) error
+
+	// Voters is how many voters the group should have, an odd number up to 15. The other members are
+	// learners. Default 3.
+	Voters int
+	// StableAfter is how long a learner must have been healthy to be promoted. Default: ten election
+	// timeouts.
+	StableAfter time.Duration
+	// DeadAfter is how long a member must have been silent to be replaced or removed. Allow for a
+	// reboot. Default: nobody is ever removed.
+	DeadAfter time.Duration
+}
+
+// Applicant is a machine that wants to take part, for [Options].Admit to decide on.
+type Applicant struct {
+	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
+	Addr string      // claimed
+	// Removed: it says that it has a log, but it is no member. The autopilot or an operator has
+	// removed it. Only the leader sets this, and it has the last word.
+	Removed bool
+}
+
+// AdmitAll is an [Options].Admit for a transport that only trusted machines can use, through mutual
+// TLS or a firewall. A removed member comes back for as long as it runs.
+func AdmitAll(Applicant) error { return nil }
+
+const (
+	maxVoters = 15
+	maxSeeds  = raft.MaxMembers
+)
+
+func (o *Options) joins() bool { return len(o.Seeds) > 0 || o.SeedName != "" }
+
+func (o Options) withDefaults(member *node.Options) Options {
+	o.Seeds = slices.Compact(slices.Sorted(slices.Values(o.Seeds)))
+	o.Voters = cmp.Or(o.Voters, 3)
+	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
+	if o.LookupHost == nil {
+		o.LookupHost = net.DefaultResolver.LookupHost
+	}
+	if member.Bootstrap == node.BootstrapNever {
+		o.Expect = 0
+	}
+	return o
+}
+
+func electionTimeout(o *node.Options) time.Duration {
+	return cmp.Or(o.ElectionTimeout, time.Second)
+}
+
+func (o *Options) validate(member *node.Options) error {
+	var errs []error
+	refuse := func(wrong bool, format string, args ...any) {
+		if wrong {
+			errs = append(errs, fmt.Errorf("autopilot: "+format, args...))
+		}
+	}
+	refuse(o.Voters%2 != 1 || o.Voters > maxVoters, "Voters is %d; use an odd number from 1 to %d",
+		o.Voters, maxVoters)
+	refuse(o.Expect < 0 || o.Expect > o.Voters, "Expect is %d; use a number from 0 to Voters (%d)",
+		o.Expect, o.Voters)
+	refuse(o.StableAfter < 0 || o.DeadAfter < 0, "StableAfter and DeadAfter must not be negative")
+	_, err := strconv.ParseInt(cmp.Or(member.Labels[RankLabel], "0"), 10, 32)
+	refuse(err != nil, "the label %q must be an integer: %v", RankLabel, err)
+	if !o.joins() {
+		refuse(o.Expect > 0, "Expect needs Seeds or SeedName")
+		return errors.Join(errs...)
+	}
+	refuse(len(o.Seeds) > 0 && o.SeedName != "", "set Seeds or SeedName, not both")
+	refuse(len(o.Seeds) > maxSeeds, "there are %d Seeds, the limit is %d", len(o.Seeds), maxSeeds)
+	refuse(o.Admit == nil, "Admit must say who may join; see AdmitAll")
+	refuse(len(member.Peers)+len(member.Learners) > 0,
+		"the seeds choose the first members: leave node.Options.Peers and Learners empty")
+	refuse(member.Dir == "", "node.Options.Dir is required, to record the founding")
+	check := address.Check
+	if t, ok := member.Transport.(interface{ CheckAddr(string) error }); ok {
+		check = t.CheckAddr
+	}
+	for _, addr := range o.Seeds {
+		err = check(addr)
+		refuse(err != nil, "Seeds: %v", err)
+	}
+	err = check(member.Transport.Addr())
+	refuse(err != nil, "others must be able to dial the transport's address: %v", err)
+	_, _, err = net.SplitHostPort(o.SeedName)
+	refuse(o.SeedName != "" && err != nil, "SeedName: %v", err)
+	return errors.Join(errs...)
+}
+
+// seeds returns the addresses of the seeds now.
+func (o *Options) seeds(ctx context.Context) (list []string, err error) {
+	if o.SeedName == "" {
+		return o.Seeds, nil
+	}
+	name, port, _ := net.SplitHostPort(o.SeedName) // validated
+	hosts, err := o.LookupHost(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(hosts) > maxSeeds {
+		return nil, fmt.Errorf("%s has %d addresses, the limit is %d", name, len(hosts), maxSeeds)
+	}
+	for _, host := range hosts {
+		list = append(list, net.JoinHostPort(host, port))
+	}
+	slices.Sort(list)
+	return slices.Compact(list), nil
+}

@@ -1,0 +1,76 @@
+package autopilot
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// recordFile is the file in a member's directory with what it knows of the founding.
+const recordFile = "founding"
+
+func loadRecord(dir string) (r discovery.Record, err error) {
+	name := filepath.Join(dir, recordFile)
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	if err == nil {
+		r, err = discovery.Decode[discovery.Record](b)
+	}
+	if err != nil {
+		return r, fmt.Errorf("autopilot: read %s: %w; if the group exists, the file may be deleted",
+			name, err)
+	}
+	return r, nil
+}
+
+// saveRecord replaces the record. After a crash there is the old one or the new one.
+func saveRecord(dir string, r discovery.Record) error {
+	files, name := vfs.OS(), filepath.Join(dir, recordFile)
+	if err := files.MkdirAll(dir); err != nil {
+		return err
+	}
+	_ = files.Remove(name + ".tmp") // left by a crash; if it stays, Create fails
+	f, err := files.Create(name + ".tmp")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(discovery.Encode(r), 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := files.Rename(name+".tmp", name); err != nil {
+		return err
+	}
+	return files.SyncDir(dir)
+}
+
+// hasLog reports whether the member has entries, from before it had an autopilot or from an import.
+// A log that can't be read counts: node.Start repairs it, or says what is wrong.
+func hasLog(o *node.Options) bool {
+	store := o.Store
+	if store == nil {
+		member := transport.Member{Cluster: o.Cluster, Group: o.Group, ID: o.ID}
+		dir := datadir.Dir{Path: o.Dir, Member: member, Logger: o.Logger, ReadOnly: true}
+		if !dir.HasLog() {
+			return false
+		}
+		segments, err := dir.OpenLog()
+		if err != nil {
+			return true
+		}
+		defer segments.Close()
+		store = segments
+	}
+	stored, err := store.Load(o.Group)
+	return err != nil || !stored.Empty()
+}

@@ -1,0 +1,125 @@
+package discovery
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Founder is one of the first voters, with the directory that it had when it was proposed.
+type Founder struct {
+	ID   raft.PeerID `json:"id"`
+	Addr string      `json:"addr"`
+	Dir  uint64      `json:"dir"`
+}
+
+// Ballot numbers an attempt to choose the founders. The proposer's directory makes it unique.
+type Ballot struct {
+	N   uint64 `json:"n"`
+	Dir uint64 `json:"dir"`
+}
+
+func (b Ballot) compare(c Ballot) int {
+	return cmp.Or(cmp.Compare(b.N, c.N), cmp.Compare(b.Dir, c.Dir))
+}
+
+// Record is what a machine keeps on disk.
+type Record struct {
+	ID  raft.PeerID `json:"id"`
+	Dir uint64      `json:"dir"` // drawn with the first record
+
+	Promised Ballot    `json:"promised,omitzero"`
+	Accepted Ballot    `json:"accepted,omitzero"`
+	Value    []Founder `json:"value,omitempty"` // of Accepted
+
+	Chosen []Founder `json:"chosen,omitempty"` // until the group exists
+	Exists bool      `json:"exists,omitempty"` // the group has committed an entry
+}
+
+func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
+
+// Card is what a machine says about itself, in a request or a reply.
+type Card struct {
+	Record
+	Addr   string `json:"addr"`
+	Expect int    `json:"expect,omitempty"`
+	Terms  uint32 `json:"terms,omitempty"`
+
+	Running bool   `json:"running,omitempty"` // its member has started
+	HasLog  bool   `json:"has_log,omitempty"`
+	Life    uint64 `json:"life,omitempty"`
+	Leader  string `json:"leader,omitempty"` // an address
+
+	Ballot   Ballot    `json:"ballot,omitzero"`    // asks for a promise
+	Proposal []Founder `json:"proposal,omitempty"` // asks to accept this under Ballot
+}
+
+// Peer returns the sender.
+func (c *Card) Peer() raft.Peer { return raft.Peer{ID: c.ID, Addr: c.Addr} }
+
+const headBytes = 14
+
+func head(body []byte) []byte { return fmt.Appendf(nil, "JRJ1 %08x ", raft.Checksum(body)) }
+
+// Encode returns the encoding of a card or a record: a magic, a checksum, and JSON.
+func Encode[T Card | Record](v T) []byte {
+	body, _ := json.Marshal(v) // never fails
+	return append(head(body), body...)
+}
+
+// Decode reads what [Encode] returned. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
+func Decode[T interface {
+	Card | Record
+	check() error
+}](b []byte) (v T, err error) {
+	if len(b) > 3 && string(b[:3]) == "JRJ" && b[3] > '1' && b[3] <= '9' {
+		return v, fmt.Errorf("%w: version %c, and this release reads 1", raft.ErrFormat, b[3])
+	}
+	body := b[min(headBytes, len(b)):]
+	if !bytes.HasPrefix(b, head(body)) {
+		err = errors.New("wrong magic or checksum")
+	} else if err = json.Unmarshal(body, &v); err == nil {
+		err = v.check()
+	}
+	if err != nil {
+		return *new(T), fmt.Errorf("%w: %w", raft.ErrCorrupt, err)
+	}
+	return v, nil
+}
+
+func (r Record) check() error {
+	return errors.Join(r.ID.Validate(), r.Promised.check(), checkFounders(r.Value),
+		checkFounders(r.Chosen))
+}
+
+func (c Card) check() error {
+	return errors.Join(c.Record.check(), c.Ballot.check(), checkFounders(c.Proposal),
+		checkFounders([]Founder{{ID: c.ID, Addr: c.Addr}}))
+}
+
+func (b Ballot) check() error {
+	if b.N > math.MaxInt64 {
+		return fmt.Errorf("ballot %d is too high", b.N)
+	}
+	return nil
+}
+
+func checkFounders(list []Founder) error {
+	if len(list) == 0 {
+		return nil
+	}
+	var conf raft.Configuration
+	for _, f := range list {
+		if err := address.Check(f.Addr); err != nil {
+			return err
+		}
+		conf.Voters = append(conf.Voters, raft.Peer{ID: f.ID, Addr: f.Addr})
+	}
+	return conf.Validate()
+}

@@ -1,0 +1,285 @@
+// Package policy is the autopilot's judgment: [Policy.Plan] is a pure function from the leader's
+// view of its group to the next membership change. Package autopilot and the simulator carry it
+// out.
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Policy is documented at autopilot.Options.
+type Policy struct {
+	Voters      int
+	StableAfter time.Duration
+	DeadAfter   time.Duration // 0: nobody is taken for dead
+}
+
+// Group is what a leader knows while it can commit, and no change is in progress.
+type Group struct {
+	Leader     raft.PeerID
+	Members    []Member
+	Applicants []raft.Peer // admitted, and not in the group at that address; the oldest first
+}
+
+// Member is one member of a [Group].
+type Member struct {
+	raft.Peer
+	Voter      bool
+	Zone       string
+	Rank       int
+	Ineligible bool          // it must not be promoted
+	HealthyFor time.Duration // 0: it is not healthy
+	SilentFor  time.Duration // 0: it is heard
+}
+
+// Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
+type Step struct {
+	Add, Move, Promote, Demote, Remove []raft.Peer
+	Why                                string
+}
+
+// Peers returns those that the step affects.
+func (s *Step) Peers() []raft.Peer {
+	return slices.Concat(s.Add, s.Move, s.Promote, s.Demote, s.Remove)
+}
+
+// String says what is done, and why.
+func (s Step) String() string {
+	verbs, text := [...]string{"add learner", "move", "promote", "demote", "remove"}, ""
+	for i, list := range [...][]raft.Peer{s.Add, s.Move, s.Promote, s.Demote, s.Remove} {
+		for _, p := range list {
+			text += fmt.Sprintf(", %s %s", verbs[i], p.ID)
+		}
+	}
+	if text == "" {
+		return s.Why
+	}
+	return text[2:] + ": " + s.Why
+}
+
+// fewestVoters is where the removal of dead voters stops. Two voters tolerate no more failures than
+// three with a dead one, and that one may yet come back.
+const fewestVoters = 3
+
+type planner struct {
+	Policy
+	*Group
+	voters     []Member
+	candidates []Member // learners that may be promoted now
+}
+
+// Plan returns the most urgent step that does not lower the number of failures that the group
+// tolerates. The rules only suggest steps, so that this is checked in one place.
+func (p Policy) Plan(g *Group) Step {
+	pl := planner{Policy: p, Group: g}
+	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
+	pl.candidates = filter(g.Members, func(m Member) bool {
+		return !m.Voter && !m.Ineligible && pl.stable(m)
+	})
+	for _, rule := range []func() []Step{pl.replace, pl.grow, pl.prune, pl.admit, pl.shrink, pl.swap} {
+		safe := filter(rule(), func(s Step) bool { return spare(pl.after(s)) >= spare(pl.voters) })
+		if len(safe) > 0 {
+			return slices.MinFunc(safe, pl.compare)
+		}
+	}
+	return Step{Why: pl.waiting()}
+}
+
+func (p *planner) stable(m Member) bool { return m.HealthyFor > 0 && m.HealthyFor >= p.StableAfter }
+func (p *planner) dead(m Member) bool   { return p.DeadAfter > 0 && m.SilentFor >= p.DeadAfter }
+
+// calm reports whether changes that can wait may be made.
+func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
+
+// replace gives the vote of a dead member to a learner, in one change.
+func (p *planner) replace() (steps []Step) {
+	for _, out := range filter(p.voters, p.dead) {
+		for _, in := range p.candidates {
+			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: silence(out)})
+		}
+	}
+	return steps
+}
+
+// grow goes to the next odd number of voters. An even one needs a larger quorum and gains nothing.
+func (p *planner) grow() []Step {
+	need := 1 + len(p.voters)%2
+	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
+		return nil
+	}
+	best := Step{Why: p.census()}
+	for range need {
+		var steps []Step
+		for _, in := range p.candidates {
+			if !slices.Contains(best.Promote, in.Peer) {
+				steps = append(steps, Step{Promote: slices.Concat(best.Promote, peers(in)), Why: best.Why})
+			}
+		}
+		best = slices.MinFunc(steps, p.compare)
+	}
+	return []Step{best}
+}
+
+// admit adds applicants. None takes the id or the address of a member that answers.
+func (p *planner) admit() (steps []Step) {
+	for _, a := range p.Applicants {
+		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
+		tenant := filter(p.Members, func(m Member) bool { return m.Addr == a.Addr })
+		switch {
+		case len(tenant) > 0:
+			if t := tenant[0]; t.ID != a.ID && p.dead(t) {
+				why := fmt.Sprintf("%s, and %s runs at its address", silence(t), a.ID)
+				steps = append(steps, Step{Remove: peers(t), Why: why})
+			}
+		case len(namesake) == 0:
+			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
+		case namesake[0].SilentFor > 0:
+			why := fmt.Sprintf("it is silent at %s, and calls from %s", namesake[0].Addr, a.Addr)
+			steps = append(steps, Step{Move: []raft.Peer{a}, Why: why})
+		}
+	}
+	return steps
+}
+
+// prune removes dead members that nobody replaces.
+func (p *planner) prune() (steps []Step) {
+	for _, m := range filter(p.Members, p.dead) {
+		if !m.Voter || len(p.voters) > fewestVoters {
+			steps = append(steps, Step{Remove: peers(m), Why: silence(m)})
+		}
+	}
+	return steps
+}
+
+// shrink demotes a voter if there are too many, or an even number.
+func (p *planner) shrink() (steps []Step) {
+	n, why := len(p.voters), p.census()
+	if n%2 == 0 && n > fewestVoters {
+		why = fmt.Sprintf("%d voters tolerate as many failures as %d", n-1, n)
+	} else if n <= p.Voters {
+		return nil
+	}
+	if !p.calm() {
+		return nil
+	}
+	for _, out := range p.voters {
+		steps = append(steps, Step{Demote: peers(out), Why: why})
+	}
+	return steps
+}
+
+// swap moves a vote to a better place. Each swap lowers the cost, so they come to an end.
+func (p *planner) swap() (steps []Step) {
+	if !p.calm() {
+		return nil
+	}
+	now := costOf(p.voters)
+	for _, out := range p.voters {
+		for _, in := range p.candidates {
+			s := Step{Promote: peers(in), Demote: peers(out)}
+			switch next := costOf(p.after(s)); {
+			case next.compare(now) >= 0:
+				continue
+			case next.crowding < now.crowding:
+				s.Why = fmt.Sprintf("zone %q has fewer votes than zone %q", in.Zone, out.Zone)
+			default:
+				s.Why = fmt.Sprintf("%s comes before %s by priority or rank", in.ID, out.ID)
+			}
+			steps = append(steps, s)
+		}
+	}
+	return steps
+}
+
+// waiting says why the group is not as it should be; empty: it is. It names no elapsed time, so the
+// text changes only when the reason does.
+func (p *planner) waiting() string {
+	for _, m := range p.voters {
+		switch {
+		case p.dead(m):
+			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
+		case m.SilentFor > 0 && p.DeadAfter > 0:
+			return fmt.Sprintf("voter %s is silent, and counts as dead after %v", m.ID, p.DeadAfter)
+		}
+	}
+	for _, a := range p.Applicants {
+		for _, m := range p.Members {
+			if (m.ID == a.ID) != (m.Addr == a.Addr) {
+				return fmt.Sprintf("%s at %s can't join while %s at %s is a member", a.ID, a.Addr, m.ID,
+					m.Addr)
+			}
+		}
+	}
+	switch n := len(p.voters); {
+	case n < p.Voters:
+		return fmt.Sprintf("%s; the next promotion needs %d stable learners", p.census(), 1+n%2)
+	case n > p.Voters && p.calm():
+		return p.census() + ", but fewer would tolerate fewer failures: demote them yourself"
+	}
+	return ""
+}
+
+func (p *planner) census() string {
+	return fmt.Sprintf("the group has %d voters and should have %d", len(p.voters), p.Voters)
+}
+
+func silence(m Member) string { return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor) }
+
+// after returns the voters after a step.
+func (p *planner) after(s Step) []Member {
+	next := filter(p.voters, func(m Member) bool {
+		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
+	})
+	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }
+	return append(next, filter(p.candidates, promoted)...)
+}
+
+// compare puts the step with the better voters first, and then one that keeps the leader.
+func (p *planner) compare(a, b Step) int {
+	leads := func(m raft.Peer) bool { return m.ID == p.Leader }
+	return cmp.Or(costOf(p.after(a)).compare(costOf(p.after(b))),
+		len(filter(a.Demote, leads))-len(filter(b.Demote, leads)))
+}
+
+// spare is node.Health.Spare for these voters, but negative if too few are healthy.
+func spare(voters []Member) int {
+	healthy := filter(voters, func(m Member) bool { return m.HealthyFor > 0 })
+	electable := filter(healthy, func(m Member) bool { return m.Priority != raft.NeverLeader })
+	return min(len(healthy)-(len(voters)/2+1), len(electable)-1)
+}
+
+// cost rates a set of voters.
+type cost struct {
+	crowding       int   // pairs of voters that share a zone
+	priority, rank int64 // sums
+}
+
+func costOf(voters []Member) (c cost) {
+	for i, m := range voters {
+		c.crowding += len(filter(voters[:i], func(other Member) bool { return other.Zone == m.Zone }))
+		c.priority += int64(m.Priority)
+		c.rank += int64(m.Rank)
+	}
+	return c
+}
+
+func (c cost) compare(d cost) int {
+	return cmp.Or(c.crowding-d.crowding, cmp.Compare(d.priority, c.priority),
+		cmp.Compare(c.rank, d.rank))
+}
+
+func peers(m Member) []raft.Peer { return []raft.Peer{m.Peer} }
+
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
+	for _, x := range all {
+		if keep(x) {
+			kept = append(kept, x)
+		}
+	}
+	return kept
+}
