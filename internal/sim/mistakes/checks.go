@@ -48,6 +48,9 @@ func (w *world) checkApplied(m *machine, command uint64) {
 	if n := len(m.state.commands); n > 0 {
 		last = m.state.commands[n-1]
 	}
+	if w.fleet != nil {
+		w.fleet.checkLife(m, at.life)
+	}
 	before, seen := w.previous[command]
 	w.check(!seen || before == last, neverMix, "m%d applies %d after %d, another member after %d",
 		m.index, command, last, before)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/discovery"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,6 +21,7 @@ type disk struct {
 	base     raft.LogID
 	entries  []raft.Entry // after base
 	snapshot snapshot
+	record   discovery.Record
 }
 
 func commandOf(e *raft.Entry) uint64 { return binary.BigEndian.Uint64(e.Data) }

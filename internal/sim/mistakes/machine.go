@@ -25,6 +25,10 @@ type machine struct {
 	fragile  bool // it is cut off at the moment when it first leads
 	gone     bool
 	cutUntil time.Duration
+	side     int // of a partition
+
+	pilot    *pilot                        // nil while it is down, or if there is an operator
+	answered map[raft.PeerID]time.Duration // when each peer last answered its heartbeat
 
 	core      *core.Core // nil while it is down
 	out       core.Output
@@ -39,12 +43,21 @@ func (m *machine) life() uint64 { return m.core.Status().Configuration.Life }
 
 // start starts the member, unless it runs or is gone.
 func (m *machine) start() {
-	if m.core != nil || m.gone {
-		return
+	switch {
+	case m.core != nil || m.pilot != nil || m.gone:
+	case m.w.fleet != nil:
+		m.w.fleet.boot(m)
+	default:
+		m.startCore(m.w.peers)
 	}
+}
+
+func (m *machine) startCore(peers []raft.Peer) {
 	w, stored := m.w, m.disk.stored()
-	given := message.WithOrigin(raft.Configuration{Voters: slices.Clone(w.peers)})
-	var first raft.Configuration
+	var given, first raft.Configuration
+	if len(peers) > 0 {
+		given = message.WithOrigin(raft.Configuration{Voters: slices.Clone(peers)})
+	}
 	if given.IsVoter(m.ID) && !m.never {
 		first = given
 	}
@@ -69,7 +82,7 @@ func (m *machine) start() {
 }
 
 // stop cuts the power: writes in flight are lost.
-func (m *machine) stop() { m.core, m.situation = nil, core.Situation{} }
+func (m *machine) stop() { m.core, m.pilot, m.situation = nil, nil, core.Situation{} }
 
 func (m *machine) restart() {
 	m.stop()

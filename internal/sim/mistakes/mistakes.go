@@ -39,7 +39,8 @@ func (w *world) importSome(conf *raft.Configuration) {
 	for i, m := range all {
 		if m.stop(); i < imported {
 			m.wipe(false)
-			m.disk = disk{raft.HardState{Term: first.Term, Vote: m.ID}, b.Last, []raft.Entry{first}, b}
+			m.disk = disk{base: b.Last, entries: []raft.Entry{first}, snapshot: b}
+			m.disk.hard = raft.HardState{Term: first.Term, Vote: m.ID}
 		}
 	}
 	for _, m := range w.shuffled(conf.Voters) {

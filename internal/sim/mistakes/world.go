@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -36,6 +37,7 @@ type world struct {
 	snapshots bool        // whether machines take any
 	stormy    bool        // messages are lost and late, machines crash and are cut off
 	backup    snapshot
+	fleet     *fleet // nil if there is an operator
 
 	serial   uint64
 	acked    map[uint64]uint64   // the life in which each command was acknowledged
@@ -106,7 +108,7 @@ func (w *world) found() {
 }
 
 func (w *world) newMachine() *machine {
-	m := &machine{w: w, index: len(w.machines)}
+	m := &machine{w: w, index: len(w.machines), answered: map[raft.PeerID]time.Duration{}}
 	m.ID, m.Addr = raft.PeerID(fmt.Sprint("m", m.index)), w.newAddr()
 	w.machines = append(w.machines, m)
 	return m
@@ -148,26 +150,39 @@ func (w *world) leader(life uint64) (best *machine) {
 // reach returns the running machine at an address, if another one can reach it.
 func (w *world) reach(from *machine, addr string) *machine {
 	for _, to := range w.machines {
-		if to.Addr == addr && to.core != nil && max(from.cutUntil, to.cutUntil) <= w.Now() {
+		if to.Addr == addr && to.core != nil && w.connected(from, to) {
 			return to
 		}
 	}
 	return nil
 }
 
-func (w *world) send(from *machine, msg *raft.Message) {
-	addr, _ := from.core.Destination(msg)
-	data, delay := transport.Encode(nil, msg), 5*time.Millisecond
+func (w *world) connected(a, b *machine) bool {
+	return a.side == b.side && max(a.cutUntil, b.cutUntil) <= w.Now()
+}
+
+// travel calls arrive after the delay of the network, unless the message is lost.
+func (w *world) travel(arrive func()) {
+	delay := 5 * time.Millisecond
 	if w.stormy && w.draw.Chance(0.05) {
 		return
 	}
 	if w.stormy && w.draw.Chance(0.05) {
 		delay = w.draw.Between(delay, election)
 	}
-	w.After(delay, func() {
+	w.After(delay, arrive)
+}
+
+func (w *world) send(from *machine, msg *raft.Message) {
+	addr, _ := from.core.Destination(msg)
+	data := transport.Encode(nil, msg)
+	w.travel(func() {
 		if to := w.reach(from, addr); to != nil {
 			decoded, err := transport.Decode(data)
 			w.check(err == nil, "codec", "decode: %v", err)
+			if _, ok := decoded.Body.(*message.HeartbeatReply); ok {
+				to.answered[from.ID] = w.Now()
+			}
 			to.input(func(now time.Duration) { to.core.Receive(now, decoded) })
 		}
 	})
@@ -201,7 +216,7 @@ func (w *world) storm(timeouts time.Duration) {
 func (w *world) calm() {
 	w.stormy = false
 	for _, m := range w.machines {
-		m.cutUntil, m.fragile = 0, false
+		m.cutUntil, m.side, m.fragile = 0, 0, false
 		m.start()
 	}
 }

@@ -1,0 +1,176 @@
+package mistakes
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// fleet is a world without an operator: every machine has the same settings, and an autopilot.
+type fleet struct {
+	*world
+	seeds  []string // nil: they come from a name
+	expect int
+	policy policy.Policy
+	zones  int
+
+	chosen  []discovery.Founder
+	life    uint64
+	quietAt time.Duration // from when on verdicts know of all faults, unless it is stormy
+}
+
+// RunUnattended plays a group that founds and repairs itself, and returns how often each fault and
+// each kind of step occurred. With foundingOnly it ends when the founders are chosen, which is
+// cheap enough to try many races.
+func RunUnattended(env Env, foundingOnly bool) map[string]int {
+	w := newWorld(env)
+	f := &fleet{world: w, expect: 3, zones: 1 + w.draw.Pick(3)}
+	f.policy = policy.Policy{
+		Voters: 3 + 2*w.draw.Pick(2), StableAfter: 2 * election, DeadAfter: 12 * election,
+	}
+	w.fleet = f
+	if f.found(); foundingOnly {
+		return w.counts
+	}
+	for range episodes {
+		conf := f.awaitShape()
+		fault := fleetFaults[w.draw.Pick(len(fleetFaults))]
+		w.count(fault.name)
+		f.quietAt = w.Now() + verdictDelay
+		fault.strike(f, &conf)
+	}
+	f.awaitShape()
+	return w.counts
+}
+
+func (f *fleet) provision() *machine {
+	m := f.newMachine()
+	m.labels = map[string]string{policy.ZoneLabel: fmt.Sprint(f.draw.Pick(f.zones))}
+	return m
+}
+
+// found starts five or seven machines at any time, amid partitions and restarts.
+func (f *fleet) found() {
+	all := [...]int{5, 7, 7}[f.draw.Pick(3)]
+	for range all {
+		m := f.provision()
+		f.seeds = append(f.seeds, m.Addr)
+		f.After(f.draw.Between(time.Millisecond, 3*election), m.start)
+	}
+	if f.seeds = f.seeds[:[...]int{0, 0, 2, 3, 5, all, all}[f.draw.Pick(7)]]; len(f.seeds) == 0 {
+		f.count("uses a name")
+		f.seeds = nil
+	}
+	f.stormy = true
+	unsettled := func(m *machine) bool { return m.core == nil }
+	split := f.draw.Chance(0.6)
+	for i := 0; i < 3 && slices.ContainsFunc(f.machines, unsettled); i++ {
+		if split {
+			f.partition()
+		}
+		f.pass(f.draw.Between(6*election, 24*election))
+	}
+	f.calm()
+	f.await(takesShape, "every member starts", func() bool {
+		return !slices.ContainsFunc(f.machines, unsettled)
+	})
+}
+
+// resolve returns the seeds as a machine sees them. Answers for a name overlap, and no more than
+// that: they have the oldest machine, and those on the same side of a partition.
+func (f *fleet) resolve(asker *machine) (list []string) {
+	if f.seeds != nil {
+		return f.seeds
+	}
+	for i, m := range f.present() {
+		if i == 0 || m.side == asker.side {
+			list = append(list, m.Addr)
+		}
+	}
+	return list
+}
+
+func (f *fleet) present() []*machine {
+	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return m.gone })
+}
+
+// disturb strikes between the phases of a founding, above all when only the proposer knows the
+// outcome.
+func (f *fleet) disturb(proposer *machine) {
+	_, chosen := proposer.pilot.agent.Settled()
+	if !f.stormy || !chosen && f.draw.Chance(0.9) {
+		return
+	}
+	proposer.cutOff(20 * election)
+	if f.draw.Chance(0.5) {
+		for _, m := range f.machines {
+			m.restart()
+		}
+	}
+}
+
+func (f *fleet) partition() {
+	for _, m := range f.machines {
+		m.side = f.draw.Pick(2)
+		f.Note(m.index, "is on side", uint64(m.side))
+	}
+}
+
+// fleetFaults befall a group that is in shape. None destroys a majority.
+var fleetFaults = []struct {
+	name   string
+	strike func(*fleet, *raft.Configuration)
+}{
+	{"partitions", func(f *fleet, _ *raft.Configuration) {
+		for range 3 {
+			f.partition()
+			f.storm(25)
+		}
+	}},
+	{"one long partition", func(f *fleet, _ *raft.Configuration) {
+		f.partition()
+		f.pass(20 * election)
+	}},
+	{"a voter dies, and then learners fail", func(f *fleet, conf *raft.Configuration) {
+		dead := f.shuffled(conf.Voters)[0]
+		dead.gone = true
+		dead.stop()
+		f.pass(4 * election)
+		f.quietAt = f.Now() + verdictDelay
+		for _, m := range f.shuffled(conf.Learners)[:f.draw.Pick(len(conf.Learners)+1)] {
+			m.stop()
+		}
+		f.pass(14 * election)
+		if m := f.provision(); slices.Contains(f.seeds, dead.Addr) {
+			m.Addr = dead.Addr
+		}
+	}},
+	{"a member moves", func(f *fleet, conf *raft.Configuration) {
+		if m := f.shuffled(conf.Members())[0]; !slices.Contains(f.seeds, m.Addr) {
+			m.stop()
+			m.Addr = f.newAddr()
+		}
+	}},
+	{"a voter and all learners lose their disks", func(f *fleet, conf *raft.Configuration) {
+		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
+		apart := f.draw.Chance(0.5)
+		for _, m := range wiped {
+			if m.wipe(false); apart { // then only BootstrapNever helps
+				m.side, f.expect = 1, 0
+			}
+			m.start()
+		}
+		f.pass(10 * election)
+	}},
+	{"fewer voters are wanted", func(f *fleet, _ *raft.Configuration) {
+		wanted := f.policy.Voters
+		f.pass(verdictDelay)
+		f.policy.Voters -= 2
+		f.pass(2 * election)
+		f.policy.Voters = wanted
+	}},
+}

@@ -1,0 +1,99 @@
+package mistakes
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The invariants, as docs/INVARIANTS.md has them.
+const (
+	oneGroup   = "I80 the seeds found one group"
+	doesNoHarm = "I81 the autopilot does no harm"
+	takesShape = "I82 an unattended group takes shape"
+)
+
+// verdictDelay is how long a leader may be wrong about a member that has gone, or has come back.
+const verdictDelay = 4 * election
+
+// checkChosen is I80, before there is a group.
+func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
+	if len(chosen) > 0 {
+		f.Note(m.index, "knows the founders")
+		f.check(f.chosen == nil || slices.Equal(chosen, f.chosen), oneGroup,
+			"m%d takes %v for the founders, another machine %v", m.index, chosen, f.chosen)
+		f.chosen = chosen
+	}
+}
+
+// checkLife is I80, for each command that is applied.
+func (f *fleet) checkLife(m *machine, life uint64) {
+	f.check(f.life == 0 || life == f.life, oneGroup, "m%d applies a command of life %x, another of %x",
+		m.index, life, f.life)
+	f.life = life
+}
+
+// checkStep is I81. It goes by which machines really run and reach the leader, not by the verdict.
+func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e []message.Edit) {
+	next, err := message.ApplyEdits(conf, e)
+	f.check(err == nil, doesNoHarm, "%v: %v", s, err)
+	f.counts["adds"] += len(s.Add)
+	f.counts["moves"] += len(s.Move)
+	f.counts["promotes"] += len(s.Promote)
+	f.counts["demotes"] += len(s.Demote)
+	f.counts["removes"] += len(s.Remove)
+	for _, p := range s.Remove {
+		silent := f.Now() - l.answered[p.ID]
+		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
+	}
+	if f.stormy || f.Now() < f.quietAt {
+		return
+	}
+	works := func(p raft.Peer) bool { return f.reach(l, p.Addr) == f.machine(p.ID) }
+	spare := func(voters []raft.Peer) int {
+		return (len(voters)-1)/2 - len(slices.DeleteFunc(slices.Clone(voters), works))
+	}
+	f.counts["steps held against the truth"]++
+	f.check(spare(next.Voters) >= spare(conf.Voters), doesNoHarm, "%v: %d voters to spare become %d",
+		s, spare(conf.Voters), spare(next.Voters))
+	for _, p := range s.Promote {
+		f.check(works(p), doesNoHarm, "%v, but %s is down or cut off", s, p.ID)
+	}
+}
+
+// awaitShape ends the faults, and is I82. So it also shows that no step in a storm has cost the
+// quorum, or an acknowledged command.
+func (f *fleet) awaitShape() raft.Configuration {
+	f.calm()
+	f.quietAt = f.Now() + verdictDelay
+	f.await(takesShape, "all machines are healthy members, and the votes are spread", f.inShape)
+	conf := f.awaitWhole(0)
+	kept := f.awaitLeader(0).state.commands
+	f.check(len(kept) == len(f.acked), doesNoHarm, "the leader has %d of %d acknowledged commands",
+		len(kept), len(f.acked))
+	return conf
+}
+
+func (f *fleet) inShape() bool {
+	l := f.leader(0)
+	if l == nil {
+		return false
+	}
+	look := l.look()
+	conf, votes := &look.Configuration, map[string]int{}
+	zone := func(p raft.Peer) string { return f.machine(p.ID).labels[policy.ZoneLabel] }
+	most := 0
+	for _, p := range conf.Voters {
+		votes[zone(p)]++
+		most = max(most, votes[zone(p)])
+	}
+	missing := func(m *machine) bool {
+		return !slices.Contains(conf.Members(), m.Peer) || !look.Verdict.Healthy(m.ID)
+	}
+	return len(look.Verdict.Problems) == 0 && len(conf.Voters) == f.policy.Voters && !conf.Joint() &&
+		len(conf.Members()) == len(f.present()) && !slices.ContainsFunc(f.present(), missing) &&
+		!slices.ContainsFunc(conf.Learners, func(p raft.Peer) bool { return votes[zone(p)]+1 < most })
+}

@@ -1,0 +1,131 @@
+package mistakes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const pause = election / discovery.RoundsPerTimeout
+
+// pilot is the host of a machine's agent and policy, as package autopilot is. It lasts until the
+// machine stops.
+type pilot struct {
+	*machine
+	fleet *fleet
+	agent *discovery.Agent
+	watch policy.Watch
+}
+
+func (f *fleet) boot(m *machine) {
+	p := &pilot{machine: m, fleet: f, watch: policy.Watch{Interval: pause}}
+	o := discovery.Options{
+		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Random: f.draw.Pcg.Uint64(),
+		Save: func(r discovery.Record) error {
+			m.disk.record = r
+			f.checkChosen(m, r.Chosen)
+			return nil
+		},
+	}
+	p.agent, _ = discovery.New(o, m.disk.record) // Save never fails, here and below
+	m.pilot = p
+	p.round()
+	p.steer()
+}
+
+func (p *pilot) after(d time.Duration, f func()) {
+	p.w.After(d, func() {
+		if p.machine.pilot == p {
+			f()
+		}
+	})
+}
+
+func (m *machine) look() policy.Look {
+	s, seen := m.core.Status(), m.core.Observations()
+	v := health.Judge(&health.Facts{ID: m.ID, ElectionTimeout: election, Status: &s, Seen: &seen})
+	return policy.Look{ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v}
+}
+
+func (p *pilot) round() {
+	if peers, ok := p.agent.Settled(); ok && p.core == nil {
+		p.startCore(peers)
+	}
+	if p.core != nil {
+		s := p.core.Status()
+		m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed}
+		m.Leader, _ = s.Configuration.Peer(s.Leader)
+		for _, f := range p.look().Verdict.Problems {
+			if f.Kind == health.Silent {
+				m.Silent = append(m.Silent, f.Member)
+			}
+		}
+		_ = p.agent.Observe(m)
+	}
+	card, to := p.agent.Begin(p.fleet.resolve(p.machine))
+	replies := map[string]discovery.Card{}
+	for _, addr := range to {
+		p.carry(addr, card, func(other *pilot, c discovery.Card) {
+			if reply, err := other.agent.Answer(c, other.situation.Role == core.Leader); err == nil {
+				other.carry(p.Addr, reply, func(_ *pilot, c discovery.Card) { replies[addr] = c })
+			}
+		})
+	}
+	p.after(p.w.draw.Between(pause/8, pause/2), func() {
+		if hurry, _ := p.agent.End(replies); hurry {
+			p.after(0, p.round)
+			p.fleet.disturb(p.machine)
+		} else {
+			p.after(pause, p.round)
+		}
+	})
+}
+
+// carry takes a card over the network.
+func (p *pilot) carry(addr string, c discovery.Card, arrive func(*pilot, discovery.Card)) {
+	p.w.travel(func() {
+		for _, to := range p.w.machines {
+			if to.Addr == addr && to.pilot != nil && p.w.connected(p.machine, to) {
+				arrive(to.pilot, c)
+			}
+		}
+	})
+}
+
+func (p *pilot) steer() {
+	p.after(pause, p.steer)
+	if p.core == nil {
+		return
+	}
+	look := p.look()
+	g, ok := p.watch.See(&look)
+	if !ok {
+		return
+	}
+	g.Applicants = p.agent.Applicants()
+	s := p.fleet.policy.Plan(&g)
+	if len(s.Peers()) == 0 {
+		return
+	}
+	p.w.Note(p.index, "AUTOPILOT: "+s.String())
+	p.w.serial++
+	change := core.Change{ID: p.w.serial, IfIndex: look.Configuration.Index}
+	change.Edits = slices.DeleteFunc([]message.Edit{
+		{Kind: message.EditAddLearner, Peers: s.Add}, {Kind: message.EditAddr, Peers: s.Move},
+		{Kind: message.EditPromote, Peers: s.Promote}, {Kind: message.EditDemote, Peers: s.Demote},
+		{Kind: message.EditRemove, Peers: s.Remove},
+	}, func(e message.Edit) bool { return len(e.Peers) == 0 })
+	p.fleet.checkStep(p.machine, &look.Configuration, s, change.Edits)
+	p.input(func(now time.Duration) { p.core.Change(now, change) })
+	p.later(5*election, func(now time.Duration) {
+		p.core.AbandonChange(now, change.ID, raft.ErrCatchUp)
+	})
+	p.watch.Tried(s)
+	p.agent.Dismiss(s.Peers())
+}

@@ -1,0 +1,21 @@
+package sim
+
+// autopilotScripted are defects of a group that founds and repairs itself.
+var autopilotScripted = []mutant{
+	{"any three machines found a group", "internal/discovery/founding.go", [][2]string{
+		{"return len(a.seeds)/2 + 1", "return min(len(a.seeds), a.o.Expect)"}}},
+	{"a majority of a name's addresses founds a group", "internal/discovery/founding.go", [][2]string{
+		{"if a.o.Unanimous {", "if false {"}}},
+	{"a proposer ignores founders that were accepted", "internal/discovery/founding.go", [][2]string{
+		{"if len(latest.Value) > 0 {", "if false {"}}},
+	{"a seed forgets the founders that it accepted", "internal/discovery/founding.go", [][2]string{
+		{"return a.save(r)", "a.record = r\nreturn nil"}}},
+	{"the autopilot gives up a spare voter", "internal/policy/plan.go", [][2]string{
+		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
+	{"the autopilot promotes a learner that is down", "internal/policy/plan.go", [][2]string{
+		{" && pl.stable(m)", ""}}},
+	{"the autopilot takes the silent for dead", "internal/policy/plan.go", [][2]string{
+		{"m.SilentFor >= p.DeadAfter", "m.SilentFor > 0"}}},
+	{"the autopilot ignores zones", "internal/policy/plan.go", [][2]string{
+		{"other.Zone == m.Zone", "true"}}},
+}

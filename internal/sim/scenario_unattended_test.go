@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/sim/mistakes"
+)
+
+var unattendedFlag = flag.Int("unattended", 0,
+	"how many seeds the tests of unattended groups run")
+
+func runUnattended(t *testing.T, seeds int, foundingOnly bool) map[string]int {
+	seen := map[string]int{}
+	play := func(env mistakes.Env) map[string]int { return mistakes.RunUnattended(env, foundingOnly) }
+	for i := range cmp.Or(*unattendedFlag, seeds) {
+		seed := *fromFlag + uint64(i)
+		r := Run(Config{Seed: seed, Script: func(c *Cluster) { c.operate(play) }})
+		for what, n := range r.Mistakes {
+			seen[what] += n
+		}
+		if r.Failure != nil {
+			t.Fatalf("%v\nreplay this scenario: go test ./internal/sim -run %s -from %d -unattended 1",
+				r.Failure, t.Name(), seed)
+		}
+	}
+	t.Log(seen)
+	return seen
+}
+
+// TestScenarioSeedsAgree has five or seven machines that expect three race to found a group.
+func TestScenarioSeedsAgree(t *testing.T) { runUnattended(t, 100, true) }
+
+func TestScenarioUnattended(t *testing.T) { runUnattended(t, 12, false) }
+
+// TestLongUnattended sees that every fault occurs, and the autopilot takes every kind of step.
+func TestLongUnattended(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" && *unattendedFlag == 0 {
+		t.Skip("runs many seeds: set JRAFT_LONG=1")
+	}
+	seen := runUnattended(t, 100, false)
+	if *unattendedFlag != 0 {
+		return
+	}
+	for _, what := range []string{
+		"uses a name", "partitions", "one long partition", "a voter dies, and then learners fail",
+		"a voter and all learners lose their disks", "fewer voters are wanted",
+		"adds", "moves", "promotes", "demotes", "removes", "steps held against the truth",
+	} {
+		require.Positive(t, seen[what], what)
+	}
+}
