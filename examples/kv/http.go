@@ -27,6 +27,7 @@ const (
 var (
 	errNoKey   = errors.New("no such key")
 	errVersion = errors.New("the key has another version")
+	errTooLong = errors.New("the value would be longer than 1 MiB")
 )
 
 // service serves clients over HTTP. They may use any member for any request.
@@ -42,7 +43,7 @@ func (s *service) handler() http.Handler {
 	mux := http.NewServeMux()
 	for pattern, serve := range map[string]func(http.ResponseWriter, *http.Request) error{
 		"GET /kv/{key}": s.read, "PUT /kv/{key}": s.write, "DELETE /kv/{key}": s.write,
-		"POST /session": s.begin,
+		"PATCH /kv/{key}": s.write, "POST /session": s.begin,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := context.WithTimeout(r.Context(), requestTime)
@@ -72,6 +73,8 @@ func status(err error) int {
 		return http.StatusPreconditionFailed
 	case errors.Is(err, raft.ErrSessionExpired):
 		return http.StatusConflict
+	case errors.Is(err, raft.ErrVersion): // the text names the members to upgrade
+		return http.StatusNotImplemented
 	case errors.As(err, &failed): // the text says whether the command may have been applied
 		return http.StatusServiceUnavailable
 	}
@@ -116,7 +119,7 @@ func (s *service) read(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// write sets or deletes a key, and returns the version that this makes.
+// write sets, extends or deletes a key, and returns the version that this makes.
 func (s *service) write(w http.ResponseWriter, r *http.Request) error {
 	c, err := parse(w, r)
 	if err != nil {
@@ -125,6 +128,8 @@ func (s *service) write(w http.ResponseWriter, r *http.Request) error {
 	result, err := s.apply(r.Context(), c, r.Header.Get("Idempotency-Key"))
 	if err == nil && result.Value == uint64(0) {
 		err = errVersion
+	} else if refusal, ok := result.Value.(error); ok {
+		err = refusal
 	}
 	if err == nil {
 		_, err = fmt.Fprintln(w, result.Value)
@@ -145,7 +150,8 @@ func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
 	if ttl := r.URL.Query().Get("ttl"); ttl != "" && err == nil {
 		c.TTL, err = time.ParseDuration(ttl)
 	}
-	if r.Method == http.MethodPut && err == nil {
+	c.Append = r.Method == http.MethodPatch
+	if r.Method != http.MethodDelete && err == nil {
 		c.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue)) // never nil
 	}
 	return c, err
@@ -156,10 +162,14 @@ func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
 // with the next, and so on.
 func (s *service) apply(ctx context.Context, c command, key string) (node.Result, error) {
 	data, _ := json.Marshal(c) // never fails
+	var needs uint32
+	if c.Append {
+		needs = versionAppend
+	}
 	if key != "" {
 		id, number, _ := strings.Cut(key, "/")
 		n, _ := strconv.ParseUint(number, 10, 64)
-		return s.node.Apply(ctx, data, node.Once(raft.SessionID(id), n))
+		return s.node.Apply(ctx, data, node.NeedsVersion(needs), node.Once(raft.SessionID(id), n))
 	}
 	for {
 		session, err := s.session.Load(), error(nil)
@@ -169,7 +179,7 @@ func (s *service) apply(ctx context.Context, c command, key string) (node.Result
 			}
 			s.session.Store(session)
 		}
-		result, err := session.Apply(ctx, data)
+		result, err := session.ApplyVersion(ctx, data, needs)
 		if !errors.Is(err, raft.ErrSessionExpired) || raft.OutcomeOf(err) != raft.NotAppended {
 			return result, err
 		}

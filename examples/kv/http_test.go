@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,7 +26,7 @@ type client struct {
 func newClient(t *testing.T) client {
 	store := &store{}
 	n, err := node.Start(node.Options{
-		ID: "n1", Dir: t.TempDir(), StateMachine: store,
+		ID: "n1", Dir: t.TempDir(), StateMachine: store, Version: versionAppend,
 		Peers:     []raft.Peer{{ID: "n1", Addr: "n1:1"}},
 		Transport: transport.NewNetwork(1).Transport("n1:1"),
 	})
@@ -80,6 +81,21 @@ func TestConditions(t *testing.T) {
 	c.refuses(404, "GET", "/kv/a")
 	c.put("/kv/a", "") // an empty value is one
 	c.refuses(200, "GET", "/kv/a")
+}
+
+func TestAppend(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	require.Eventually(t, func() bool { // the group takes a moment to reach the version
+		code, _ := c.do("PATCH", "/kv/a", "red")
+		return code == 200
+	}, time.Minute, 10*time.Millisecond)
+	for body, want := range map[string]int{"dish": 200, "": 200, strings.Repeat("x", maxValue): 400} {
+		code, _ := c.do("PATCH", "/kv/a", body)
+		require.Equal(t, want, code)
+	}
+	_, value := c.do("GET", "/kv/a", "")
+	require.Equal(t, "reddish", value)
 }
 
 // TestRepeatedRequest: a request that is sent again counts once, also if others came in between.

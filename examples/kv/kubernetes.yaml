@@ -48,7 +48,7 @@ kind: StatefulSet
 metadata: {name: kv}
 spec:
   serviceName: kv-members
-  replicas: 3
+  replicas: 3 # or more: pods join by themselves, and are removed when they are gone
   minReadySeconds: 30 # until the DNS caches of the others have its new address
   podManagementPolicy: Parallel # the first member is ready only when a majority runs
   selector: {matchLabels: {app: kv}}
@@ -73,8 +73,14 @@ spec:
         - member
         - --id=$(POD_NAME)
         - --addr=$(POD_NAME).kv-members:7000
-        # The first members. This never changes, also when others join.
-        - --peers=kv-0=kv-0.kv-members:7000,kv-1=kv-1.kv-members:7000,kv-2=kv-2.kv-members:7000
+        # The seeds never change. Two of them must agree to found the group, so only one is founded.
+        - --seeds=kv-0.kv-members:7000,kv-1.kv-members:7000,kv-2.kv-members:7000
+        - --expect=3
+        - --admit=kv-* # of those that the NetworkPolicy, or TLS, lets through
+        - --voters=5 # three until there are five pods; further pods are learners
+        - --label=rank=$(POD_INDEX) # votes go to the pods that scaling down takes last
+        - --dead-after=5m
+        - --verify=1h
         - --bootstrap=$(BOOTSTRAP)
         - --listen=:7000
         - --http=:8080
@@ -86,6 +92,8 @@ spec:
         - configMapRef: {name: kv-first-start, optional: true}
         env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - name: POD_INDEX # Kubernetes 1.28 or later
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
         - {name: KV_PASSWORD, valueFrom: {secretKeyRef: {name: kv, key: password, optional: true}}}
         ports:
         - {name: raft, containerPort: 7000}

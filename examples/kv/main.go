@@ -12,12 +12,15 @@ import (
 	"syscall"
 )
 
+// state is the replicated state of the member that this process runs.
+var state store
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "member" {
-		err = member(ctx, os.Args[2:])
+		err = member(ctx, &state, os.Args[2:])
 	} else {
 		err = threeMembers(ctx)
 	}

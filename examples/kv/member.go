@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
@@ -21,7 +23,7 @@ const stopTime = 20 * time.Second // to finish requests, and to hand leadership 
 
 // member runs a member until ctx ends or the member fails. At the end readiness goes first, then
 // nobody sends new requests, and then leadership is handed over: so no request fails.
-func member(ctx context.Context, args []string) error {
+func member(ctx context.Context, store *store, args []string) error {
 	flags := flag.NewFlagSet("kv member", flag.ExitOnError)
 	id := flags.String("id", "", "`name` of this member, forever")
 	dir := flags.String("dir", "data", "`directory` for its log and snapshots")
@@ -33,6 +35,7 @@ func member(ctx context.Context, args []string) error {
 	clients := flags.String("http", "127.0.0.1:8201", "`host:port` to listen on for clients")
 	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
 	drain := flags.Duration("drain", 0, "`time` in which readiness probes fail before the end")
+	o, pilot := nodeFlags(flags), pilotFlags(flags)
 	_ = flags.Parse(args)
 	peers, err := raft.ParsePeers(*list)
 	if err != nil {
@@ -55,14 +58,12 @@ func member(ctx context.Context, args []string) error {
 		return err
 	}
 	defer transport.Close()
-	store, bootstrap := &store{}, node.BootstrapNever
+	o.ID, o.Dir, o.Peers = raft.PeerID(*id), *dir, peers
+	o.StateMachine, o.Transport, o.Bootstrap = store, transport, node.BootstrapNever
 	if *founds {
-		bootstrap = node.BootstrapIfEmpty
+		o.Bootstrap = node.BootstrapIfEmpty
 	}
-	n, err := node.Start(node.Options{
-		ID: raft.PeerID(*id), Cluster: "kv", Dir: *dir, Peers: peers, Bootstrap: bootstrap,
-		StateMachine: store, Transport: transport, Logger: slog.Default(),
-	})
+	n, err := start(ctx, *o, pilot)
 	if err != nil {
 		return err
 	}
@@ -81,6 +82,30 @@ func member(ctx context.Context, args []string) error {
 	end, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	return errors.Join(err, server.Shutdown(end), n.Stop(end))
+}
+
+// nodeFlags adds the flags that go straight into the member's options.
+func nodeFlags(flags *flag.FlagSet) *node.Options {
+	o := &node.Options{
+		Cluster: "kv", Version: versionAppend, Labels: map[string]string{}, Logger: slog.Default(),
+	}
+	flags.DurationVar(&o.ElectionTimeout, "election-timeout", time.Second,
+		"`time` after which a silent leader is given up")
+	flags.DurationVar(&o.VerifyInterval, "verify", 0, "`time` between comparisons of the states")
+	flags.Func("label", "`key=value` about this member, such as zone=a", func(s string) error {
+		key, value, ok := strings.Cut(s, "=")
+		if o.Labels[key] = value; !ok {
+			return errors.New("want key=value")
+		}
+		return nil
+	})
+	flags.Func("version", "hold the group at this older `version` of the commands, so that the "+
+		"program can still be rolled back", func(s string) error {
+		v, err := strconv.ParseUint(s, 10, 32)
+		o.Version = min(uint32(v), versionAppend)
+		return err
+	})
+	return o
 }
 
 // expire deletes what has expired. The leader does that; if two of them do, it does no harm.

@@ -89,22 +89,28 @@ func do(c *http.Client, method, path, body string) (string, error) {
 	return string(text), err
 }
 
+// taken has the addresses that tests use, although nobody may listen there at the moment.
+var taken sync.Map
+
+func freeAddrs(t *testing.T, n int) (addrs []string) {
+	for len(addrs) < n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		require.NoError(t, l.Close())
+		if _, used := taken.LoadOrStore(l.Addr().String(), true); !used {
+			addrs = append(addrs, l.Addr().String())
+		}
+	}
+	return addrs
+}
+
 // TestRollingRestart: three members begin a group, and a fourth joins, all with the same flags.
 // Then each is restarted in turn, the leader too. No request of a client fails in the meantime, and
 // each read has the write before it.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	var members balancer
-	var addrs []string
-	var ports []net.Listener
-	for range 8 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		ports, addrs = append(ports, l), append(addrs, l.Addr().String())
-	}
-	for _, l := range ports {
-		require.NoError(t, l.Close())
-	}
+	addrs := freeAddrs(t, 8)
 	peers := fmt.Sprintf("a=%s,b=%s,c=%s", addrs[0], addrs[1], addrs[2])
 	for i, id := range []string{"a", "b", "c", "d"} {
 		p := &process{http: addrs[4+i], args: []string{"member", "--id", id, "--peers", peers,

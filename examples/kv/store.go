@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,12 +32,18 @@ type item struct {
 	Expires time.Time // zero: never
 }
 
-// command sets or deletes a key.
+// versionAppend is the version of the commands that brought Append. An older program would ignore
+// the field and set the key, so the group refuses such a command until all members know it.
+const versionAppend = 1
+
+// command sets, extends or deletes a key.
 type command struct {
 	Key   string
 	Value []byte // nil deletes the key
 	TTL   time.Duration
 	If    *uint64 // the version that the key must have, 0 if it must not exist; nil: any
+
+	Append bool `json:",omitempty"` // Value goes after what the key has
 }
 
 func (s *store) part(key string) *part {
@@ -56,10 +63,16 @@ func (s *store) Apply(e raft.Entry) any {
 	if c.If != nil && *c.If != p.items[c.Key].Version {
 		return uint64(0)
 	}
+	i := item{Value: c.Value, Version: uint64(e.Index)}
+	if old := p.items[c.Key]; c.Append {
+		if len(old.Value)+len(c.Value) > maxValue {
+			return errTooLong
+		}
+		i.Value, i.Expires = slices.Concat(old.Value, c.Value), old.Expires
+	}
 	if !p.owned {
 		p.items, p.owned = maps.Collect(maps.All(p.items)), true
 	}
-	i := item{Value: c.Value, Version: uint64(e.Index)}
 	if c.TTL > 0 {
 		i.Expires = e.Time.Add(c.TTL) // a clock would differ between members
 	}
@@ -114,6 +127,9 @@ func (s *store) Snapshot() (fsm.Saver, error) {
 	}
 	return pinned, nil
 }
+
+// Digest lets members compare their states. A snapshot will do, because JSON sorts the keys.
+func (s *store) Digest() (fsm.Saver, error) { return s.Snapshot() }
 
 type saver []map[string]item
 
