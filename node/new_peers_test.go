@@ -61,12 +61,14 @@ func TestTransportDecidesOnNewAddressesOnly(t *testing.T) {
 		return tr
 	}
 	tcp := listen()
-	for _, addr := range []string{"3:70000", "b:0", "b:PORT", "unix:/b", "10.0.0.256:1", "b..c:1"} {
+	for _, addr := range []string{
+		"3:70000", "b:0", "localhost:0", "b:PORT", "b:80/raft", "unix:/b", "10.0.0.256:1", "b..c:1",
+	} {
 		require.Error(t, tcp.CheckAddr(addr), addr)
 	}
 	require.NoError(t, tcp.CheckAddr("b:https"))
 
-	o := optionsWithLearnerAt(t, "3:70000") // as for vsock
+	o := optionsWithLearnerAt(t, "vsock:70000")
 	inMemory := o.Transport
 	o.Transport = listen(grpctransport.WithDialer(func(context.Context, string) (net.Conn, error) {
 		return nil, net.ErrClosed
@@ -81,4 +83,12 @@ func TestTransportDecidesOnNewAddressesOnly(t *testing.T) {
 	defer n.Stop(t.Context())
 	_, err = n.ChangePeers(t.Context(), node.Replace(o.Peers, o.Learners))
 	require.NoError(t, err)
+}
+
+func TestOtherTransportsKeepTheirAddresses(t *testing.T) {
+	for _, addr := range []string{"mem:0", "3:70000", "pipe:1a", "b:8080/raft", "https://b"} {
+		n, err := node.Start(optionsWithLearnerAt(t, addr))
+		require.NoError(t, err, addr)
+		require.NoError(t, n.Stop(t.Context()))
+	}
 }

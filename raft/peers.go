@@ -12,7 +12,8 @@ import (
 // addresses, and a comma at the end, are ignored. An empty list has no peers.
 //
 // It refuses what can't work, such as a:$PORT, port 70000, or one address for two peers. Addresses
-// for a custom dialer, such as unix:/run/raft.sock, are accepted.
+// for a custom dialer, such as unix:/run/raft.sock, are accepted, and so is localhost:0, with which
+// a lone member listens on any port.
 func ParsePeers(list string) ([]Peer, error) {
 	items, err := address.Split(list)
 	if err != nil {

@@ -22,7 +22,7 @@ func TestPeersAsTyped(t *testing.T) {
 
 func TestMistypedAddresses(t *testing.T) {
 	for cause, addrs := range map[string][]string{
-		"1 to 65535":   {"a:70000", "a:65536", "a:0", "[::1]:00", "a:-1", "a:7OOO", "a:7000/"},
+		"1 to 65535":   {"a:70000", "a:65536", "a:0", "[fd00::1]:00", "a:-1", "a:7OOO", "a:7000/"},
 		"not expanded": {"a:$PORT", "$(HOST):7000", "a:${PORT}", "a:%PORT%", "{{.Host}}:1"},
 		"unprintable":  {"a\u200b:7000", "a:1\x1bc", "a\xff:1"},
 		"not a URL":    {"http://a", "https://a/raft"},
@@ -54,6 +54,7 @@ func TestUnusualAddresses(t *testing.T) {
 	for _, addr := range []string{
 		"a:65535", "my_host.:1", "[fe80::1%eth0]:1", "a:https", "http:80", "unix:/run/my app#1.sock",
 		"unix:///run/a.sock", "unix:@raft", "/run/a.sock:0", "pipe:n1", "mem://n1", "me@jump/a:22",
+		"localhost:0", "127.0.0.1:0", "[::1]:0", "0.0.0.0:0", "3:70000", "a:8080/raft",
 	} {
 		peers, err := raft.ParsePeers("n1=" + addr)
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ package address
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"regexp"
@@ -32,7 +33,7 @@ func CheckText(addr string) error {
 }
 
 // Check refuses typing mistakes in an address whose dialer is not known. Forms that only a custom
-// dialer understands pass, such as unix:/run/raft.sock or pipe:n1.
+// dialer understands pass, such as unix:/run/raft.sock, mem:0, a:8080/raft or, for vsock, 3:70000.
 func Check(addr string) error {
 	if err := CheckText(addr); err != nil {
 		return err
@@ -44,34 +45,43 @@ func Check(addr string) error {
 	if err != nil || host == "" || port == "" {
 		return errors.New("need host:port")
 	}
-	if strings.HasPrefix(addr, "http://") || strings.HasPrefix(addr, "https://") {
-		return errors.New("need host:port, not a URL")
-	}
 	for _, part := range []string{host, port} {
 		isPath := part[0] == '/' // file names may contain anything
 		if s := stray.FindString(part); s != "" && !isPath {
 			return fmt.Errorf("it contains %q", s)
 		}
 	}
-	if strings.ContainsAny(port[:1], "-0123456789") {
-		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-			return badPort(port)
-		}
+	if n, err := strconv.Atoi(port); err == nil && n > math.MaxUint16 && CheckHost(host) == nil {
+		return badPort(port)
 	}
 	return nil
 }
 
-// CheckTyped is [Check] for an address from a flag, where port 0 of a host is a mistake as well.
-// In code it is a common placeholder, for transports that have no ports.
+// CheckTyped is [Check] for an address from a flag. After a host, what begins like a port number
+// has to be one.
 func CheckTyped(addr string) error {
 	if err := Check(addr); err != nil {
 		return err
 	}
+	if strings.HasPrefix(addr, "http://") || strings.HasPrefix(addr, "https://") {
+		return errors.New("need host:port, not a URL")
+	}
 	host, port, _ := net.SplitHostPort(addr)
-	if strings.Trim(port, "0") == "" && CheckHost(host) == nil {
+	if CheckHost(host) != nil || !strings.ContainsAny(port[:1], "-0123456789") {
+		return nil
+	}
+	if number, path, _ := strings.Cut(port, "/"); path != "" {
+		port = number
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 && !isLocal(host) {
 		return badPort(port)
 	}
 	return nil
+}
+
+func isLocal(host string) bool {
+	ip, _ := netip.ParseAddr(host)
+	return host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
 // CheckTCP refuses an address that [net.Dial] can never connect to. It looks up no host.
@@ -80,7 +90,7 @@ func CheckTCP(addr string) error {
 		return err
 	}
 	host, port, _ := net.SplitHostPort(addr)
-	if _, err := net.LookupPort("tcp", port); err != nil {
+	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
 		return badPort(port)
 	}
 	return CheckHost(host)
