@@ -51,7 +51,7 @@ func TestUnreadableCertificates(t *testing.T) {
 		{c.PEM[:200] + c.PEM, "block 1 is cut off"},
 		{c.PEM[:200] + "\n" + c.PEM, "block 1 is cut off"},
 		{c.PEM + c.PEM[:99] + "!" + c.PEM[100:], "block 2 is cut off or damaged"},
-		{c.PEM + short, "block 2: x509"},
+		{c.PEM + short, "block 2 can't be read: x509"},
 		{c.PEM + strings.ReplaceAll(c.PEM, " CERT", " TRUSTED CERT"), "block 2 is a TRUSTED"},
 		{string(c.Raw), "DER"},
 		{base64.StdEncoding.EncodeToString([]byte(c.PEM)), "base64 -d"},

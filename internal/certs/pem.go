@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -26,24 +27,28 @@ func ReadFile(name string) (File, error) {
 	return File{name, text}, err
 }
 
+// Readable returns the file without the blocks that can't be read, and an error for each of those.
+func (f File) Readable() (_ File, skipped []error) {
+	blocks, skipped := f.blocks()
+	if len(skipped) > 0 {
+		f.Text = nil
+		for _, b := range blocks {
+			f.Text = append(f.Text, pem.EncodeToMemory(b.Block)...)
+		}
+	}
+	return f, skipped
+}
+
 // Certificates returns all certificates of the file, at least one. Package x509 skips a block that
 // it can't read; here that is an error.
 func (f File) Certificates() (all []*x509.Certificate, err error) {
-	blocks, err := f.blocks()
-	if err != nil {
-		return nil, err
+	blocks, skipped := f.blocks()
+	if len(skipped) > 0 {
+		return nil, skipped[0]
 	}
-	for i, b := range blocks {
-		switch b.Type {
-		case "CERTIFICATE":
-			c, err := x509.ParseCertificate(b.Bytes)
-			if err != nil {
-				return nil, fmt.Errorf("%s: block %d: %w", f.Name, i+1, err)
-			}
-			all = append(all, c)
-		case "TRUSTED CERTIFICATE", "X509 CERTIFICATE", "PKCS7":
-			return nil, fmt.Errorf("%s: block %d is a %s, need a CERTIFICATE: convert it with openssl",
-				f.Name, i+1, b.Type)
+	for _, b := range blocks {
+		if b.certificate != nil {
+			all = append(all, b.certificate)
 		}
 	}
 	if len(all) == 0 {
@@ -54,16 +59,16 @@ func (f File) Certificates() (all []*x509.Certificate, err error) {
 
 // key returns the first private key of the file, in clean PEM.
 func (f File) key() ([]byte, error) {
-	blocks, err := f.blocks()
-	if err != nil {
-		return nil, err
+	blocks, skipped := f.blocks()
+	if len(skipped) > 0 {
+		return nil, skipped[0]
 	}
 	for _, b := range blocks {
 		if strings.Contains(b.Type+b.Headers["Proc-Type"], "ENCRYPTED") {
 			return nil, fmt.Errorf("%s holds an encrypted key: decrypt it with openssl pkey", f.Name)
 		}
 		if strings.HasSuffix(b.Type, "PRIVATE KEY") {
-			return pem.EncodeToMemory(b), nil
+			return pem.EncodeToMemory(b.Block), nil
 		}
 	}
 	return nil, f.lacks("private key", blocks)
@@ -85,7 +90,7 @@ func KeyPair(certificate, key File) (pair tls.Certificate, chain Chain, err erro
 }
 
 // lacks says what the file holds instead of what is needed.
-func (f File) lacks(what string, blocks []*pem.Block) error {
+func (f File) lacks(what string, blocks []block) error {
 	var der asn1.RawValue
 	_, notDER := asn1.Unmarshal(f.Text, &der)
 	decoded, _ := base64.StdEncoding.DecodeString(string(f.Text))
@@ -108,33 +113,55 @@ const (
 	end   = "-----END"
 )
 
-// blocks returns every block of the file. Text between blocks is a comment.
-func (f File) blocks() (all []*pem.Block, err error) {
-	damaged := func() error {
-		return fmt.Errorf("%s: block %d is cut off or damaged", f.Name, len(all)+1)
+type block struct {
+	*pem.Block
+	certificate *x509.Certificate // nil: it holds something else
+}
+
+// decode reads the lines of one block. An error continues a sentence about the block.
+func decode(lines []byte) (b block, err error) {
+	if b.Block, _ = pem.Decode(lines); b.Block == nil {
+		return b, errors.New("is cut off or damaged")
 	}
+	switch b.Type {
+	case "CERTIFICATE":
+		if b.certificate, err = x509.ParseCertificate(b.Bytes); err != nil {
+			return b, fmt.Errorf("can't be read: %w", err)
+		}
+	case "TRUSTED CERTIFICATE", "X509 CERTIFICATE", "PKCS7":
+		return b, fmt.Errorf("is a %s, need a CERTIFICATE: convert it with openssl", b.Type)
+	}
+	return b, nil
+}
+
+// blocks returns a block or an error for every block of the file. Text between blocks is a comment.
+func (f File) blocks() (all []block, skipped []error) {
 	var open []byte // the lines of the current block
+	finish := func() {
+		if b, err := decode(open); err != nil {
+			skipped = append(skipped, fmt.Errorf("%s: block %d %w", f.Name, len(all)+len(skipped)+1, err))
+		} else {
+			all = append(all, b)
+		}
+		open = nil
+	}
 	for line := range strings.Lines(plainText(f.Text)) {
 		line = strings.TrimSpace(line)
 		begins := strings.HasPrefix(line, begin)
 		if begins && open != nil {
-			return nil, damaged()
+			finish()
 		}
 		if begins || open != nil {
 			open = append(open, line+"\n"...)
 		}
 		if strings.HasPrefix(line, end) {
-			b, _ := pem.Decode(open)
-			if b == nil {
-				return nil, damaged()
-			}
-			all, open = append(all, b), nil
+			finish()
 		}
 	}
 	if open != nil {
-		return nil, damaged()
+		finish()
 	}
-	return all, nil
+	return all, skipped
 }
 
 // plainText undoes what editors and shells do to a file: UTF-16, byte order marks, other line ends,

@@ -3,6 +3,7 @@ package grpctransport
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -16,8 +17,8 @@ import (
 )
 
 // WithTLSFiles is [WithTLS] with PEM files: the certificate of this process followed by its
-// intermediates, its key, and the authorities that sign the certificates of all members. [Listen]
-// fails unless every block in them can be read.
+// intermediates, its key, and the authorities that sign the certificates of all members. A block
+// that can't be read is logged and skipped; [Listen] fails if the certificate needs it.
 //
 // To renew them, replace the files. They are read for each new connection and once a minute, and
 // checked as a peer would check them: chain, usages, validity, member ids and host. If they fail,
@@ -53,10 +54,11 @@ type tlsFiles struct {
 
 // fileSet is what the files held at one time.
 type fileSet struct {
-	files  [3]certs.File
-	chain  certs.Chain
-	config *tls.Config
-	passed bool // it was checked for the present members
+	files   [3]certs.File
+	chain   certs.Chain
+	config  *tls.Config
+	skipped []error // one for each block that can't be read
+	passed  bool    // it was checked for the present members
 }
 
 // register adds a member that peers reach at addr, and logs if they will refuse it. f may be nil.
@@ -96,6 +98,10 @@ func (f *tlsFiles) refresh() {
 		next.passed = err == nil
 	}
 	switch {
+	case err == nil && len(next.skipped) > 0:
+		f.used = next
+		f.warn("unreadable blocks in the certificate files are skipped, and peers that need them are "+
+			"refused: repair or remove them", errors.Join(next.skipped...))
 	case err == nil:
 		f.used, f.told = next, ""
 	case next == nil || next != f.used && f.check(f.used) == nil:
@@ -126,6 +132,35 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 	if same {
 		return f.used, nil
 	}
+	var readable [3]certs.File
+	var skipped []error
+	for i, file := range files {
+		rest, errs := file.Readable()
+		readable[i], skipped = rest, append(skipped, errs...)
+	}
+	s, err := parseFiles(readable)
+	if len(skipped) > 0 && (err != nil || !f.maySkip(len(skipped), s)) {
+		return nil, errors.Join(skipped...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.files, s.skipped = files, skipped
+	return s, nil
+}
+
+// maySkip reports whether the rest of files with unreadable blocks may be used. A group may have
+// run with such blocks for years, so they stop neither a start nor a renewal. But a new one may be
+// part of a file that is half written.
+func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
+	if f.used != nil {
+		return blocks <= len(f.used.skipped)
+	}
+	_, err := rest.chain.Verify(rest.config.RootCAs, time.Now())
+	return !errors.Is(err, certs.ErrUntrusted)
+}
+
+func parseFiles(files [3]certs.File) (*fileSet, error) {
 	own, chain, err := certs.KeyPair(files[0], files[1])
 	if err != nil {
 		return nil, err
@@ -135,7 +170,7 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 		return nil, err
 	}
 	trusted := certs.Pool(authorities)
-	return &fileSet{files: files, chain: chain, config: &tls.Config{
+	return &fileSet{chain: chain, config: &tls.Config{
 		Certificates: []tls.Certificate{own},
 		RootCAs:      trusted, // for members that this one dials
 		ClientCAs:    trusted, // for members that dial this one

@@ -117,3 +117,28 @@ func TestAuthorityThatExpiresFirstIsReported(t *testing.T) {
 	until(t, func() bool { return a.CertificateExpires().Equal(issuer.NotAfter) }, "")
 	require.Equal(t, 1, logs.count(issuer.Subject.CommonName))
 }
+
+func TestUnreadableBlockStopsOnlyWhoNeedsIt(t *testing.T) {
+	root, other := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
+	cutOff, own := other.PEM[:200]+"\n", newFiles(t)
+	issue := func(by *certstest.Cert, bundle string) *certstest.Cert {
+		c := certstest.Member(t, by, "B")
+		own.save(t, &certstest.Cert{PEM: bundle}, c)
+		return c
+	}
+	issue(other, cutOff+root.PEM)
+	_, err := Listen(local, own.option())
+	require.ErrorContains(t, err, "block 1 is cut off")
+
+	issue(root, cutOff+root.PEM)
+	var logs log
+	b := open(t, local, own.option(), logs.logger())
+	member(t, b, "c", "B")
+	require.Equal(t, 1, logs.count("repair or remove"))
+
+	renewed := issue(root, cutOff+root.PEM)
+	require.True(t, presents(t, &b.o, renewed), "old damage stops no renewal")
+	issue(root, cutOff+root.PEM+cutOff)
+	require.True(t, presents(t, &b.o, renewed), "new damage does")
+	require.Equal(t, 1, logs.count("block 3 is cut off"))
+}
