@@ -51,9 +51,10 @@ func (c *client) lookUntilConfirmed(ctx context.Context) (*view, error) {
 	if err != nil {
 		return v, err
 	}
-	committed, deadline := v.best().Log.Committed, time.Now().Add(confirmTime)
+	first := time.Now()
+	committed, deadline := v.best().Log.Committed, first.Add(confirmTime)
 	for err == nil && len(v.Problems) == 0 {
-		open := v.unconfirmed(committed)
+		open := append(v.unconfirmed(committed), v.unheard(first)...)
 		if len(open) == 0 || time.Now().After(deadline) {
 			v.Problems = append(v.Problems, open...)
 			break
@@ -83,6 +84,19 @@ func (v *view) unconfirmed(committed uint64) (lines []string) {
 				s.Leader, s.Term, best.ID))
 		case v.Health != nil && slices.Contains(v.Health.Unconfirmed, m.ID):
 			lines = append(lines, m.ID+": the leader has not seen it work yet: ask again")
+		}
+	}
+	return lines
+}
+
+// unheard has a line for each member that was not asked, unless the leader has heard it since a
+// time. It may have stopped a moment ago, and silence takes seconds to become a problem.
+func (v *view) unheard(since time.Time) (lines []string) {
+	for _, m := range v.best().Members {
+		ago, err := time.ParseDuration(m.LastHeard)
+		if err == nil && v.of(m.ID) == nil && v.At.Add(-ago).Before(since) {
+			lines = append(lines, fmt.Sprintf(
+				"%s: not heard by the leader for %v: see that it runs, and name its address, too", m.ID, ago))
 		}
 	}
 	return lines
@@ -192,10 +206,11 @@ func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
 		here, voters, need, strings.Join(silent, ", "))
 }
 
-// conclusion returns the lines below the table of members.
+// conclusion returns the lines below the table of members. It leaves out the leader's count of
+// spare voters if there are problems and the leader knows of none.
 func (v *view) conclusion() (lines []string) {
 	if h := v.Health; h != nil {
-		if h.CanCommit {
+		if unaware := h.OK && len(v.Problems) > 0; h.CanCommit && !unaware {
 			lines = append(lines, "the group commits, and "+spareText(h.Spare))
 		}
 		for _, f := range h.Warnings {

@@ -2,7 +2,10 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"time"
@@ -90,4 +93,22 @@ func TestEachProblemIsToldOnce(t *testing.T) {
 		says("n2", "follower", finding{"n2", "behind", "at 6"}, finding{"n3", "unreachable", "by n2"}),
 	}}
 	require.Equal(t, []string{"n2: at 6", "n3: by n2"}, v.problems(v.best()))
+}
+
+func TestCheckNeedsNewsOfMembersThatWereNotAsked(t *testing.T) {
+	check := func(code int, heard func() time.Duration) string {
+		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"id": "n1", "role": "leader", "leader": "n1",
+				"health": {"ok": true, "leads": true, "can_commit": true, "spare": 1},
+				"members": [{"id": "n1"}, {"id": "n2", "last_heard": %q}]}`, heard())
+		}))
+		defer leader.Close()
+		return ctl(t, code, "members", "--check", "-a", leader.URL)
+	}
+	require.Contains(t, check(0, func() time.Duration { return 0 }), "1 voter to spare")
+
+	frozen := time.Now()
+	out := check(exitFailed, func() time.Duration { return time.Since(frozen) })
+	require.Contains(t, out, "n2: not heard by the leader")
+	require.NotContains(t, out, "to spare")
 }
