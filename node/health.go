@@ -35,7 +35,7 @@ func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) ==
 // Finding is one problem or warning in a [Health].
 type Finding struct {
 	Member raft.PeerID // whom it is about; empty: the whole group
-	// Kind is for programs, such as "silent", "behind" or "disk-full". docs/OPERATIONS.md lists the
+	// Kind is for programs, such as "silent", "behind" or "disk-full". docs/HEALTH.md lists the
 	// kinds. Later releases may add some.
 	Kind string
 	Text string // for people: what is wrong, and what to do
