@@ -62,6 +62,8 @@ type Node struct {
 	tenure      tenure
 	metrics     metrics
 
+	firstVersionBy atomic.Int64 // a time, see awaitFirstVersion
+
 	endOnce sync.Once
 	ending  chan struct{}   // closed first: tells the goroutines to end
 	life    context.Context // ends at the same time

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
@@ -14,7 +15,7 @@ import (
 // [raft.ErrVersion] and is not appended. The error names the members that lag.
 //
 // [Node.Submit] goes by what this member knows, which may be too little just after its start.
-// [Node.Apply] asks the leader before it gives up.
+// [Node.Apply] asks the leader before it gives up, and waits for a new group to get its version.
 func NeedsVersion(v uint32) ApplyOption { return func(a *applyOptions) { a.version = v } }
 
 // ApplyVersion is [Session.Apply] for a command that needs a version, see [NeedsVersion].
@@ -34,7 +35,26 @@ func (n *Node) applyGated(
 	if _, readErr := n.Read(ctx); readErr != nil {
 		return result, err
 	}
+	n.awaitFirstVersion(ctx, o.version)
 	return n.applyRepeatedly(ctx, cmd, o, tries)
+}
+
+// awaitFirstVersion gives a new group the few heartbeats that its members need to describe
+// themselves. Members without a version never do, so the time is granted once.
+func (n *Node) awaitFirstVersion(ctx context.Context, needs uint32) {
+	n.firstVersionBy.CompareAndSwap(0, int64(n.now()+2*n.electionTimeout()))
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(n.firstVersionBy.Load())-n.now())
+	defer cancel()
+	for needs <= n.opts.Version && ctx.Err() == nil {
+		if conf := n.Status().Configuration; conf.Version != 0 {
+			_ = n.WaitApplied(ctx, conf.Index) // the next attempt reports what is in the way
+			return
+		}
+		select {
+		case <-time.After(n.heartbeatInterval()):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // validateNotes checks the options whose effects are noted in the configuration.

@@ -107,6 +107,26 @@ func TestNewCommandIsRefusedUntilTheLastMemberHasIt(t *testing.T) {
 	})
 }
 
+func TestFirstCommandOfAGroupMayNeedAVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, version(2))
+		_, err := c.nodes["n1"].Apply(t.Context(), []byte("new"), node.NeedsVersion(2))
+		require.NoError(t, err)
+	})
+}
+
+func TestMemberWithoutAVersionLags(t *testing.T) {
+	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
+		f.deploy(version(1), "n1", "n2")
+		begun := time.Now()
+		for range 5 {
+			_, err := f.nodes["n1"].Apply(t.Context(), []byte("new"), node.NeedsVersion(1))
+			require.ErrorContains(t, err, "upgrade or remove n3 (version 0)")
+		}
+		require.Less(t, time.Since(begun), 3*time.Second, "only the first call waits")
+	})
+}
+
 func TestOldProgramIsToldWhenItStarts(t *testing.T) {
 	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
 		for range 2 { // from the log, and from a snapshot
