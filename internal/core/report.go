@@ -23,7 +23,7 @@ const maxNotedBytes = 60 << 10
 // reports is what a leader has been told.
 type reports struct {
 	newest   map[raft.PeerID]*message.Report // of peers that are sent the log
-	reviewAt time.Duration                   // when to compare them with the notes again
+	reviewAt time.Duration                   // the next round after that reviews the notes
 }
 
 func (c *Core) ownReport(round uint64) *message.Report {
@@ -91,7 +91,8 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 // its members have understood revision 1; a member that goes back after that ignores the notes.
 func (c *Core) reviewNotes() {
 	r, conf := &c.leading.reports, c.configuration()
-	if c.now < r.reviewAt || conf.Life == 0 || c.revision() == envelope.Revision0 {
+	if time.Duration(c.leading.round) < r.reviewAt ||
+		conf.Life == 0 || c.revision() == envelope.Revision0 {
 		return
 	}
 	r.reviewAt = c.now + c.times.report

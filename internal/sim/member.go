@@ -161,6 +161,7 @@ func (m *member) boot() {
 	o := m.c.swarm.Limits
 	o.ID = m.ID
 	o.Revision0 = o.Revision0 || m.runsOldRelease()
+	o.Labels = m.labels()
 	twin := uint64(m.Index)
 	if m.c.swarm.SameJitter && m.Index == 1 {
 		twin = 0

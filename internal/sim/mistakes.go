@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
@@ -33,4 +34,13 @@ func (m *member) runsOldRelease() bool {
 		return false
 	}
 	return c.history.Commit() < 2 || witness.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
+}
+
+// labels returns those of a member that starts now. In one seed of eight each start has new ones,
+// so that configurations with notes come between all other entries.
+func (m *member) labels() map[string]string {
+	if c := m.c; c.Script != nil || c.User != nil || witness.Mix(c.Seed^0x1abe1)%8 != 0 {
+		return nil
+	}
+	return map[string]string{"start": strconv.FormatUint(m.Life, 10)}
 }

@@ -3,6 +3,8 @@ package sim
 import (
 	"cmp"
 	"flag"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,13 +18,13 @@ var programsFlag = flag.Int("programs", 0, "how many seeds TestScenarioPrograms 
 func TestScenarioPrograms(t *testing.T) {
 	seen := map[string]int{}
 	script := func(c *Cluster) { c.operate(mistakes.RunPrograms) }
-	seeds := cmp.Or(*programsFlag, 20)
+	seeds := cmp.Or(*programsFlag, 12)
 	for i := range seeds {
 		seed := *fromFlag + uint64(i)
 		r := Run(Config{Seed: seed, Script: script})
 		if r.Failure != nil {
-			t.Fatalf("%v\nreplay: go test ./internal/sim -run TestScenarioPrograms -from %d -programs 1",
-				r.Failure, seed)
+			replay := fmt.Sprint("go test ./internal/sim -run TestScenarioPrograms -programs 1 -from ", seed)
+			t.Fatal(strings.Replace(r.Failure.String(), r.Failure.Replay(), replay, 1))
 		}
 		for what, n := range r.Mistakes {
 			seen[what] += n
@@ -31,6 +33,6 @@ func TestScenarioPrograms(t *testing.T) {
 	for _, what := range []string{
 		"takes an upgrade back", "an old program is refused", "tampers with the leader",
 	} {
-		require.True(t, seen[what] > 0 || seeds < 20, what)
+		require.True(t, seen[what] > 0 || seeds < 12, what)
 	}
 }

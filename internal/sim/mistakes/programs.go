@@ -39,6 +39,7 @@ func RunPrograms(env Env) map[string]int {
 	conf := w.awaitWhole(0)
 	for version := uint32(1); version <= 2; version++ {
 		w.rollOut(&conf, version)
+		w.shuffled(conf.Voters)[0].deploy(version) // only its labels change
 		w.addOutdated(&conf)
 		if len(conf.Voters) >= 3 {
 			w.tamper(&conf)
