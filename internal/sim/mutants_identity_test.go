@@ -16,6 +16,8 @@ var identityScripted = []mutant{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",
 		[][2]string{{" || c.outwaited(id)", ""}}},
+	{"a needless reset wins against longer logs", "internal/core/reset_doubt.go", [][2]string{
+		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
 	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{

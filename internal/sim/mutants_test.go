@@ -218,7 +218,7 @@ func (m *mutant) mustBeFound(t *testing.T) {
 			tests = "TestScenario"
 		}
 	}
-	cmd := exec.Command("go", "test", "-overlay", m.overlay(t), "-run", tests, "-count=1",
+	cmd := exec.Command("go", "test", "-overlay", m.overlay(t), "-run", tests, "-count=1", "-failfast",
 		"-vet=off", "-ldflags=-s", ".", "-seeds", mutantSeeds, "-stop-at-first", "-shrink", "0")
 	cmd.Env = append(os.Environ(), mutantGuard+"=1")
 	out, err := cmd.CombinedOutput()

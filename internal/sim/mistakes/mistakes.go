@@ -23,6 +23,7 @@ var mistakes = []mistake{
 	{"takes removed machines away", (*world).replaceAll},
 	{"moves to wrong addresses", (*world).moveWrongly},
 	{"changes all addresses", (*world).renumber},
+	{"resets a stale member", (*world).resetNeedlessly},
 }
 
 // importSome cuts the power, makes some members from a backup, and starts all in any order.

@@ -1,0 +1,26 @@
+package mistakes
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// resetNeedlessly resets the peers, to the same voters, on a member that has missed commands, while
+// the others are merely down. Then they all start: a reset gives way only for a while.
+func (w *world) resetNeedlessly(conf *raft.Configuration) {
+	stale := w.shuffled(conf.Voters)[0]
+	stale.stop()
+	w.pass(5 * election)
+	for _, m := range w.machines {
+		m.stop()
+	}
+	stale.start()
+	if len(conf.Voters) > 1 {
+		stale.input(func(now time.Duration) {
+			err := stale.core.ResetPeers(now, conf.Voters)
+			w.check(err == nil, goesOn, "m%d refuses the reset: %v", stale.index, err)
+		})
+	}
+	w.pass(election)
+}
