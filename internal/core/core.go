@@ -222,7 +222,7 @@ func New(
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
 	c := &Core{
-		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
+		o: o, times: newTimes(&o), now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index,
 		snapshot: snapshot, room: newRoom(), lastQuestion: o.Sender,
 		promised: rememberedPromise(now, s.HardState),
@@ -240,7 +240,7 @@ func New(
 	if c.alone() && c.lacksState() {
 		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
-	c.times, c.horizon = newTimes(&o), horizon{next: tail.Last().Index}
+	c.horizon = horizon{next: tail.Last().Index}
 	c.shortestTimeout = o.ElectionTimeout
 	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())

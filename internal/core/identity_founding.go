@@ -20,14 +20,10 @@ type founding struct {
 	refusedAt  time.Duration // of the first refusal; 0: there was none
 }
 
-// foundingPatience is how many election timeouts the first election waits for every voter once a
-// majority agrees.
-const foundingPatience = 4
-
 func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
 
 // consentDue returns when a majority may elect the first leader if it agrees from now on.
-func (c *Core) consentDue() time.Duration { return c.now + foundingPatience*c.o.ElectionTimeout }
+func (c *Core) consentDue() time.Duration { return c.now + c.times.founding }
 
 // silenceConsents reports whether a majority may elect the first leader without the silent voters.
 func (c *Core) silenceConsents() bool {

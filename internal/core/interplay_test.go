@@ -9,6 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// foundingPatience is how many election timeouts the first election must wait for every voter.
+const foundingPatience = 4
+
 // a and b began the group without c, b has lost its log, and c starts for the first time. Only
 // a's refusal keeps b and c from beginning another group. So a must have time to repeat it after
 // a restart, however long ago b and c were started.

@@ -18,6 +18,9 @@ type times struct {
 	// standIn is how long a member that may not lead keeps another from being elected before it
 	// campaigns itself. Every other voter has had an election by then.
 	standIn time.Duration
+	// founding is how long the first election waits for every voter once a majority agrees. Each is
+	// asked at least twice in that time.
+	founding time.Duration
 
 	// lateness is the half-life of a late heartbeat in the detector's memory. Pauses recur with
 	// garbage collections and snapshots, which may be a minute apart.
@@ -102,6 +105,7 @@ func newTimes(o *Options) times {
 		headStart:    election / 2,
 		removedPause: 10 * election,
 		standIn:      3 * election,
+		founding:     4 * election,
 
 		lateness:  60 * election,
 		roundTrip: election,
