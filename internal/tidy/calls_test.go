@@ -9,6 +9,7 @@ import (
 // mayPanic lists the functions outside internal/invariant that may panic, each with the reason.
 // Input and I/O are never one.
 var mayPanic = allowance{
+	"contrib/hashicorp/raft/raft.go:Raft.crashOn":     "its programs expect a failure to end them",
 	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
 	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
 	"admin/changes.go:handler.backup":                 "how net/http is told to break a connection",

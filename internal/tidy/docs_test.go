@@ -59,7 +59,8 @@ func undocumentedSpec(f *goFile, d *ast.GenDecl, s ast.Spec) []string {
 		if !s.Name.IsExported() {
 			return nil
 		}
-		if s.Doc == nil && s.Comment == nil && (d.Doc == nil || d.Lparen != token.NoPos) {
+		needsOwn := d.Lparen != token.NoPos && s.Assign == token.NoPos // aliases may share a comment
+		if s.Doc == nil && s.Comment == nil && (d.Doc == nil || needsOwn) {
 			out = append(out, f.at(s)+": "+s.Name.Name+lacksDoc)
 		}
 		if i, ok := s.Type.(*ast.InterfaceType); ok {

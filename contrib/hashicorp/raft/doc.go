@@ -1,0 +1,14 @@
+// Package raft runs programs that were written for github.com/hashicorp/raft on jraft. Change the
+// import, and keep the rest:
+//
+//	import "github.com/jraft-go/jraft/contrib/hashicorp/raft"
+//
+// Log, vote and snapshots stay in the program's own stores, in the format of hashicorp/raft. So a
+// member moves here, and back, by a restart. The two libraries don't talk to each other: while a
+// group moves, the side with a majority of the voters serves.
+//
+// [Raft.Node] returns the member underneath, which adds commands on followers, linearizable reads,
+// and the page and API of package admin.
+//
+// docs/FROM_HASHICORP.md has the steps, and lists what behaves differently.
+package raft
