@@ -2,6 +2,8 @@ package raft
 
 import hraft "github.com/hashicorp/raft"
 
+//lint:file-ignore SA1019 Programs may still use the deprecated names.
+
 // These are the very types of hashicorp/raft, so stores, transports and state machines that were
 // written for it fit.
 type (

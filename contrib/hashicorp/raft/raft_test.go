@@ -2,11 +2,13 @@ package raft
 
 import (
 	"bytes"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/node"
 	jraft "github.com/jraft-go/jraft/raft"
 )
@@ -33,6 +35,39 @@ func TestNodeForwardsReadsAndBacksUp(t *testing.T) {
 		g.allHave("x", "y")
 		require.NoError(g, c.node().Restore(ctx, &backup))
 		g.allHave("x")
+	})
+}
+
+func TestBackupFoundsAGroupWithoutTheLimits(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, state := g.found(1), &list{}
+		g.write(a, "x")
+		var backup bytes.Buffer
+		_, err := a.node().Backup(g.Context(), &backup)
+		require.NoError(g, err)
+		_, carrier := NewInmemTransport("new:1")
+		o := node.Options{
+			ID: "new", Peers: []jraft.Peer{{ID: "new", Addr: "new:1"}}, Dir: g.TempDir(),
+			StateMachine: &machine{fsm: state}, Transport: newTunnel(carrier, 8<<20),
+		}
+		defer o.Transport.Close()
+		_, err = node.Import(o, &backup)
+		require.NoError(g, err)
+		n := must(node.Start(o))
+		defer n.Stop(g.Context())
+		_, err = n.NewSession(g.Context())
+		require.NoError(g, err)
+		require.Equal(g, []string{"x"}, state.all())
+	})
+}
+
+func TestAdminServesTheNode(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		w := httptest.NewRecorder()
+		admin.Handler(g.found(3).node()).
+			ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/status", nil))
+		require.Equal(g, 200, w.Code, w.Body.String())
+		require.Contains(g, w.Body.String(), "host:4002")
 	})
 }
 
