@@ -130,3 +130,33 @@ func TestMemberThatCannotBeComparedIsLeftOut(t *testing.T) {
 		require.ErrorIs(t, err, errors.ErrUnsupported)
 	})
 }
+
+// A removal drops the notes about a member, and an autopilot adds it again at once.
+func TestDivergedMemberIsNamedAgainWhenItReturns(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
+				leader, id := f.leader(), f.follower().Status().ID
+				odd, _ := f.configuration(id).Peer(id)
+				f.verify(leader)
+				f.tamper(id)
+				require.Equal(t, []raft.PeerID{id}, f.verify(leader).Diverged)
+				time.Sleep(time.Second)
+				_, err := f.nodes[id].Snapshot(t.Context())
+				require.NoError(t, err)
+				_, err = leader.ChangePeers(t.Context(), node.Remove(id))
+				require.NoError(t, err)
+				if restarts {
+					f.deploy(digestsIn(0), id)
+				}
+				_, err = leader.ChangePeers(t.Context(), node.AddLearner(odd))
+				require.NoError(t, err)
+				time.Sleep(5 * time.Second)
+				v := leader.Status().Configuration.Verification
+				require.Equal(t, []raft.PeerID{id}, v.Diverged)
+				time.Sleep(5 * time.Second)
+				require.Equal(t, v, leader.Status().Configuration.Verification, "it asks once")
+			})
+		})
+	}
+}

@@ -23,6 +23,7 @@ type verifier struct {
 	digestedAt  time.Duration  // when that was ready, or the member was started
 	wantedAfter raft.Index     // see [Core.VerifyAfter]
 	appealed    bool           // see appeal
+	named       bool           // as diverged or disputed, at the last heartbeat
 }
 
 func (v *verifier) hasNews(noted *raft.Verification) bool {
@@ -54,14 +55,22 @@ func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.verifier.wantedAfter = max(c.verifier.wantedAfter, i)
 }
 
-// appeal asks for a comparison if this member is noted as diverged, but not for its present state:
-// it was restarted since, and may have been rebuilt. It asks once, when it has caught up.
+// appeal asks for a comparison if the last one has not confirmed this member's state. It may have
+// been rebuilt since it was named, or have shed the finding by being removed and added. It asks
+// when it has caught up: once after its start, and once whenever a finding about it has ended.
 func (c *Core) appeal() {
 	v, noted := &c.verifier, &c.configuration().Verification
+	named := slices.Contains(noted.Diverged, c.o.ID) || slices.Contains(noted.Disputed, c.o.ID)
+	if v.named && !named {
+		v.appealed = false
+	}
+	v.named = named
 	if v.appealed || !c.wasCurrent || c.hasBacklog() || c.applied < c.configuration().Index {
 		return
 	}
-	if v.appealed = noted.Pending == 0; v.appealed && slices.Contains(noted.Diverged, c.o.ID) {
+	_, member := c.configuration().Peer(c.o.ID)
+	v.appealed = member && noted.Pending == 0
+	if v.appealed && noted.Index != 0 && !slices.Contains(noted.Agreed, c.o.ID) {
 		v.wantedAfter = max(v.wantedAfter, c.applied)
 	}
 }
