@@ -226,6 +226,37 @@ func TestExistingGroupTakesSeeds(t *testing.T) {
 	})
 }
 
+func TestLearnerThatOutlivesARecoveryServesNoReads(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.DeadAfter = 0
+		s.start("0123")
+		s.await("012", "3")
+		s.stop("0")
+		learner := s.pilots[3].Node()
+		time.Sleep(3 * time.Second)
+		for range 10 { // the recovery loses these
+			_, err := learner.Apply(s.Context(), []byte("lost"))
+			require.NoError(s, err)
+		}
+		s.stop("12")
+		_, err := node.Recover(filepath.Join(s.dir, "0"), []raft.Peer{{ID: "0", Addr: "m0:1"}})
+		require.NoError(s, err)
+		s.start("0")
+		time.Sleep(15 * time.Second)
+		require.Equal(s, "3", ids(s.pilots[0].Node().Status().Configuration.Learners))
+
+		for _, age := range []time.Duration{0, 5 * time.Second} {
+			ctx, cancel := context.WithTimeout(s.Context(), 3*time.Second)
+			_, err = learner.Read(ctx, node.MaxStale(age))
+			cancel()
+			require.ErrorIs(s, err, context.DeadlineExceeded, age)
+		}
+		s.wipe("3")
+		s.start("3")
+		s.await("0", "3")
+	})
+}
+
 func TestAnEmptyLogIsNoGroup(t *testing.T) {
 	inSite(t, func(s *site) {
 		require.NoError(s, os.MkdirAll(filepath.Join(s.dir, "0", "log", "lost+found"), 0o700))

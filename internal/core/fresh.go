@@ -34,7 +34,7 @@ func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.Sender }
 
 // learnFreshness reads what the leader has returned.
 func (c *Core) learnFreshness(f message.Freshness) {
-	if f.Clock != 0 {
+	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.Sender), f.Index})
 	}
 }

@@ -232,10 +232,19 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 		case at < 0 || from != c.leader:
 		case b.Refused:
 			c.setRole(Follower, "", nil) // it no longer leads this term, so nobody does
+		case c.contradictsReadIndex(b.Index):
+			c.refuse(from, contradiction)
 		default:
 			c.settleQuestions(q, at, b.Index)
 		}
 	}
+}
+
+// contradictsReadIndex reports whether this member has committed another entry at a read index than
+// the leader, which names only entries of its own term. Then this member was left out of a reset,
+// and its state is not the group's.
+func (c *Core) contradictsReadIndex(i raft.Index) bool {
+	return i <= c.box.Commit() && c.tail.Last().Term < c.term()
 }
 
 // settleQuestions answers the reads of the questions up to the given one.
