@@ -44,3 +44,14 @@ func TestResetKeepsTheVersion(t *testing.T) {
 	require.Equal(t, uint32(2), b.configuration().Version)
 	require.Equal(t, []raft.Description{{ID: "b", Version: 2}}, b.configuration().Descriptions)
 }
+
+func TestUpgradedMembersAreNotBlamedForAnEarlierRelease(t *testing.T) {
+	c := newClusterOf(t, func(o *Options) { o.Version, o.Revision0 = 1, o.ID == "c" }, "a", "b", "c")
+	old := c.elect("c")
+	c.pass(5 * testHeartbeat)
+	require.Zero(t, old.configuration().Life)
+	err := c.member("b").admitVersion(1)
+	require.ErrorIs(t, err, raft.ErrVersion)
+	require.ErrorContains(t, err, "an earlier release of this library")
+	require.NotContains(t, err.Error(), "b (version 0)")
+}

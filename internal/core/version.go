@@ -47,7 +47,10 @@ func (c *Core) admitVersion(needs uint32) error {
 		}
 	}
 	advice := "all members have been upgraded, and it rises as soon as they all answer the leader"
-	if len(lagging) > 0 {
+	if conf.Life == 0 { // there are no descriptions yet, so upgraded members would be named, too
+		advice = "members tell their versions only once none runs an earlier release of this library: " +
+			"finish that upgrade"
+	} else if len(lagging) > 0 {
 		advice = "upgrade or remove " + strings.Join(lagging, ", ")
 	}
 	return fmt.Errorf("%w: the command needs version %d, but the group has version %d: %s",
