@@ -19,5 +19,5 @@ var healthScripted = []mutant{
 	{"a group with a leader can commit", "internal/health/health.go", [][2]string{
 		{`why := j.whyNoCommit(); why != ""`, `why := j.whyNoCommit(); false`}}},
 	{"heartbeats vouch for the stream of entries", "internal/core/observe.go", [][2]string{
-		{"if o.log.begun && p.Match > o.log.index {", "if true {"}}},
+		{"if o.log.begun && p.Match > max(o.log.index, o.installed) {", "if true {"}}},
 }
