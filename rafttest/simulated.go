@@ -85,7 +85,12 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, got)
-			m.from.restored = m.from.restored || m.mismatch != ""
+			if m.mismatch != "" { // either member may have inherited the cause from any earlier restore
+				m.mismatched = next
+				for _, at := range m.restores {
+					at.restored = true
+				}
+			}
 		}
 		return err
 	})
@@ -170,7 +175,7 @@ func (m *simulated) Restore(r fsm.SnapshotReader) error {
 		return err
 	}
 	m.at = m.moments[saved.Moment]
-	m.from = m.at
+	m.from, m.restores = m.at, append(m.restores, m.at)
 	c := &content{stream: saved.Stream, files: saved.Files}
 	m.do(fmt.Sprintf("Restore of the snapshot at entry %d", m.at.Index), func() error {
 		return m.machine.Restore(c.reader(r.Meta()))

@@ -17,14 +17,16 @@ import (
 // simulation is one seed of [Simulate].
 type simulation struct {
 	*settings
-	seed    uint64
-	members map[int]*simulated // by their number, with their newest state machines
-	moments []*moment
-	empty   string // see checker
-	report  record.Report
+	seed     uint64
+	members  map[int]*simulated // by their number, with their newest state machines
+	moments  []*moment
+	restores []*moment // whose snapshots any member has restored
+	empty    string    // see checker
+	report   record.Report
 
-	mismatch string               // see journal
-	call     atomic.Pointer[call] // the one that runs
+	mismatch   string               // see journal
+	mismatched *moment              // where that was seen
+	call       atomic.Pointer[call] // the one that runs
 
 	// A panic or an error of a state machine. From then on none is called.
 	failure string // empty: all is well
@@ -39,6 +41,14 @@ type moment struct {
 	before     *moment
 	after      map[raft.Index]*moment
 	configured raft.Index // of the newest configuration
+}
+
+// follows reports whether this state results from another one.
+func (m *moment) follows(other *moment) bool {
+	for m != nil && m != other {
+		m = m.before
+	}
+	return m != nil
 }
 
 func newSimulation(s *settings, seed uint64) *simulation {
@@ -126,6 +136,9 @@ func (r *simulation) checker() *checker {
 		if r.failed == nil && (newest == nil || m.at.Index > newest.Index) {
 			newest = m.at
 		}
+	}
+	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
+		newest = r.mismatched // a restored backup has undone it since
 	}
 	var log []event
 	for m := newest; m.before != nil; m = m.before {
