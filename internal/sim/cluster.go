@@ -188,7 +188,10 @@ func (c *Cluster) firstConfiguration() raft.Configuration {
 		}
 		conf.Voters = append(conf.Voters, p)
 	}
-	if c.swarm.Limits.Foreign {
+	if c.swarm.Portable {
+		conf.Life = message.PortableLife
+	}
+	if c.swarm.Limits.Foreign || c.swarm.Portable {
 		message.SetIncarnations(&conf, func(raft.PeerID) uint64 { return message.ForeignIncarnation })
 		return conf
 	}

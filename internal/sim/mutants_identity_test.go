@@ -18,6 +18,8 @@ var identityScripted = []mutant{
 		[][2]string{{" || c.outwaited(id)", ""}}},
 	{"a needless reset wins against longer logs", "internal/core/reset_doubt.go", [][2]string{
 		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
+	{"a portable group replaces a voter in one step", "internal/core/portable.go", [][2]string{
+		{" + addedVoters(to, from)", ""}}},
 	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{

@@ -83,7 +83,7 @@ func (d *Disk) openIn(files vfs.FS) (*logmanager.Segments, error) {
 // of the group's first voters; a member that waits to be added has none.
 func (d *Disk) Begin(first raft.Configuration) {
 	random := witness.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
-	if d.env.Swarm.Limits.Foreign {
+	if d.env.Swarm.Limits.Foreign || d.env.Swarm.Portable {
 		random = message.ForeignIncarnation
 	}
 	w, _ := logmanager.InitialWrite(swarm.Group, &logmanager.Stored{}, first, random)

@@ -140,6 +140,8 @@ type Swarm struct {
 	Leases     Leases
 
 	Limits core.Options
+
+	Portable bool // another library may take the data back; only scenarios set it
 }
 
 // Draw returns the swarm of a seed.
