@@ -19,6 +19,7 @@ const maxIndexGap = 10_000_000
 // Restore replaces the state of the group with a snapshot. Only the leader accepts it. Later
 // entries have higher indexes than meta.Index: the log is filled with barriers up to there, and
 // Restore fails if that takes more than ten million. The timeout bounds only the wait to begin.
+// It ends with the leadership; after [ErrLeadershipLost] the state may have been replaced.
 //
 // The state machine of this member first tries the snapshot, which then travels through the log,
 // see node.Node.Restore. hashicorp/raft can't apply those entries, so the way back is closed until
@@ -30,7 +31,12 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	if err := r.Barrier(timeout).Error(); err != nil {
 		return err
 	}
-	s := r.Node().Status()
+	s, err := r.leading()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.tenure(s, 0)
+	defer cancel()
 	gap := meta.Index - min(meta.Index, uint64(s.Last))
 	if gap > maxIndexGap {
 		return fmt.Errorf("raft: restore: the snapshot is %d entries ahead of the log, the limit is %d; "+
@@ -53,7 +59,7 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	}
 	backup, w := io.Pipe()
 	exported := async(func() error { return w.CloseWithError(dir.Export(w, last)) })
-	err = r.Node().Restore(r.life, backup)
+	err = r.Node().Restore(ctx, backup)
 	_, _ = backup.Close(), exported.Error() // pipes close without errors
 	return r.theirError(err)
 }
