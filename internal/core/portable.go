@@ -19,7 +19,8 @@ import (
 //     with which an operator could vouch for a leader.
 
 var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
-	"library, which has only plain commands", raft.ErrNotAllowed)
+	"library, which has only plain commands; to give up the way back to it, found a group from a "+
+	"backup with node.Import", raft.ErrNotAllowed)
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
 

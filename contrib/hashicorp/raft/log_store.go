@@ -3,6 +3,7 @@ package raft
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,7 @@ type logStore struct {
 	stable   StableStore
 	snapshot func() jraft.SnapshotMeta // the newest one
 	appended func([]*Log)
+	log      *slog.Logger
 
 	maxCommandBytes int
 	use             atomic.Int32 // unwritten, written or sealed
@@ -30,6 +32,7 @@ type logStore struct {
 	hard           jraft.HardState
 	configurations []jraft.Configuration // that may come into force again, oldest first; not empty
 	obsolete       bool                  // none of the stored entries belongs to the log
+	restoring      bool                  // the log was last reported to have entries of a restore
 	failure        error
 }
 
@@ -105,7 +108,9 @@ func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
 }
 
 // scanTrailing extends the log to entries that the snapshot covers. They only spare followers an
-// install, so the first one that is unreadable or does not fit ends them.
+// install, so the first one that is unreadable or of another term ends them. Entries of the
+// snapshot's own term are certainly its history (§5.3, Log Matching). Older ones may never have
+// been committed, if hashicorp/raft has installed an earlier snapshot over them.
 func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	e, err := s.entry(found.Base.Index)
 	if err != nil || e.ID() != found.Base {
@@ -114,7 +119,7 @@ func (s *logStore) scanTrailing(found *logmanager.Stored) {
 	for e.Index > 0 {
 		var before jraft.Entry
 		if e.Index > 1 {
-			if before, err = s.entry(e.Index - 1); err != nil || before.Term > e.Term {
+			if before, err = s.entry(e.Index - 1); err != nil || before.Term != e.Term {
 				return
 			}
 		}
@@ -196,9 +201,23 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 		for _, w := range batch[:n] {
 			s.base.Store(max(s.base.Load(), uint64(w.Compact), uint64(w.Reset.Index)))
 		}
+		if s.failure == nil {
+			s.reportWayBack()
+		}
 		batch = batch[n:]
 	}
 	return s.failure
+}
+
+// reportWayBack logs when entries of a restore have come into the log, and when they are gone.
+func (s *logStore) reportWayBack() {
+	was := s.restoring
+	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
+	case s.restoring && !was:
+		s.log.Warn("raft: the log has entries of a restore: don't go back to hashicorp/raft now")
+	case was && !s.restoring:
+		s.log.Warn("raft: the entries of the restore are gone: this member can go back to hashicorp/raft")
+	}
 }
 
 // prepare carries out the parts of a write that come before its entries.

@@ -112,7 +112,9 @@ func (t *NetworkTransport) Close() error {
 	return nil
 }
 
-// network is promoted to the types that embed the transport, which is how NewRaft finds it.
+// hasNetwork is the transport, or a type that embeds it.
+type hasNetwork interface{ network() *NetworkTransport }
+
 func (t *NetworkTransport) network() *NetworkTransport { return t }
 
 // listen starts gRPC, unless an earlier NewRaft has.

@@ -63,7 +63,7 @@ type Raft struct {
 }
 
 // NewRaft starts a member on stores that are empty, or that either library has written. It changes
-// nothing in them if it returns an error.
+// nothing in them if it returns an error. A warning names the settings that have no effect here.
 func NewRaft(conf *Config, fsm FSM, logs LogStore, stable StableStore, snaps SnapshotStore,
 	trans Transport,
 ) (*Raft, error) {
@@ -89,7 +89,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 		Cluster: o.Cluster, Group: group, Peer: jraft.PeerID(conf.LocalID), Logger: r.log,
 	}}
 	r.logs = &logStore{logs: logs, stable: stable, maxCommandBytes: o.MaxCommandBytes,
-		snapshot: r.snapshots.current, appended: r.showReceived}
+		snapshot: r.snapshots.current, appended: r.showReceived, log: r.log}
 	last, err := logs.LastIndex()
 	if err == nil {
 		err = r.snapshots.load(last, r.restoreAtStart)
@@ -105,6 +105,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 		r.end()
 		return nil, errors.Join(err, r.release())
 	}
+	r.warnOfUnused(nil)
 	r.workers.Go(r.runObservers)
 	r.workers.Go(r.runSnapshots)
 	return r, nil
@@ -137,7 +138,7 @@ func (r *Raft) restoreAtStart(id string) error {
 
 func (r *Raft) connect() (err error) {
 	maxBytes := r.options.MaxCommandBytes + messageOverhead
-	has, ok := r.carrier.(interface{ network() *NetworkTransport })
+	has, ok := r.carrier.(hasNetwork)
 	if !ok {
 		r.transport = newTunnel(r.carrier, maxBytes)
 		return nil

@@ -196,3 +196,67 @@ func TestNewRaftRefusesWhatItCannotHonor(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestSettingsWithoutEffectAreReported(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, log := g.found(1), &strings.Builder{}
+		a.config.LogOutput, a.config.LogLevel = log, "warn"
+		g.restart(a)
+		reloaded := a.ReloadableConfig()
+		require.NoError(g, a.ReloadConfig(reloaded))
+		reloaded.ElectionTimeout *= 2
+		require.NoError(g, a.ReloadConfig(reloaded))
+		g.stop()
+		require.Equal(g, 1, strings.Count(log.String(), "LeaderLeaseTimeout"), log)
+		require.Equal(g, 1, strings.Count(log.String(), "ElectionTimeout"), log)
+	})
+
+	c := DefaultConfig()
+	c.LeaderLeaseTimeout = c.HeartbeatTimeout
+	require.Empty(t, unusedSettings(c, nil))
+	c.BatchApplyCh, c.CommitTimeout, c.MaxAppendEntries = true, c.HeartbeatTimeout, 1
+	network := NewNetworkTransportWithConfig(&NetworkTransportConfig{MaxPool: 3, MaxRPCsInFlight: 1})
+	network.TimeoutScale++
+	require.Equal(t, []string{
+		"CommitTimeout", "MaxAppendEntries", "BatchApplyCh", "MaxPool", "MaxRPCsInFlight", "TimeoutScale",
+	}, unusedSettings(c, network))
+}
+
+func TestRolledBackMemberCatchesUp(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(3)
+		g.write(a, "x")
+		g.allHave("x")
+		b := g.members[1]
+		g.must(b.Shutdown())
+		last, _ := b.store.LastIndex()
+		require.NoError(g, b.store.DeleteRange(last, last))
+		g.restart(b)
+		g.allHave("x")
+	})
+}
+
+// When hashicorp/raft installs a snapshot, a deposed leader keeps entries that were never
+// committed. Once a later snapshot covers them, they look like any others.
+func TestLeftoversOfAnInstallAreNotReplicated(t *testing.T) {
+	run(t, theirs, func(g *testGroup) {
+		a := g.found(3)
+		b, behind := g.members[1], g.members[2]
+		g.must(behind.Shutdown())
+		x := a.Apply([]byte("x"), 0)
+		g.must(x)
+		g.must(a.LeadershipTransferToServer(b.ID, b.Address))
+		g.write(g.leader(), "y")
+		settle()
+		g.must(a.Snapshot())
+		g.stop()
+		var l Log
+		require.NoError(g, a.store.GetLog(x.Index(), &l))
+		l.Data = []byte("never committed")
+		require.NoError(g, a.store.StoreLog(&l))
+
+		g.members = []*testMember{a, behind}
+		g.moveTo(ours)
+		g.allHave("x", "y")
+	})
+}

@@ -45,7 +45,8 @@ func (r *Raft) ReloadConfig(rc ReloadableConfig) error {
 	if err := r.Node().Tune(tuning(&c)); err != nil {
 		return r.theirError(err)
 	}
-	r.config.Store(&c)
+	old := r.config.Swap(&c)
+	r.warnOfUnused(unusedSettings(old, r.carrier))
 	signal(r.reloaded)
 	return nil
 }

@@ -67,8 +67,9 @@ func TestLoadPassesOverWhatAnInstallHasLeft(t *testing.T) {
 		terms      []uint64 // from index 1 on; 0: no entry. The snapshot ends with 3/4
 		base, last jraft.Index
 	}{
-		"whole":                  {[]uint64{1, 2, 3, 3, 3}, 0, 5},
-		"compacted":              {[]uint64{0, 2, 3, 3, 3}, 2, 5},
+		"whole":                  {[]uint64{3, 3, 3, 3, 3}, 0, 5},
+		"older terms":            {[]uint64{1, 2, 3, 3, 3}, 3, 5},
+		"compacted":              {[]uint64{0, 3, 3, 3, 3}, 2, 5},
 		"empty":                  {nil, 4, 4},
 		"behind":                 {[]uint64{1, 2}, 4, 4},
 		"gap":                    {[]uint64{1, 2, 0, 0, 3}, 4, 5},
@@ -169,4 +170,15 @@ func FuzzEntry(f *testing.F) {
 			require.Equal(t, string(extensions), string(l.Extensions))
 		}
 	})
+}
+
+// hashicorp/raft writes the term of a vote before its candidate, and may crash in between.
+func TestHalfAVoteOfTheirsDoesNotRenewOneOfOurs(t *testing.T) {
+	s := NewInmemStore()
+	require.NoError(t, saveHardState(s, jraft.HardState{}, jraft.HardState{Term: 5, Vote: "c"}))
+	require.NoError(t, s.SetUint64([]byte("CurrentTerm"), 6))
+	require.NoError(t, s.SetUint64([]byte("LastVoteTerm"), 6))
+	h, err := loadHardState(s)
+	require.NoError(t, err)
+	require.EqualValues(t, theirCandidate, h.Vote, "c would get the vote with any log")
 }

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -20,10 +21,11 @@ const (
 
 // hashicorp/raft stores the address of its candidate, and we store the id. Each takes the other's
 // for a stranger, and so refuses every candidate in that term.
-const (
-	candidatePrefix = "jraft/"
-	theirCandidate  = "a-candidate-of-hashicorp-raft"
-)
+const theirCandidate = "a-candidate-of-hashicorp-raft"
+
+// candidatePrefix comes before the id. It repeats the term, because hashicorp/raft writes that of a
+// vote first: a crash there would turn our old vote into a new one, given without comparing logs.
+func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
 
 // optional treats a missing key as a zero value. Stores have no common error for it, only a text.
 func optional[T any](value T, err error) (T, error) {
@@ -44,7 +46,7 @@ func loadHardState(s StableStore) (jraft.HardState, error) {
 	}
 	if voteTerm > 0 && voteTerm >= term {
 		h.Vote = theirCandidate
-		if id, ok := strings.CutPrefix(string(candidate), candidatePrefix); ok {
+		if id, ok := strings.CutPrefix(string(candidate), candidatePrefix(h.Term)); ok {
 			h.Vote = jraft.PeerID(id)
 		}
 	}
@@ -66,7 +68,7 @@ func saveHardState(s StableStore, old, h jraft.HardState) (err error) {
 	if err != nil || h.Vote == "" || h.Vote == old.Vote && h.Term == old.Term {
 		return err
 	}
-	if err := s.Set([]byte(keyCandidate), []byte(candidatePrefix+h.Vote)); err != nil {
+	if err := s.Set([]byte(keyCandidate), []byte(candidatePrefix(h.Term)+string(h.Vote))); err != nil {
 		return err
 	}
 	return s.SetUint64([]byte(keyVoteTerm), uint64(h.Term))
