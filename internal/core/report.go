@@ -15,7 +15,7 @@ import (
 // A follower reports to the leader for as long as its configuration lacks something that it knows,
 // and the leader appends a configuration with the same members and new notes. So nothing is
 // acknowledged, a lost report or a lost leader needs no special case, and a group that uses none of
-// this sends and writes nothing. Docs: docs/decisions/0020-notes-in-the-configuration.md.
+// this sends and writes nothing. Docs: docs/decisions/0016-notes-in-the-configuration.md.
 
 // maxNotedBytes bounds a configuration with notes. Decoders take 64 KiB, including the message.
 const maxNotedBytes = 60 << 10
