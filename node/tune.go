@@ -53,7 +53,7 @@ func (n *Node) Tune(t Tuning) error {
 func (n *Node) checkTuning(t Tuning) error {
 	var errs []error
 	bad := func(field string, value any, need string) {
-		errs = append(errs, fmt.Errorf("Tuning.%s is %v, need %s", field, value, need))
+		errs = append(errs, fmt.Errorf("the field Tuning.%s is %v, need %s", field, value, need))
 	}
 	o := t.options()
 	o.validateTuning(bad)

@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: Members of group {{ $labels.group }} have different states after the same commands.
           description: Run "raftctl verify" to see which. Rebuild a member that has diverged, and keep its data.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#a-state-has-diverged
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
       - alert: RaftClock
         expr: max by (cluster, namespace, job, raft_cluster, group, member, kind) (jraft_finding{kind=~"clock|time-ahead"})

@@ -63,7 +63,8 @@ func TestSeedsCanBeReplayed(t *testing.T) {
 		require.NoError(t, err)
 		return b.String()
 	}
-	require.True(t, events() == events(), "the same seed gives another run")
+	first, second := events(), events()
+	require.True(t, first == second, "the same seed gives another run")
 }
 
 // TestPlantedDefects proves that each check of a mixed group can fail.

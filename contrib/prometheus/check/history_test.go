@@ -67,7 +67,7 @@ func (h *history) scrape(t *testing.T, collectors ...prometheus.Collector) {
 // names returns the names of all metrics.
 func (h *history) names() (all []string) {
 	for _, s := range h.series {
-		all = append(all, s.labels.Get(labels.MetricName))
+		all = append(all, s.labels.Get("__name__"))
 	}
 	return all
 }

@@ -56,5 +56,7 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("400 MiB are free", values{"jraft_log_room_bytes": (400 << 20) / 2}, "RaftDisk")
 	fires("an odd state", values{`jraft_finding{member="n2",kind="diverged"}`: 1}, "RaftStateDiverged")
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
+	fires("a diverged state", values{`jraft_finding{member="n2",kind="diverged"}`: 1},
+		"RaftStateDiverged")
 	fires("a member of another library", values{`jraft_finding{member="n2",kind="unreported"}`: 1})
 }
