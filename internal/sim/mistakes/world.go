@@ -89,6 +89,9 @@ func (w *world) found() {
 		m.older, m.fragile = older, w.draw.Chance(0.4)
 		m.start()
 	}
+	if w.Seed%8 == 1 {
+		w.pass(10 * election) // the others found the group without a first leader that is cut off
+	}
 	w.storm(3)
 	w.calm()
 	w.awaitWhole(0)
