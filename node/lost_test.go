@@ -110,13 +110,17 @@ func TestOlderCopyIsPutBack(t *testing.T) {
 	c.write(c.leader(), 20, 40)
 	c.converge()
 	lead := c.leader()
+	c.eventually(func() bool { // a member may apply entries before it has acknowledged them
+		s := lead.Status()
+		return len(s.Peers) == 2 && min(s.Peers[0].Match, s.Peers[1].Match) > 40
+	})
 	c.stop(id)
 	require.NoError(t, os.RemoveAll(dir))
 	require.NoError(t, os.Rename(older, dir))
 	c.start(id)
 	c.eventually(func() bool {
 		return log.count("lacks entries that this member had acknowledged") == 1 &&
-			log.count("the vote of a voter that had lost its log counts again") == 1
+			log.count("the vote of a voter that had lost its log counts again") > 0 // any member may
 	})
 	require.Len(t, c.converge(), 40)
 	for _, n := range c.nodes { // two of three are enough, with the one that had forgotten
