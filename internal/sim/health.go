@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -63,7 +64,8 @@ func (c *Cluster) checkVerdict(l *member, acked bool) {
 			working++
 		}
 	}
-	c.dispute(claim{"has too many voters to spare at", l.ID},
+	// Each further fault takes its own time to be noticed.
+	c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", working), l.ID},
 		v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2, &v)
 }
 
