@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20261225023054-7f061e5c551c
+	github.com/jraft-go/jraft v0.0.0-20261225035119-21673e1ffaf8
 	github.com/tidwall/btree v1.8.2
 )
 
