@@ -56,9 +56,9 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 }
 
 // askForState asks the leader for a snapshot that has the state which this member lacks. It asks
-// with each heartbeat until it installs one.
+// with each heartbeat until it installs one of this leader: an earlier one may be gone for good.
 func (c *Core) askForState() {
-	if c.lacksState() && c.installing.From == "" && c.leader != "" {
+	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
 		term, _ := c.tail.TermAt(c.tail.First() - 1)
 		c.send(c.leader, &message.InstallSnapshotReply{
 			Failed: true, Last: raft.LogID{Term: term, Index: c.tail.First() - 1},

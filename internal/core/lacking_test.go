@@ -150,3 +150,13 @@ func TestLogReachesTheOldestSnapshot(t *testing.T) {
 		require.Less(t, a.base.Index, a.snap.Last.Index)
 	}
 }
+
+func TestStateComesFromTheNextLeaderIfTheSourceDies(t *testing.T) {
+	c, a, f := lacking(t)
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.id, f.install.From)
+	a.crash()
+	b := c.elect("b")
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, b.id, f.install.From)
+}
