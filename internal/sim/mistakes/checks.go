@@ -145,7 +145,9 @@ func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).core.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			w.check(len(conf.Voters) > 1, namesCause, "a lone founder serves beside its old group")
+			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // else they never meet
+			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
+				"a lone founder serves beside its old group")
 			m.gone = true
 			m.stop()
 			continue

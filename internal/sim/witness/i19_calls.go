@@ -45,7 +45,9 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 		wanted = wanted || r.call == nil || !slices.ContainsFunc(r.call.changes, h.isCommitted)
 		a.sole = a.sole && r.call == waiting[0].call
 	}
-	h.Check(wanted || len(waiting) == 0, "I19 changes are made once",
+	// A leader that was paused may not know its successor yet. What it appends is never committed.
+	deposed := h.Commit() > 0 && h.committed[h.Commit()-1].leaderTerm > s.after.Term
+	h.Check(wanted || deposed || len(waiting) == 0, "I19 changes are made once",
 		"m%d appends %v for a call that was already carried out", s.m.Index, next)
 	for _, r := range waiting {
 		if r.call != nil && !slices.Contains(r.call.changes, a) {
