@@ -51,7 +51,8 @@ func Start(o Options) (*Node, error) {
 
 func newNode(o Options) *Node {
 	n := &Node{
-		opts: o, epoch: time.Now(), store: o.Store, maxPending: o.maxPendingFrames(),
+		epoch: time.Now().Add(-1), // even a coarse clock must not show 0, the core's "never"
+		opts:  o, store: o.Store, maxPending: o.maxPendingFrames(),
 		snapshots: o.Snapshots,
 		log:       o.Logger.With("group", string(o.Group), "peer", string(o.ID)),
 		inbox:     inbox{wake: make(chan struct{}, 1)},
