@@ -171,10 +171,11 @@ func TestOneChangeAtATime(t *testing.T) {
 	refused(t, <-held, context.Canceled, raft.NotAppended)
 	require.Equal(t, status.Configuration, lead.Status().Configuration)
 
-	// Of many concurrent changes, those that were refused changed nothing.
+	// Of many concurrent changes, those that were refused changed nothing. None moves the leadership,
+	// which would leave outcomes unknown.
 	for i := range errs {
 		wg.Go(func() {
-			_, errs[i] = members[i%3].ChangePeers(ctx, node.SetPriority(peer(1+i%3).ID, 1+i))
+			_, errs[i] = members[i%3].ChangePeers(ctx, node.SetPriority(status.ID, 1+i))
 		})
 	}
 	wg.Wait()
