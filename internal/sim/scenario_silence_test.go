@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -46,8 +45,10 @@ func TestScenarioSilentFailover(t *testing.T) {
 		}
 		slices.Sort(took)
 		t.Logf("%d members: median %v, at most %v", members, took[len(took)/2], slices.Max(took))
-		require.Less(t, took[len(took)/2], 350*time.Millisecond)
-		require.Less(t, slices.Max(took), 500*time.Millisecond)
+		if took[len(took)/2] >= 350*time.Millisecond || slices.Max(took) >= 500*time.Millisecond {
+			report(t, &record.Failure{Invariant: "I33 convergence is quick", At: slices.Max(took),
+				What: "a silent leader is replaced too late"})
+		}
 	}
 }
 

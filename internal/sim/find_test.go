@@ -1,0 +1,129 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	mutantsFlag = flag.String("mutants", "first",
+		"which mutants TestMutants runs: first, all, or those with this text in their name")
+	noteFlag = flag.Bool("note-finds", false, "write to "+findsFile+" what found each mutant")
+)
+
+const (
+	mutantSeeds = "500"
+	// findsFile has a line for each mutant: the seed or scenario that found it, and its name. It only
+	// shortens the search.
+	findsFile = "testdata/finds.txt"
+)
+
+// TestMutants proves that the simulator can fail: each defect is compiled in with an overlay,
+// without a hook in the code, and must be found.
+func TestMutants(t *testing.T) {
+	list := everyMutant()
+	switch *mutantsFlag {
+	case "first":
+		list = list[:1]
+	case "all":
+	default:
+		list = slices.DeleteFunc(list, func(m mutant) bool {
+			return !strings.Contains(m.name, *mutantsFlag)
+		})
+		require.NotEmpty(t, list, "no mutant has this name")
+	}
+	findAll(t, list)
+}
+
+func findAll(t *testing.T, list []mutant) {
+	if raceFactor > 1 {
+		t.Skip("mutants are built without -race, so this would repeat the ordinary run")
+	}
+	programs, known := plant(t, list), readFinds(t)
+	var noting sync.Mutex
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			t.Parallel()
+			t.Logf("go test ./internal/sim -run 'TestMutants$' -mutants %q", m.name)
+			if by := m.find(t, programs[m.name](t), known[m.name]); *noteFlag {
+				noting.Lock()
+				defer noting.Unlock()
+				noteFind(t, m.name, by)
+			}
+		})
+	}
+}
+
+var (
+	whichFailure = regexp.MustCompile(`INVARIANT: (.*)\s+seed (\d+|of the scenario) at \S+ (.*)`)
+	whichTest    = regexp.MustCompile(`(?s).*--- FAIL: (\w+)`)
+)
+
+// find returns a seed or the name of a scenario in which the mutant violates an invariant.
+func (m *mutant) find(t *testing.T, program, known string) string {
+	search := "TestSeeds$"
+	if slices.ContainsFunc(everyScripted(), func(s mutant) bool { return s.name == m.name }) {
+		search = "TestScenario"
+	}
+	var out string
+	for _, what := range append(strings.Fields(known), search) {
+		out, _ = runMutant(program, m.name, what)
+		f := whichFailure.FindStringSubmatch(out)
+		if f == nil {
+			continue
+		}
+		t.Logf("found at seed %s by %s: %s", f[2], f[1], f[3])
+		before, _, _ := strings.Cut(out, f[0])
+		if test := whichTest.FindStringSubmatch(before)[1]; !strings.HasPrefix(test, "TestSeed") {
+			return test + "$"
+		}
+		return f[2]
+	}
+	t.Fatalf("%s violated no invariant with the defect %q: a checker is missing, or the swarm must "+
+		"get better\n%s", search, m.name, out)
+	return ""
+}
+
+// runMutant plays one seed, or the tests that match a pattern.
+func runMutant(program, name, what string) (string, error) {
+	args := []string{"-test.run", "TestSeed$", "-seed", what}
+	if strings.HasPrefix(what, "Test") {
+		args = []string{"-test.run", what, "-seeds", mutantSeeds}
+	}
+	cmd := exec.Command(program, append(args, "-stop-at-first", "-shrink=0", "-test.timeout=30m")...)
+	cmd.Env = append(os.Environ(), mutantGuard+"="+name)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func readFinds(t *testing.T) map[string]string {
+	text, err := os.ReadFile(findsFile)
+	require.NoError(t, err)
+	finds := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		by, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		finds[name] = by
+	}
+	return finds
+}
+
+func noteFind(t *testing.T, name, by string) {
+	finds := readFinds(t)
+	finds[name] = by
+	var text []byte
+	for _, m := range everyMutant() {
+		if by := finds[m.name]; by != "" {
+			text = fmt.Appendf(text, "%s\t%s\n", by, m.name)
+		}
+	}
+	require.NoError(t, os.WriteFile(findsFile, text, 0o644))
+}
