@@ -11,7 +11,7 @@ verify: ## what CI runs, with fewer seeds
 	go mod tidy -diff
 	SEEDS=200 .ci/run
 
-nightly: ## all planted defects, fresh seeds, and every fuzzer
+nightly: ## fresh seeds, and every fuzzer
 	.ci/run nightly
 
 fmt: ## list files that are not formatted
