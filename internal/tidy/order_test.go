@@ -17,6 +17,7 @@ import (
 // ordered are the packages in which the same seed must always give the same run.
 var ordered = []string{
 	"internal/core", "internal/member", "ballotbox", "replicator", "logmanager", "internal/sim",
+	"internal/shard",
 }
 
 const orderMark = "// order:"
