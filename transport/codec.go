@@ -146,12 +146,15 @@ func EncodedBytes(m *raft.Message) int {
 //
 // An error wraps [raft.ErrCorrupt] or, for a message of another release, [ErrUnknownKind] or
 // [ErrWireVersion].
-func Decode(b []byte) (raft.Message, error) {
+func Decode(b []byte) (raft.Message, error) { return decode(b, nil) }
+
+// decode takes the ids from known if it can. That may be nil.
+func decode(b []byte, known *Registry) (raft.Message, error) {
 	head, frames, err := decodeHead(b)
 	if err != nil {
 		return raft.Message{}, err
 	}
-	m, body, err := decodeEnvelope(head)
+	m, body, err := decodeEnvelope(head, known)
 	if err != nil {
 		return raft.Message{}, err
 	}
@@ -184,30 +187,20 @@ func decodeHead(b []byte) (head, rest []byte, err error) {
 	return b[:n:n], b[n+crcBytes:], nil
 }
 
-// decodeEnvelope reads the fields that all kinds have, and returns the rest of the head. The four
-// ids share one string, to allocate once.
-func decodeEnvelope(head []byte) (raft.Message, []byte, error) {
-	var bounds [4][2]int
+// decodeEnvelope reads the fields that all kinds have, and returns the rest of the head.
+func decodeEnvelope(head []byte, known *Registry) (m raft.Message, body []byte, err error) {
+	var ids encodedIDs
 	at := idsAt
-	for i := range bounds {
+	for _, id := range [...]*[]byte{&ids.cluster, &ids.group, &ids.from, &ids.to} {
 		if at >= len(head) || at+1+int(head[at]) > len(head) {
 			return raft.Message{}, nil, corrupt("message head of %d bytes ends inside its ids", len(head))
 		}
-		bounds[i] = [2]int{at + 1 - idsAt, at + 1 + int(head[at]) - idsAt}
-		at += 1 + int(head[at])
+		*id = head[at+1:][:head[at]]
+		at += 1 + len(*id)
 	}
-	ids := string(head[idsAt:at])
-	id := func(i int) string { return ids[bounds[i][0]:bounds[i][1]] }
-	m := raft.Message{
-		Cluster: id(0),
-		Group:   raft.GroupID(id(1)),
-		From:    raft.PeerID(id(2)),
-		To:      raft.PeerID(id(3)),
-		Term:    raft.Term(binary.LittleEndian.Uint64(head[termAt:])),
-	}
-	err := errors.Join(raft.ValidateCluster(m.Cluster), m.Group.Validate(), m.From.Validate())
-	if m.To != "" || head[kindAt] != kindRequest+byte(JoinRequest) {
-		err = errors.Join(err, m.To.Validate())
+	m.Term = raft.Term(binary.LittleEndian.Uint64(head[termAt:]))
+	if !known.lookUp(&ids, &m) {
+		err = ids.copyTo(&m, head[kindAt] == kindRequest+byte(JoinRequest))
 	}
 	switch {
 	case err != nil:

@@ -20,7 +20,7 @@ var fullEnvelope = envelope.Envelope{
 func bodyOf(t *testing.T, m *raft.Message) (kind byte, body, frames []byte) {
 	b := Encode(nil, m)
 	head := int(binary.LittleEndian.Uint32(b[headAt:]))
-	_, body, err := decodeEnvelope(b[:head])
+	_, body, err := decodeEnvelope(b[:head], nil)
 	require.NoError(t, err)
 	return b[kindAt], body, b[head+crcBytes:]
 }

@@ -661,7 +661,7 @@ func FuzzDecodeBody(f *testing.F) {
 	for _, m := range golden() {
 		b := Encode(nil, &m)
 		head := int(binary.LittleEndian.Uint32(b[headAt:]))
-		_, body, err := decodeEnvelope(b[:head])
+		_, body, err := decodeEnvelope(b[:head], nil)
 		require.NoError(f, err)
 		f.Add(b[kindAt], body, b[head+crcBytes:])
 	}

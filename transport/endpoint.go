@@ -12,11 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The most that is in flight on one link. Further messages are dropped.
-const (
-	linkMessages = 8192
-	linkBytes    = 64 << 20
-)
+// linkBytes is the most that is in flight on one link. Further messages are dropped.
+const linkBytes = 64 << 20
 
 // endpoint is one process's transport on a [Network].
 type endpoint struct {
@@ -159,7 +156,7 @@ func (l *link) push(now time.Time, from raft.PeerID, b []byte, c delivery) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.senders[from] = true
-	if len(l.inFlight) >= linkMessages || l.bytes+len(b) > linkBytes {
+	if l.bytes+len(b) > linkBytes {
 		l.net.stats.dropped.Add(1)
 		return
 	}
@@ -226,7 +223,7 @@ func (l *link) deliver(arrived [][]byte) {
 	}
 	msgs := make([]raft.Message, 0, len(arrived))
 	for _, b := range arrived {
-		if m, err := Decode(b); err == nil {
+		if m, err := to.Decode(b); err == nil {
 			msgs = append(msgs, m)
 		}
 	}

@@ -192,11 +192,15 @@ func TestNetworkBoundsItsQueues(t *testing.T) {
 		n := NewNetwork(5)
 		a, _, in := pair(t, n)
 		n.SetLink("a", "b", Link{DelayMin: time.Second, DelayMax: time.Second})
-		sendRounds(a, 1, linkMessages+10)
+		sendRounds(a, 1, 10_000)
+		e, _ := raft.MakeEntry(nil, 7, 1, raft.EntryCommand, make([]byte, linkBytes/8))
+		for range 8 {
+			a.Send("b", []raft.Message{{Body: &message.AppendEntries{Entries: []raft.Entry{e}}}})
+		}
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		require.Len(t, in.rounds(), linkMessages)
-		require.Equal(t, uint64(10), n.Stats().Dropped)
+		require.Len(t, in.rounds(), 10_000, "only bytes count")
+		require.Equal(t, uint64(1), n.Stats().Dropped)
 	})
 }
 

@@ -3,8 +3,9 @@ package transport
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -13,17 +14,20 @@ import (
 // each of them the messages and requests that are addressed to it. The zero value is ready to use.
 // All methods may be called concurrently, but a handler must not call Unregister or Close.
 type Registry struct {
-	requests atomic.Int32 // in progress
+	requests requestCounts
 	mu       sync.RWMutex
 	closed   bool
 	pinned   bool
 	cluster  string
 	members  map[raft.GroupID]*registration
+	watchers map[raft.GroupID]*registration // those members that watch streams
+	senders  map[raft.PeerID]raft.PeerID    // see lookUp
 }
 
 type registration struct {
-	member  Member
-	handler Handler
+	member   Member
+	handler  Handler
+	requests requestCounts
 
 	// Receive and the watchers are called with mu held for reading, and ended is set with it held for
 	// writing. So when end has the lock, no call is in progress, and none will begin.
@@ -85,10 +89,15 @@ func (r *Registry) Register(m Member, h Handler) error {
 	}
 	if r.members == nil {
 		r.members = make(map[raft.GroupID]*registration)
+		r.watchers = make(map[raft.GroupID]*registration)
 	}
 	reg := &registration{member: m, handler: h}
 	reg.ctx, reg.cancel = context.WithCancel(context.Background())
 	r.members[m.Group] = reg
+	switch h.(type) {
+	case BreakWatcher, ResetWatcher, ProgressWatcher:
+		r.watchers[m.Group] = reg
+	}
 	return nil
 }
 
@@ -97,6 +106,7 @@ func (r *Registry) Unregister(group raft.GroupID) {
 	r.mu.Lock()
 	reg := r.members[group]
 	delete(r.members, group)
+	delete(r.watchers, group)
 	r.mu.Unlock()
 	if reg != nil {
 		reg.end()
@@ -107,7 +117,7 @@ func (r *Registry) Unregister(group raft.GroupID) {
 func (r *Registry) Close() {
 	r.mu.Lock()
 	members := r.members
-	r.members, r.closed = nil, true
+	r.members, r.watchers, r.closed = nil, nil, true
 	r.mu.Unlock()
 	for _, reg := range members {
 		reg.end()
@@ -170,10 +180,7 @@ func (r *Registry) Delivering(to raft.PeerID) { notify(r, ProgressWatcher.Delive
 // notify calls a method of every handler that implements the optional interface W.
 func notify[W any](r *Registry, method func(W, raft.PeerID), peer raft.PeerID) {
 	r.mu.RLock()
-	all := make([]*registration, 0, len(r.members))
-	for _, reg := range r.members {
-		all = append(all, reg)
-	}
+	all := slices.AppendSeq(make([]*registration, 0, len(r.watchers)), maps.Values(r.watchers))
 	r.mu.RUnlock()
 	for _, reg := range all {
 		if w, ok := reg.handler.(W); ok {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -14,8 +15,9 @@ import (
 const (
 	// MaxRequestBytes is the size of the largest request body.
 	MaxRequestBytes = 64 << 10
-	// MaxConcurrentRequests is how many requests one process serves at once, each until its reply has
-	// been sent. It refuses more with [raft.ErrBusy].
+	// MaxConcurrentRequests is how many requests of one kind a member serves at once, each until its
+	// reply has been sent. It is also how many requests for snapshots a whole process serves at once;
+	// of each other kind that serves 1,024. More are refused with [raft.ErrBusy].
 	MaxConcurrentRequests = 16
 	// MaxCallTime bounds one call, whatever its context allows.
 	MaxCallTime = 30 * time.Second
@@ -62,6 +64,26 @@ const (
 	JoinRequest
 )
 
+// maxSmallRequests is how many requests of a kind with small replies a process serves at once.
+// They wait for their groups, and hold little memory meanwhile.
+const maxSmallRequests = 1024
+
+func (k RequestKind) processLimit() int32 {
+	if k == SnapshotRequest {
+		return MaxConcurrentRequests
+	}
+	return maxSmallRequests
+}
+
+// requestCounts counts the requests in progress by kind, so that no kind crowds out another.
+type requestCounts [JoinRequest + 1]atomic.Int32
+
+func (c *requestCounts) of(k RequestKind) *atomic.Int32 { return &c[min(k, JoinRequest)] }
+
+func tooManyRequests(limit int32) error {
+	return fmt.Errorf("transport: %w: %d requests are in progress", raft.ErrBusy, limit)
+}
+
 func (r *Request) isFor(m Member) bool {
 	return r.Cluster == m.Cluster && (r.To == m.ID || r.To == "" && r.Kind == JoinRequest)
 }
@@ -94,7 +116,7 @@ func DecodeRequest(b []byte) (Request, error) {
 	if err != nil {
 		return Request{}, err
 	}
-	m, body, err := decodeEnvelope(head)
+	m, body, err := decodeEnvelope(head, nil)
 	kind := b[kindAt]
 	switch {
 	case err != nil:
@@ -127,10 +149,14 @@ func (r *Registry) Serve(ctx context.Context, req *Request,
 	if !ok {
 		return fmt.Errorf("transport: group %s, member %s: %w", req.Group, req.To, ErrNoServer)
 	}
-	defer r.requests.Add(-1)
-	if r.requests.Add(1) > MaxConcurrentRequests {
-		return fmt.Errorf("transport: %w: %d requests are in progress", raft.ErrBusy,
-			MaxConcurrentRequests)
+	ofProcess, ofMember := r.requests.of(req.Kind), reg.requests.of(req.Kind)
+	defer ofMember.Add(-1)
+	if ofMember.Add(1) > MaxConcurrentRequests {
+		return tooManyRequests(MaxConcurrentRequests)
+	}
+	defer ofProcess.Add(-1)
+	if limit := req.Kind.processLimit(); ofProcess.Add(1) > limit {
+		return tooManyRequests(limit)
 	}
 	reply, release, err := reg.serve(ctx, server, req)
 	if err != nil {

@@ -74,8 +74,8 @@ type Handler interface {
 
 // Server is an optional interface of a [Handler]: it answers the requests of [Transport].Call.
 //
-// Serve may take its time. It is called concurrently, for up to [MaxConcurrentRequests] requests in
-// a process. It must return soon after ctx ends, which happens when the caller gives up, when the
+// Serve may take its time. It is called concurrently, for up to [MaxConcurrentRequests] requests of
+// each kind. It must return soon after ctx ends, which happens when the caller gives up, when the
 // member is unregistered and when the transport is closed. It must not keep the request.
 //
 // The reply may have up to [Transport].MaxMessageBytes and must not change until the transport

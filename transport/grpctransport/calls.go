@@ -23,10 +23,36 @@ import (
 // behind large replies. It is closed when there has been no call for a while.
 type calls struct {
 	peer *peer
+	// The calls in progress, for snapshots and all others. Further ones wait, in order.
+	snapshots, others chan struct{}
 
 	mu   sync.Mutex
 	conn *callConn // nil while there is none
 	idle *time.Timer
+}
+
+func newCalls(p *peer) *calls {
+	return &calls{peer: p, snapshots: make(chan struct{}, maxStreams/2),
+		others: make(chan struct{}, maxStreams/2)}
+}
+
+// await waits until the connection has room for a call. Snapshots have their own share of it: a
+// membership change may be waiting for one.
+func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done func(), err error) {
+	t, room := c.peer.t, c.others
+	if kind == transport.SnapshotRequest {
+		room = c.snapshots
+	}
+	select {
+	case room <- struct{}{}:
+		return func() { <-room }, nil
+	case <-time.After(t.o.times.call / 2):
+		return nil, fmt.Errorf("%w: %d calls to this peer are in progress", raft.ErrBusy, cap(room))
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, ctx.Err())
+	case <-t.ctx.Done():
+		return nil, raft.ErrStopped
+	}
 }
 
 // errBackoff ends a connection that gRPC would not try to make again for a while.
@@ -81,6 +107,12 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	if p == nil {
 		return nil, fmt.Errorf("%w: too many peers", raft.ErrBusy)
 	}
+	began := time.Now()
+	done, err := p.calls.await(ctx, r.Kind)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	conn, err := p.calls.acquire()
 	if err != nil {
 		return nil, err
@@ -90,7 +122,7 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	// notices the deadline itself. So the call gets a context without one.
 	callCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	timeout := time.AfterFunc(t.o.times.call, func() {
+	timeout := time.AfterFunc(t.o.times.call-time.Since(began), func() {
 		cancel(errSilent)
 		p.calls.close(errSilent) // the connection may be half open
 	})

@@ -55,6 +55,7 @@ const maxMalformed = 16
 type incoming struct {
 	flags           byte
 	maxMessageBytes int
+	registry        *transport.Registry // may be nil
 
 	msgs         []raft.Message
 	bytes        int
@@ -229,7 +230,7 @@ func (f *incoming) read(data mem.BufferSlice) error {
 		if _, err := io.ReadFull(r, b); err != nil {
 			return fmt.Errorf("%w: frame of %d bytes: %w", raft.ErrCorrupt, data.Len(), err)
 		}
-		m, err := transport.Decode(b)
+		m, err := f.registry.Decode(b)
 		if errors.Is(err, transport.ErrUnknownKind) {
 			f.unknown++
 			continue

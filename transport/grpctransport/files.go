@@ -27,7 +27,7 @@ import (
 func WithTLSFiles(certificate, key, authorities string) Option {
 	return func(o *options) {
 		f := &tlsFiles{o: o, paths: [3]string{certificate, key, authorities},
-			members: map[raft.GroupID]transport.Member{}}
+			groups: map[raft.GroupID]raft.PeerID{}, ids: map[raft.PeerID]int{}}
 		var err error
 		if f.used, err = f.read(); err != nil {
 			o.errs = append(o.errs, fmt.Errorf("grpctransport: %w", err))
@@ -47,9 +47,11 @@ type tlsFiles struct {
 
 	mu      sync.Mutex
 	used    *fileSet
-	members map[raft.GroupID]transport.Member // whom the certificate has to name
-	host    string                            // of [Transport.Addr]
-	told    string                            // the problem that was logged last
+	cluster string
+	groups  map[raft.GroupID]raft.PeerID
+	ids     map[raft.PeerID]int // whom the certificate has to name, and in how many groups
+	host    string              // of [Transport.Addr]
+	told    string              // the problem that was logged last
 }
 
 // fileSet is what the files held at one time.
@@ -68,7 +70,11 @@ func (f *tlsFiles) register(m transport.Member, addr string) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.members[m.Group], f.used.passed = m, false
+	f.groups[m.Group] = m.ID
+	if f.ids[m.ID]++; f.ids[m.ID] > 1 {
+		return
+	}
+	f.cluster, f.used.passed = m.Cluster, false
 	f.host, _, _ = net.SplitHostPort(addr)
 	f.refresh()
 }
@@ -80,7 +86,11 @@ func (f *tlsFiles) unregister(group raft.GroupID) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.members, group)
+	id := f.groups[group]
+	delete(f.groups, group)
+	if f.ids[id]--; f.ids[id] <= 0 {
+		delete(f.ids, id)
+	}
 }
 
 func (f *tlsFiles) current() *tls.Config {
@@ -186,14 +196,13 @@ func (f *tlsFiles) check(s *fileSet) error {
 	}
 	state := tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true,
 		PeerCertificates: s.chain, VerifiedChains: paths}
-	for _, group := range slices.Sorted(maps.Keys(f.members)) {
-		m := f.members[group]
-		ids, err := f.o.namedIn(state, m.Cluster)
+	for _, id := range slices.Sorted(maps.Keys(f.ids)) {
+		ids, err := f.o.namedIn(state, f.cluster)
 		if err != nil {
 			return err
 		}
-		if !slices.Contains(ids, m.ID) {
-			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, m.ID)
+		if !slices.Contains(ids, id) {
+			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, id)
 		}
 	}
 	// Peers may dial another name than the one that this process knows. So the host counts only if

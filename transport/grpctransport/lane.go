@@ -166,9 +166,13 @@ func (l *lane) session() (connected bool, err error) {
 	}
 	for {
 		next, err := l.sendLoop(ctx, s)
-		if next == nil {
+		switch {
+		case err != nil:
 			s.close()
 			return true, err
+		case next == nil:
+			s.drain() // so the peer knows that this process is not gone
+			return true, nil
 		}
 		if !l.t.spawn(s.drain) {
 			s.close()

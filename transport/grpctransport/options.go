@@ -99,10 +99,10 @@ const (
 	// DefaultQueueBytes is the default of [WithQueueBytes].
 	DefaultQueueBytes = 64 << 20
 
-	queueMessages     = 4096    // waiting in one queue
-	controlQueueBytes = 4 << 20 // waiting in a queue of control messages
-	frameBytes        = 1 << 20 // messages are sent together up to this size
-	maxPeers          = 1024    // addresses
+	maxPings          = 4096     // unanswered, on one stream
+	controlQueueBytes = 16 << 20 // of waiting control messages: several rounds of 10,000 groups
+	frameBytes        = 1 << 20  // messages are sent together up to this size
+	maxPeers          = 1024     // addresses
 
 	// windowBytes is how much may be in flight on a stream. It is fixed, because gRPC's dynamic window
 	// costs a ping for every few messages.

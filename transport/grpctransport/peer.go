@@ -35,7 +35,7 @@ func newPeer(t *Transport, addr string) *peer {
 		queue: newQueue(controlQueueBytes), retry: make(chan struct{}, 1)}
 	p.bulk = &lane{t: t, peer: p, name: laneBulk,
 		queue: newQueue(o.queueBytes), retry: make(chan struct{}, 1)}
-	p.calls = &calls{peer: p}
+	p.calls = newCalls(p)
 	return p
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// queue has the messages that wait for one stream. It is bounded in number and bytes.
+// queue has the messages that wait for one stream. It is bounded in bytes.
 type queue struct {
 	maxBytes int
 	wake     chan struct{} // capacity 1: there is something to take
@@ -16,6 +16,9 @@ type queue struct {
 	head  int // the first item that was not taken
 	bytes int
 }
+
+// keptItems is the most room that an empty queue keeps.
+const keptItems = 8192
 
 // item is a message and its size in a frame.
 type item struct {
@@ -31,7 +34,7 @@ func newQueue(maxBytes int) *queue {
 func (q *queue) push(m *raft.Message, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.items)-q.head >= queueMessages || q.bytes+bytes > q.maxBytes {
+	if q.bytes+bytes > q.maxBytes {
 		return false
 	}
 	q.items = append(q.items, item{*m, bytes})
@@ -65,9 +68,11 @@ func (q *queue) take(msgs []raft.Message, limit int) ([]raft.Message, int) {
 	}
 	q.bytes -= bytes
 	switch {
+	case q.head == len(q.items) && cap(q.items) > keptItems:
+		q.items, q.head = nil, 0
 	case q.head == len(q.items):
 		q.items, q.head = q.items[:0], 0
-	case q.head > queueMessages:
+	case q.head > len(q.items)/2:
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])
 		q.items, q.head = q.items[:n], 0
@@ -80,8 +85,7 @@ func (q *queue) drain() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n := len(q.items) - q.head
-	clear(q.items)
-	q.items, q.head, q.bytes = q.items[:0], 0, 0
+	q.items, q.head, q.bytes = nil, 0, 0
 	return n
 }
 

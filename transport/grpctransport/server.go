@@ -160,7 +160,8 @@ func (t *Transport) countRefusal(err error) {
 }
 
 func (in *inbound) receive() error {
-	f := assembly{incoming: incoming{maxMessageBytes: in.t.o.maxMessageBytes}}
+	f := assembly{incoming: incoming{maxMessageBytes: in.t.o.maxMessageBytes,
+		registry: &in.t.registry}}
 	defer f.free()
 	finished := false
 	defer func() { in.onEnd(finished) }()

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -36,6 +37,7 @@ type Transport struct {
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
+	retries           atomic.Int64 // see retrySoon
 	frames            framePool
 
 	ctx    context.Context // ends with Close
@@ -216,7 +218,7 @@ func (t *Transport) Register(m transport.Member, h transport.Handler) error {
 	if err == nil {
 		t.o.files.register(m, t.Addr())
 	}
-	t.retryNow()
+	t.retrySoon()
 	return err
 }
 
@@ -225,11 +227,35 @@ func (t *Transport) Unregister(group raft.GroupID) {
 	t.o.files.unregister(group)
 	t.registry.Unregister(group)
 	t.KeepConnected(group, nil)
-	t.retryNow()
+	t.retrySoon()
 }
 
-// retryNow tries to reach all peers again without a pause: the members that were registered or
-// unregistered should not have to wait.
+// retryPause is the shortest time between two calls of retryNow.
+const retryPause = 250 * time.Millisecond
+
+// retrySoon ends the back-off to all peers, so that a new member need not wait for it. When many
+// groups start or stop together, it does so once in each retryPause.
+func (t *Transport) retrySoon() {
+	if t.retries.Add(1) > 1 {
+		return
+	}
+	t.retryNow()
+	t.spawn(func() {
+		for {
+			select {
+			case <-time.After(retryPause):
+			case <-t.ctx.Done():
+				return
+			}
+			if t.retries.CompareAndSwap(1, 0) {
+				return
+			}
+			t.retries.Store(1)
+			t.retryNow()
+		}
+	})
+}
+
 func (t *Transport) retryNow() {
 	t.peers.Range(func(_, p any) bool {
 		p.(*peer).retryNow()

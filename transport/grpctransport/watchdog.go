@@ -49,7 +49,7 @@ func (w *watchdog) largeReceivers() []raft.PeerID {
 func (w *watchdog) sendWhole(f *outgoing) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.pings) >= queueMessages { // far more than flow control lets an honest peer owe
+	if len(w.pings) >= maxPings { // far more than flow control lets an honest peer owe
 		f.flags &^= flagPing
 		return
 	}

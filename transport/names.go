@@ -1,0 +1,65 @@
+package transport
+
+import (
+	"errors"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// maxKnownSenders bounds the ids of senders that a [Registry] remembers.
+const maxKnownSenders = 4096
+
+// encodedIDs are the ids in the head of a message, not validated yet.
+type encodedIDs struct{ cluster, group, from, to []byte }
+
+// copyTo validates the ids and puts them into m. They share one string, to allocate once.
+func (ids *encodedIDs) copyTo(m *raft.Message, forAnybody bool) error {
+	all := string(ids.cluster) + string(ids.group) + string(ids.from) + string(ids.to)
+	next := func(id []byte) (s string) {
+		s, all = all[:len(id)], all[len(id):]
+		return s
+	}
+	m.Cluster, m.Group = next(ids.cluster), raft.GroupID(next(ids.group))
+	m.From, m.To = raft.PeerID(next(ids.from)), raft.PeerID(next(ids.to))
+	err := errors.Join(raft.ValidateCluster(m.Cluster), m.Group.Validate(), m.From.Validate())
+	if m.To != "" || !forAnybody {
+		err = errors.Join(err, m.To.Validate())
+	}
+	return err
+}
+
+// Decode is [Decode], but cheaper: a message for a registered member shares its ids with earlier
+// ones, so they are neither allocated nor validated again.
+func (r *Registry) Decode(b []byte) (raft.Message, error) { return decode(b, r) }
+
+// lookUp puts the ids into m if they are those of a registered member and a valid sender. r may be
+// nil.
+func (r *Registry) lookUp(ids *encodedIDs, m *raft.Message) bool {
+	if r == nil {
+		return false
+	}
+	r.mu.RLock()
+	reg, from := r.members[raft.GroupID(ids.group)], r.senders[raft.PeerID(ids.from)]
+	r.mu.RUnlock()
+	if reg == nil || reg.member.Cluster != string(ids.cluster) ||
+		reg.member.ID != raft.PeerID(ids.to) {
+		return false
+	}
+	if from == "" {
+		if from = raft.PeerID(ids.from); from.Validate() != nil {
+			return false
+		}
+		r.addSender(from)
+	}
+	m.Cluster, m.Group, m.From, m.To = reg.member.Cluster, reg.member.Group, from, reg.member.ID
+	return true
+}
+
+func (r *Registry) addSender(id raft.PeerID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.senders == nil || len(r.senders) >= maxKnownSenders {
+		r.senders = make(map[raft.PeerID]raft.PeerID)
+	}
+	r.senders[id] = id
+}
