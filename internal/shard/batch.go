@@ -38,6 +38,33 @@ func (b *Batch[M]) Take(from *Batch[M]) {
 	from.Reset()
 }
 
+// Admitter is a store that can tell which writes would break it, for all groups.
+type Admitter interface {
+	Admit(batch []logmanager.Write, refuse func(*logmanager.Write, error)) []logmanager.Write
+}
+
+// Admit removes the writes that the store refuses. Their members must end.
+func (b *Batch[M]) Admit(s Admitter, refused func(M, error)) {
+	var members map[raft.GroupID]M // made at the first refusal, before any write has moved
+	admitted := s.Admit(b.Writes, func(w *logmanager.Write, err error) {
+		if members == nil {
+			members = map[raft.GroupID]M{}
+			for i := range b.Writes {
+				members[b.Writes[i].Group] = b.Members[i]
+			}
+		}
+		refused(members[w.Group], err)
+	})
+	if members == nil {
+		return
+	}
+	clear(b.Members)
+	b.Writes, b.Members = admitted, b.Members[:0]
+	for i := range admitted {
+		b.Members = append(b.Members, members[admitted[i].Group])
+	}
+}
+
 // Reset empties the batch, and keeps its memory.
 func (b *Batch[M]) Reset() {
 	clear(b.Writes)

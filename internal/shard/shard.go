@@ -51,7 +51,6 @@ type Shard[M Member] struct {
 type Seat[M Member] struct {
 	shard  *Shard[M] // nil: the member has left
 	member M
-	log    outline
 
 	queued bool          // in the ready queue, where a seat is at most once
 	since  time.Duration // when it got there
@@ -61,11 +60,9 @@ type Seat[M Member] struct {
 	position int // in the heap of deadlines, unless the deadline is Never
 }
 
-// Add seats the member of a group, which has that log. It gets no turn before it is woken. Add does
-// not change the shard, so any goroutine may call it.
-func (s *Shard[M]) Add(m M, group raft.GroupID, log *logmanager.Stored) *Seat[M] {
-	return &Seat[M]{shard: s, member: m, log: newOutline(group, log), deadline: Never}
-}
+// Add seats a member, which gets no turn before it is woken. Add does not change the shard, so any
+// goroutine may call it.
+func (s *Shard[M]) Add(m M) *Seat[M] { return &Seat[M]{shard: s, member: m, deadline: Never} }
 
 // Wake queues the member for a turn, unless it is queued or has left. It has had inputs since then.
 func (t *Seat[M]) Wake(since time.Duration) {
@@ -89,12 +86,8 @@ func (t *Seat[M]) Leave() {
 	t.shard = nil
 }
 
-// Write adds a write to the batch, during the member's turn. One that does not fit the group's log
-// is a violated invariant here, where it ends one member. In the store it would end all.
-func (t *Seat[M]) Write(w logmanager.Write) {
-	t.log.follow(&w)
-	t.shard.writes.Add(t.member, w)
-}
+// Write adds a write to the batch, during the member's turn.
+func (t *Seat[M]) Write(w logmanager.Write) { t.shard.writes.Add(t.member, w) }
 
 // Send adds messages to the lists of their addresses, during the member's turn. Those to a peer
 // without a known address are dropped.

@@ -52,7 +52,7 @@ var mayImport = map[string][]string{
 		"internal/address",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
-	"internal/shard": {"raft", "internal/core", "internal/apply", "internal/invariant", "logmanager"},
+	"internal/shard": {"raft", "internal/core", "internal/apply", "logmanager"},
 	"internal/snapshotter": {
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
