@@ -6,7 +6,8 @@ const (
 	// keptResults is how many entries may be applied before a member learns where those are that it
 	// forwarded: on a busy machine the leader's reply can arrive after a whole window of small ones.
 	keptResults  = 1 << 15
-	firstResults = 1 << 12 // what the ring begins with
+	firstResults = 1 << 4  // what the ring begins with
+	spareResults = 1 << 12 // the largest ring that is kept for reuse
 	keptRuns     = 64
 )
 
@@ -33,7 +34,7 @@ func (h *history) keep(on bool) {
 	switch {
 	case on && h.ring == nil:
 		h.ring = make([]kept, firstResults)
-	case !on && len(h.ring) > firstResults:
+	case !on && len(h.ring) > spareResults:
 		h.ring = nil
 	case !on && h.keeping:
 		for i := h.lo; i <= h.hi; i++ {
@@ -112,7 +113,7 @@ func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) 
 			term = h.runs[i+1].term
 		}
 	}
-	if h.lo <= at.Index && at.Index <= h.hi {
+	if h.keeping && h.lo <= at.Index && at.Index <= h.hi {
 		k := h.at(at.Index)
 		return k.value, k.term == at.Term, term
 	}

@@ -5,12 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// Runner runs an [Applier] in a goroutine of its own. Its queue has no bound: the caller of
-// [Runner.Enqueue] limits how many entries are waiting to be applied.
+// Runner runs an [Applier] in a goroutine of its own, or on [Workers]. Its queue has no bound: the
+// caller of [Runner.Enqueue] limits how many entries are waiting to be applied.
 type Runner struct {
 	applier *Applier
 	report  func()
-	failed  func(error)
+	failed  func(error) // nil: it was called
+
+	workers *Workers     // nil: the runner has its own goroutine
+	next    *Runner      // in their queue
+	wakeUps atomic.Int64 // that no worker has dealt with; above 0 the runner is queued or running
 
 	// notified counts the waiters of the current work that were notified, in their order, or are about
 	// to be. Stop sets it to takenByStop, and its caller notifies the others.
@@ -21,6 +25,7 @@ type Runner struct {
 	current Work             // what the applying goroutine works on
 	pin     func(Cut, error) // nil: nobody wants a cut
 	state   bool             // the cut has to contain the state
+	shrinks bool             // see Shrink
 
 	wake  chan struct{}
 	cause error // why it was stopped; set before stop is closed
@@ -33,6 +38,12 @@ const takenByStop = -1
 // Start starts the goroutine. It calls report after each stretch of work, and failed once if the
 // state machine fails. Neither may block.
 func Start(a *Applier, report func(), failed func(error)) *Runner {
+	r := newRunner(a, report, failed)
+	go r.run()
+	return r
+}
+
+func newRunner(a *Applier, report func(), failed func(error)) *Runner {
 	r := &Runner{applier: a, report: report, failed: failed,
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	a.Halted = func() error {
@@ -44,7 +55,6 @@ func Start(a *Applier, report func(), failed func(error)) *Runner {
 		}
 	}
 	a.Claim = r.claim
-	go r.run()
 	return r
 }
 
@@ -60,6 +70,9 @@ func (r *Runner) wakeUp() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
+	}
+	if r.workers != nil && r.wakeUps.Add(1) == 1 {
+		r.workers.add(r)
 	}
 }
 
@@ -115,6 +128,7 @@ func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 	}
 	r.cause = cause
 	close(r.stop)
+	r.wakeUp()
 	for _, w := range []*Work{&r.current, &r.queue} {
 		for _, one := range w.Waiters {
 			switch {
@@ -138,54 +152,71 @@ func (r *Runner) claim() bool {
 	return n != takenByStop && r.notified.CompareAndSwap(n, n+1)
 }
 
-// Ended is closed when the goroutine has ended.
+// Ended is closed when the runner has ended.
 func (r *Runner) Ended() <-chan struct{} { return r.ended }
 
+// run is the runner's own goroutine.
 func (r *Runner) run() {
-	defer close(r.ended)
-	var now Work
-	finished := false
-	defer func() {
-		if panicked := recover(); !finished {
-			r.abandon(&now, panicked)
-		}
-	}()
-	reported := false
-	for stopped := false; !stopped; {
-		select {
-		case <-r.wake:
-		case <-r.stop:
-			stopped = true
-		}
-		now = r.swap(now)
-		now.Do(haltable{r.applier})
-		r.takePin()
-		if fault := r.applier.fault; fault != nil && !reported {
-			reported = true
-			r.failed(fault)
-		}
-		r.report()
+	for alive := true; alive; alive = r.step() {
+		<-r.wake
 	}
-	finished = true
-	r.finish()
 }
 
-// abandon ends the runner after user code has ended the goroutine, or after a panic in this
+// drain does a runner's work on a worker, until there is no more.
+func (r *Runner) drain() {
+	for n := r.wakeUps.Load(); n > 0 && r.step(); {
+		n = r.wakeUps.Add(-n)
+	}
+}
+
+// step does one stretch of work. It reports false if the runner has ended.
+func (r *Runner) step() (alive bool) {
+	now, shrinks := r.swap()
+	returned := false
+	defer func() {
+		if panicked := recover(); !alive {
+			defer close(r.ended)
+			if !returned {
+				r.abandon(&now, panicked)
+			}
+			r.finish()
+		}
+	}()
+	now.Do(haltable{r.applier})
+	r.takePin()
+	r.reportFault()
+	if !shrinks || !now.Empty() {
+		r.report()
+	}
+	if shrinks {
+		r.shrink()
+	}
+	returned = true
+	return !r.applier.halted()
+}
+
+func (r *Runner) reportFault() {
+	if failed := r.failed; failed != nil && r.applier.fault != nil {
+		r.failed = nil
+		failed(r.applier.fault)
+	}
+}
+
+// abandon fails the runner after user code has ended the goroutine, or after a panic in this
 // package.
 func (r *Runner) abandon(now *Work, panicked any) {
 	a := r.applier
 	if a.fault == nil {
 		a.fault = Recovered("the applier", panicked)
 	}
-	r.failed(a.fault)
+	r.reportFault()
 	now.finish(haltable{a}) // refuses what is left
-	r.finish()
 }
 
 // finish waits for Stop, drops the work that is left, and ends leadership.
 func (r *Runner) finish() {
 	<-r.stop
-	w := r.swap(Work{})
+	w, _ := r.swap()
 	w.Leads = r.applier.leads
 	// This releases the snapshots. The applier is halted, and the waiters belong to Stop's caller.
 	w.Do(haltable{r.applier})
@@ -194,19 +225,24 @@ func (r *Runner) finish() {
 }
 
 // swap takes the queued work, and reuses the slices of the finished work for the next.
-func (r *Runner) swap(spare Work) Work {
-	clear(spare.Entries)
-	clear(spare.restores)
+func (r *Runner) swap() (w Work, shrinks bool) {
+	clear(r.current.Entries)
+	clear(r.current.restores)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	clear(spare.Waiters) // under the lock, because r.current still refers to them
-	clear(spare.Late)
-	w := r.queue.Take(spare)
+	clear(r.current.Waiters) // under the lock, because Stop reads them
+	clear(r.current.Late)
+	r.begin(r.queue.Take(r.current))
+	shrinks, r.shrinks = r.shrinks, false
+	return r.current, shrinks
+}
+
+// begin makes w the current work. The caller holds the lock.
+func (r *Runner) begin(w Work) {
 	r.current = w
 	if r.notified.Load() != takenByStop {
 		r.notified.Store(0)
 	}
-	return w
 }
 
 // haltable is an applier that restores no snapshot once it is halted.

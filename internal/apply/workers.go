@@ -1,0 +1,131 @@
+package apply
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// linger is how long a worker without work stays, at least. A new one has to grow its stack, which
+// takes longer than most commands do.
+const linger = 100 * time.Millisecond
+
+// Workers are the goroutines that the runners of many groups share. Their number has no limit, so
+// that a stuck state machine holds up no other one. Yet a few are enough for thousands of quick
+// ones: a worker goes from one runner to the next, and workers are called one at a time.
+//
+// Invariant: while a runner is in the queue, a worker is on its way there.
+type Workers struct {
+	mu          sync.Mutex
+	first, last *Runner // the queue, linked by Runner.next
+	called      bool    // a worker is on its way
+	closed      bool
+
+	idle    []chan struct{} // one for each waiting worker, which ends when it is closed; oldest first
+	surplus int             // how many of them have waited since the timer was set
+	timer   *time.Timer     // calls dismiss; nil: not set
+}
+
+// NewWorkers returns workers for the runners of one process. There is none until there is work.
+func NewWorkers() *Workers { return &Workers{} }
+
+// Start is like [Start], but the runner has a goroutine only while it has work. Each call of the
+// state machine happens before the next one.
+func (w *Workers) Start(a *Applier, report func(), failed func(error)) *Runner {
+	r := newRunner(a, report, failed)
+	r.workers = w
+	return r
+}
+
+// Close makes workers end as soon as they have no work. It does not wait, and runners continue.
+func (w *Workers) Close() {
+	w.mu.Lock()
+	w.closed = true
+	w.mu.Unlock()
+	w.dismiss()
+}
+
+// add queues a runner that is neither in the queue nor running.
+func (w *Workers) add(r *Runner) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.first == nil {
+		w.first = r
+	} else {
+		w.last.next = r
+	}
+	w.last = r
+	w.call()
+}
+
+// call restores the invariant. The caller holds the lock.
+func (w *Workers) call() {
+	if w.called || w.first == nil {
+		return
+	}
+	w.called = true
+	newest := len(w.idle) - 1
+	if newest < 0 {
+		go w.work()
+		return
+	}
+	w.idle[newest] <- struct{}{}
+	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
+}
+
+// work is a worker. Nothing counts on it while it runs user code, which may end the goroutine.
+func (w *Workers) work() {
+	wake := make(chan struct{}, 1)
+	for called := true; called; _, called = <-wake {
+		for r := w.take(wake, true); r != nil; r = w.take(wake, false) {
+			r.drain()
+		}
+	}
+}
+
+// take returns the next runner, or nil if the worker has to wait for its channel.
+func (w *Workers) take(wake chan struct{}, called bool) *Runner {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if called {
+		w.called = false
+	}
+	r := w.first
+	switch {
+	case r != nil:
+		if w.first, r.next = r.next, nil; w.first == nil {
+			w.last = nil
+		}
+		w.call()
+	case w.closed:
+		close(wake)
+	default:
+		w.idle = append(w.idle, wake)
+		w.setTimer()
+	}
+	return r
+}
+
+func (w *Workers) setTimer() {
+	if w.timer == nil && len(w.idle) > 0 {
+		w.timer, w.surplus = time.AfterFunc(linger, w.dismiss), len(w.idle)
+	}
+}
+
+// dismiss ends the workers that are not needed.
+func (w *Workers) dismiss() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer == nil {
+		return
+	}
+	w.timer.Stop()
+	if w.closed {
+		w.surplus = len(w.idle)
+	}
+	for _, wake := range w.idle[:w.surplus] {
+		close(wake)
+	}
+	w.idle, w.timer = slices.Concat(w.idle[w.surplus:]), nil
+	w.setTimer()
+}
