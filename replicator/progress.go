@@ -385,3 +385,6 @@ func (p *Progress) begin(s State, next raft.Index) {
 		p.announcedCommit, p.announcedEarly, p.firstProbe = 0, 0, p.ProbeNumber()
 	}
 }
+
+// Shrink frees the memory that is kept for a full window.
+func (p *Progress) Shrink() { p.window = append([]sent(nil), p.window...) }

@@ -1,0 +1,32 @@
+package member
+
+import "slices"
+
+// Shrink frees what a busy member keeps for speed. The host calls it between two turns, when the
+// member has been quiet for a while. Callers that wait are not affected.
+func (m *Member[C]) Shrink() {
+	m.core.Shrink()
+	m.applying.Shrink()
+	trim(&m.commands.unplaced.list)
+	trim(&m.commands.placed.list)
+	trim(&m.reads.groups)
+	m.reads.spare = nil
+	m.Applied.mu.Lock()
+	defer m.Applied.mu.Unlock()
+	trim(&m.Applied.waiting)
+}
+
+// Shrink frees the spare room of the lists.
+func (in *Inputs[C]) Shrink() {
+	trim(&in.Fetched)
+	trim(&in.Installed)
+	trim(&in.Messages)
+	trim(&in.Streams)
+	trim(&in.Commands)
+	trim(&in.Admin)
+	trim(&in.Reads)
+	in.proposals = nil
+}
+
+// trim moves a list to an array of its own size. An empty one becomes nil.
+func trim[S ~[]T, T any](list *S) { *list = slices.Concat(*list) }
