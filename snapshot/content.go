@@ -70,7 +70,7 @@ func newChunkWriter(files vfs.FS, name string) (*chunkWriter, error) {
 	return &chunkWriter{file: file, sum: newDigest()}, nil
 }
 
-// add appends a chunk. All but the last one have chunkBytes.
+// add appends a chunk, or a piece of one. Only the last of the file may be short.
 func (o *chunkWriter) add(chunk []byte) error {
 	return writeChunk(o.file, chunk, o.sum.size, o.sum)
 }

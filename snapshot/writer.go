@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -20,6 +21,7 @@ type writer struct {
 	stream *chunkWriter
 	buf    []byte // the stream's current chunk
 	names  map[string]bool
+	wrote  func(bytes int) error // see Pace; nil: none
 	err    error
 	closed bool
 }
@@ -103,10 +105,34 @@ func (w *writer) Write(p []byte) (n int, err error) {
 
 func (w *writer) flush() error {
 	if len(w.buf) > 0 {
-		if err := w.stream.add(w.buf); err != nil {
+		if err := w.addChunk(w.stream, w.buf); err != nil {
 			return w.fail(failed("write the stream", err))
 		}
 		w.buf = w.buf[:0]
+	}
+	return nil
+}
+
+// Pace sets a function that is called after each piece that was sent to the disk. It may wait, and
+// its error fails the snapshot.
+func (w *writer) Pace(wrote func(bytes int) error) { w.wrote = wrote }
+
+func (w *writer) pace(bytes int) error {
+	if w.wrote == nil {
+		return nil
+	}
+	return w.wrote(bytes)
+}
+
+// addChunk appends a chunk to a file, piece by piece.
+func (w *writer) addChunk(to *chunkWriter, chunk []byte) error {
+	for piece := range slices.Chunk(chunk, pieceBytes) {
+		if err := to.add(piece); err != nil {
+			return err
+		}
+		if err := w.pace(len(piece)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -151,7 +177,7 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	if err != nil {
 		return fileInfo{}, err
 	}
-	err = readPieces(in, size, chunkBytes, out.add)
+	err = readPieces(in, size, chunkBytes, func(c []byte) error { return w.addChunk(out, c) })
 	if err = errors.Join(err, out.finish()); err != nil {
 		return fileInfo{}, err
 	}
@@ -175,9 +201,11 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	sum := newDigest()
 	var notSynced error
 	err = readPieces(file, size, pieceBytes, func(piece []byte) error {
-		notSynced = writeBack(file, piece, sum.size)
+		if notSynced = writeBack(file, piece, sum.size); notSynced != nil {
+			return notSynced
+		}
 		sum.add(piece)
-		return notSynced
+		return w.pace(len(piece))
 	})
 	if err == nil {
 		var now int64

@@ -18,8 +18,7 @@ import (
 
 // installer installs snapshots of other members, one at a time.
 type installer struct {
-	wake  chan struct{}   // capacity 1
-	ended chan struct{}   // closed when the goroutine has ended
+	task
 	limit *rate.Limiter   // of bytes
 	last  *member.Install // the current or the previous install; nil: none
 
@@ -35,7 +34,7 @@ type source struct {
 }
 
 func newInstaller(p snapshot.Policy) installer {
-	return installer{wake: make(chan struct{}, 1), ended: make(chan struct{}), limit: newLimiter(p)}
+	return installer{limit: newLimiter(p)}
 }
 
 // Install starts to install a snapshot from another member, and aborts the current install; with a
@@ -49,10 +48,7 @@ func (s *Snapshotter) Install(from raft.Peer, meta raft.SnapshotMeta) {
 		i.cancel()
 	}
 	i.mu.Unlock()
-	select {
-	case i.wake <- struct{}{}:
-	default:
-	}
+	i.wakeUp()
 }
 
 // take returns the next install and its context.
@@ -70,19 +66,8 @@ func (i *installer) take(life context.Context) (source, context.Context) {
 }
 
 func (s *Snapshotter) runInstaller() {
-	defer close(s.installer.ended)
-	defer s.o.Fail(errGoexit)
-	defer s.o.Recover("installer")
-	for {
-		select {
-		case <-s.life.Done():
-			s.installer.take(s.life)
-			return
-		case <-s.installer.wake:
-		}
-		if next, ctx := s.installer.take(s.life); next.peer.ID != "" {
-			s.install(ctx, next)
-		}
+	if next, ctx := s.installer.take(s.life); next.peer.ID != "" {
+		s.install(ctx, next)
 	}
 }
 
@@ -97,7 +82,8 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	i.log.Info("raft: installing a snapshot", "bytes", from.meta.Bytes)
 	var helpers sync.WaitGroup
 	helpers.Go(func() { i.report(ctx) })
-	helpers.Go(func() { i.holdSource(ctx) })
+	slot := claim{budget: &s.o.Shared.installs}
+	defer slot.release()
 	defer func() {
 		cancel()
 		for ; i.inFlight > 0; i.inFlight-- {
@@ -110,7 +96,11 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	i.work.Store(&work{since: s.o.Now()})
+	i.work.Store(&work{since: s.o.Now()}) // waiting for a slot is work: the leader must not give up
+	if slot.hold(ctx, sourcePatience) != nil {
+		return
+	}
+	helpers.Go(func() { i.holdSource(ctx) })
 	for !i.advance(ctx) {
 		if at, ok := i.machine.Deadline(); ok {
 			timer.Reset(max(at-s.o.Now(), 0))
@@ -120,6 +110,9 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 		case r := <-i.replies:
 			i.work.Store(&work{s.o.Now(), r.request.Bytes})
 			i.onReply(r)
+			if r.err == nil && i.charge(ctx, &slot, len(r.body)) != nil {
+				return
+			}
 		case <-timer.C:
 			i.work.Store(&work{since: s.o.Now()})
 		case <-ctx.Done():
@@ -244,6 +237,22 @@ func (i *install) onReply(r reply) {
 	if i.machine.Stuck() {
 		i.warn(i.machine.Err())
 	}
+}
+
+// sourcePatience is how long an install keeps its slot without a reply. A chunk takes that long at
+// minBytesPerSecond.
+const sourcePatience = 30 * time.Second
+
+// charge counts a reply against the budgets of the Host, and waits until they allow more.
+func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
+	if err := slot.hold(ctx, untilReleased); err != nil {
+		return err
+	}
+	limit := i.snapshotter.o.Shared.received
+	if err := limit.WaitN(ctx, min(bytes, limit.Burst())); err != nil {
+		return err
+	}
+	return slot.hold(ctx, sourcePatience)
 }
 
 // warn logs why the install does not progress, once for each reason.

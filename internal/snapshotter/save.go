@@ -3,7 +3,6 @@ package snapshotter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,16 +14,16 @@ import (
 
 // saver takes snapshots of the member's own state, one at a time.
 type saver struct {
-	now   func() time.Duration
-	wake  chan struct{} // capacity 1
-	ended chan struct{} // closed when the goroutine has ended
+	task
+	now  func() time.Duration
+	slot claim
 
 	savesState atomic.Bool
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
 	attempt  *attempt      // the one that callers wait for; nil: none
-	wakeAt   time.Duration // when the goroutine looks at the schedule again by itself
+	wakeAt   time.Duration // when the task looks at the schedule again by itself
 }
 
 // attempt is one attempt to take a snapshot. The outcome is set when done is closed.
@@ -36,7 +35,7 @@ type attempt struct {
 
 func newSaver(o *Options, from raft.SnapshotMeta) saver {
 	s := member.NewSaveSchedule(o.Policy, o.Marks, o.Seed, o.Now(), from)
-	return saver{now: o.Now, wake: make(chan struct{}, 1), ended: make(chan struct{}), schedule: s}
+	return saver{now: o.Now, schedule: s}
 }
 
 // Applied reports the last index that was applied, and the bytes of all entries applied since the
@@ -58,7 +57,7 @@ func (s *Snapshotter) Save() {
 	s.saver.mu.Lock()
 	s.saver.schedule.Replace()
 	s.saver.mu.Unlock()
-	s.saver.wakeUp()
+	s.saver.hurry()
 }
 
 // Offer makes a snapshot due that another member can install.
@@ -66,7 +65,7 @@ func (s *Snapshotter) Offer() {
 	s.saver.mu.Lock()
 	s.saver.schedule.Offer()
 	s.saver.mu.Unlock()
-	s.saver.wakeUp()
+	s.saver.hurry()
 }
 
 // Saving reports whether a snapshot is being taken.
@@ -104,11 +103,10 @@ func (v *saver) covered(newest raft.SnapshotMeta, bytes int64) {
 	v.schedule.Covered(v.now(), newest, bytes)
 }
 
-func (v *saver) wakeUp() {
-	select {
-	case v.wake <- struct{}{}:
-	default:
-	}
+// hurry wakes the saver for a snapshot that somebody waits for.
+func (v *saver) hurry() {
+	v.slot.hurry()
+	v.wakeUp()
 }
 
 // join requests a snapshot, or joins the attempt that is requested or in progress.
@@ -119,7 +117,7 @@ func (v *saver) join(withState bool) *attempt {
 		v.attempt = &attempt{done: make(chan struct{})}
 		v.schedule.Ask(withState)
 	}
-	v.wakeUp()
+	v.hurry()
 	return v.attempt
 }
 
@@ -139,10 +137,12 @@ func (v *saver) begin(
 	case member.SaveExists:
 		v.settle(newest, nil)
 	}
-	v.wakeAt = now + time.Hour
-	if at, ok := v.schedule.Deadline(); ok {
-		v.wakeAt = max(at, now)
+	at, ok := v.schedule.Deadline()
+	if !ok {
+		v.wakeAt = never
+		return false, false, never
 	}
+	v.wakeAt = max(at, now)
 	return false, false, v.wakeAt - now
 }
 
@@ -168,30 +168,17 @@ func (v *saver) end(
 // runSaver takes snapshots. A failure is retried for as long as the policy wants one; only a panic
 // in the state machine fails the member.
 func (s *Snapshotter) runSaver() {
-	defer close(s.saver.ended)
-	defer s.o.Fail(errGoexit)
-	defer s.o.Recover("saver")
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-s.life.Done():
+	for s.life.Err() == nil {
+		newest, _ := s.o.Store.Newest()
+		begins, withState, wait := s.saver.begin(s.o.Applied(), newest)
+		if !begins {
+			s.o.Shared.alarms.set(&s.saver.task, wait)
 			return
-		case <-s.saver.wake:
-		case <-timer.C:
 		}
-		for {
-			newest, _ := s.o.Store.Newest()
-			begins, withState, wait := s.saver.begin(s.o.Applied(), newest)
-			if !begins {
-				timer.Reset(wait)
-				break
-			}
-			meta, err := s.save(withState)
-			pause, orphaned := s.saver.end(meta, err)
-			if err != nil && s.life.Err() == nil {
-				s.onSaveError(err, pause, orphaned)
-			}
+		meta, err := s.save(withState)
+		pause, orphaned := s.saver.end(meta, err)
+		if err != nil && s.life.Err() == nil {
+			s.onSaveError(err, pause, orphaned)
 		}
 	}
 }
@@ -207,75 +194,6 @@ func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *appl
 		s.abandon(orphaned.ID)
 	case !errors.As(err, &restoring) && !errors.Is(err, apply.ErrCatchingUp):
 		s.log.Error("raft: snapshot failed, will retry", "error", err, "after", pause)
-	}
-}
-
-// save takes one snapshot of everything that is applied.
-func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
-	s.saver.savesState.Store(withState)
-	defer s.saver.savesState.Store(false)
-	begun := s.o.Now()
-	cut, err := s.pin(withState)
-	if err != nil {
-		return raft.SnapshotMeta{}, err
-	}
-	release := sync.OnceFunc(cut.Saver.Release)
-	defer release()
-	w, err := s.o.Store.Create(cut.Meta())
-	if err != nil {
-		return raft.SnapshotMeta{}, err
-	}
-	defer w.Abort() // does nothing after Commit
-	if withState {
-		s.log.Info("raft: taking a snapshot", "last", cut.Last.String())
-	}
-	if len(cut.Sessions) > 0 {
-		if err := w.AddSessions(cut.Sessions); err != nil {
-			return raft.SnapshotMeta{}, err
-		}
-	}
-	err = cut.Saver.Save(s.life, w)
-	if err == nil {
-		err = s.life.Err() // an interrupted Save may have returned early, without an error
-	}
-	if err != nil {
-		return raft.SnapshotMeta{}, fmt.Errorf("the state machine failed to save its state at %v: %w",
-			cut.Last, err)
-	}
-	release() // Commit may take long, and the state machine may hold much memory for the saver
-	meta, err := w.Commit()
-	if err != nil {
-		return raft.SnapshotMeta{}, err
-	}
-	s.log.Info("raft: took a snapshot", "last", meta.Last.String(), "bytes", meta.Bytes,
-		"files", meta.Files)
-	if withState {
-		s.o.Took(s.o.Now() - begun)
-	}
-	s.saver.covered(meta, cut.Bytes)
-	s.o.Listener.SnapshotSaved(meta)
-	s.collect()
-	return meta, nil
-}
-
-// pin waits until the applier has made a cut, or has ended. It does not stop waiting earlier,
-// because whoever receives the cut must release it.
-func (s *Snapshotter) pin(withState bool) (cut apply.Cut, err error) {
-	taken := make(chan struct{})
-	s.applier.Pin(withState, func(c apply.Cut, e error) {
-		cut, err = c, e
-		close(taken)
-	})
-	select {
-	case <-taken:
-		return cut, err
-	case <-s.applier.Ended():
-	}
-	select {
-	case <-taken:
-		return cut, err
-	default:
-		return apply.Cut{}, context.Cause(s.life)
 	}
 }
 

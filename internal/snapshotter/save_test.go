@@ -32,7 +32,7 @@ func TestExhaustedLimit(t *testing.T) {
 	require.False(t, s.exhausted())
 	s = newServer(snapshot.Policy{BytesPerSecond: minBytesPerSecond})
 	require.False(t, s.exhausted(), "the first piece is free")
-	require.NoError(t, s.throttle(t.Context(), snapshot.MaxReplyBytes))
+	require.NoError(t, throttle(t.Context(), snapshot.MaxReplyBytes, &s, &NewShared(-1).server))
 	require.True(t, s.exhausted())
 }
 

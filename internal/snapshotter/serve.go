@@ -3,7 +3,6 @@ package snapshotter
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,7 +26,6 @@ const (
 type server struct {
 	limit   *rate.Limiter
 	serving atomic.Int64
-	replies sync.Pool // of *[]byte
 }
 
 // newLimiter returns a limiter that lets any one chunk pass at once, and then delays the next.
@@ -46,32 +44,32 @@ func newServer(p snapshot.Policy) server { return server{limit: newLimiter(p)} }
 
 // Serve answers a request of another member. The caller returns the reply to Release.
 func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error) {
-	v := &s.server
+	v, all := &s.server, &s.o.Shared.server
 	defer v.serving.Add(-1)
 	if v.serving.Add(1) > maxServing {
 		return nil, fmt.Errorf("snapshots: %w: %d requests are being served", raft.ErrBusy, maxServing)
 	}
-	if v.exhausted() { // before the disk is read
+	if v.exhausted() || all.exhausted() { // before the disk is read
 		return nil, errThrottled
 	}
-	into, ok := v.replies.Get().(*[]byte)
+	into, ok := s.o.Shared.replies.Get().(*[]byte)
 	if !ok {
 		into = new([]byte)
 	}
 	reply, err := s.o.Store.Serve(s.o.Now(), request, *into)
 	s.replaceDamaged()
 	if err == nil {
-		err = v.throttle(ctx, len(reply))
+		err = throttle(ctx, len(reply), v, all)
 	}
 	if err != nil {
-		v.replies.Put(into)
+		s.o.Shared.replies.Put(into)
 		return nil, err
 	}
 	return reply, nil
 }
 
 // Release takes back the memory of a reply.
-func (s *Snapshotter) Release(reply []byte) { s.server.replies.Put(&reply) }
+func (s *Snapshotter) Release(reply []byte) { s.o.Shared.replies.Put(&reply) }
 
 var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is reached",
 	raft.ErrBusy)
@@ -82,11 +80,14 @@ func (v *server) exhausted() bool {
 	return missing > float64(v.limit.Limit())*maxThrottled.Seconds()
 }
 
-func (v *server) throttle(ctx context.Context, bytes int) error {
-	r := v.limit.ReserveN(time.Now(), bytes)
-	wait := r.Delay()
+// throttle waits until both limits allow a reply, or takes from neither.
+func throttle(ctx context.Context, bytes int, own, all *server) error {
+	now := time.Now()
+	a, b := own.limit.ReserveN(now, bytes), all.limit.ReserveN(now, bytes)
+	wait := max(a.DelayFrom(now), b.DelayFrom(now))
 	if wait > maxThrottled {
-		r.Cancel()
+		a.CancelAt(now)
+		b.CancelAt(now)
 		return errThrottled
 	}
 	return sleep(ctx, wait)

@@ -1,6 +1,7 @@
 package snapshotter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -27,6 +28,7 @@ type Listener interface {
 // Options describe the member.
 type Options struct {
 	Member    transport.Member
+	Shared    *Shared // nil: the member shares nothing
 	Store     snapshot.Store
 	Transport transport.Transport
 	Policy    snapshot.Policy // with its defaults
@@ -60,30 +62,40 @@ type Snapshotter struct {
 	installer installer
 	server    server
 	trials    trials
-
-	verified chan struct{} // closed when the verifying goroutine has ended
+	verifier  task
 }
 
 // New returns the snapshotter of a member that has started from a snapshot; the zero value: from
 // none. Life must end with the member, with the cause that calls fail with.
 func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
-	return &Snapshotter{o: o, log: o.Logger, life: life, verified: make(chan struct{}),
+	if o.Shared == nil {
+		o.Shared = NewShared(-1)
+	}
+	o.VerifyEvery = cmp.Or(o.VerifyEvery, defaultVerifyEvery)
+	s := &Snapshotter{o: o, log: o.Logger, life: life,
 		saver: newSaver(&o, from), installer: newInstaller(o.Policy), server: newServer(o.Policy)}
+	s.saver.slot.budget = &o.Shared.saves
+	return s
 }
 
-// Run starts the goroutines, which end with the member's life.
+// Run lets the work begin. It has goroutines while there is any, and ends with the member's life.
+// Wait must follow.
 func (s *Snapshotter) Run(applier *apply.Runner) {
 	s.applier = applier
-	go s.runSaver()
-	go s.runInstaller()
-	go s.runVerifier()
+	s.saver.start(s, "saver", (*Snapshotter).runSaver)
+	s.installer.start(s, "installer", (*Snapshotter).runInstaller)
+	s.verifier.start(s, "verifier", (*Snapshotter).runVerifier)
+	s.saver.wakeUp()
+	s.o.Shared.alarms.set(&s.verifier, s.firstVerification())
 }
 
-// Wait returns when the goroutines have ended, and with them Save of the state machine.
+// Wait returns when the member's life and all work have ended, also Save of the state machine.
 func (s *Snapshotter) Wait() {
-	<-s.saver.ended
-	<-s.installer.ended
-	<-s.verified
+	<-s.life.Done()
+	for _, t := range []*task{&s.saver.task, &s.installer.task, &s.verifier} {
+		t.stop()
+		s.o.Shared.alarms.set(t, never)
+	}
 }
 
 // errGoexit fails the member if user code ends one of the goroutines.

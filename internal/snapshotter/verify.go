@@ -23,18 +23,21 @@ const (
 // only has to take another snapshot. At the next start the state in memory is gone: then the member
 // would have to install the leader's snapshot, and a group of one would have lost its state.
 func (s *Snapshotter) runVerifier() {
-	defer close(s.verified)
-	defer s.o.Recover("verifier")
-	every := s.o.VerifyEvery
-	if every == 0 {
-		every = defaultVerifyEvery
+	slot := claim{budget: &s.o.Shared.verifications}
+	defer slot.release()
+	if slot.hold(s.life, untilReleased) != nil {
+		return
 	}
-	for sleep(s.life, every) == nil {
-		if err := s.verify(); err != nil && s.life.Err() == nil {
-			s.log.Warn("raft: verifying the newest snapshot failed, will retry", "error", err,
-				"after", every)
-		}
+	if err := s.verify(); err != nil && s.life.Err() == nil {
+		s.log.Warn("raft: verifying the newest snapshot failed, will retry", "error", err,
+			"after", s.o.VerifyEvery)
 	}
+	s.o.Shared.alarms.set(&s.verifier, s.o.VerifyEvery)
+}
+
+// firstVerification spreads members that start together over the second half of the interval.
+func (s *Snapshotter) firstVerification() time.Duration {
+	return s.o.VerifyEvery - time.Duration(s.o.Seed%uint64(s.o.VerifyEvery/2+1))
 }
 
 // verify reads the newest snapshot slowly, and makes another one due if it is damaged.

@@ -1,0 +1,74 @@
+package snapshotter
+
+import (
+	"container/heap"
+	"math"
+	"sync"
+	"time"
+)
+
+// never is a time that does not come.
+const never time.Duration = math.MaxInt64
+
+// alarms wake the tasks of all members at their deadlines, with one timer.
+type alarms struct {
+	mu    sync.Mutex
+	tasks taskHeap
+	timer *time.Timer // nil: never needed so far
+}
+
+// set replaces the deadline of a task. With never, the alarms no longer refer to it.
+func (a *alarms) set(t *task, after time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if t.place > 0 {
+		heap.Remove(&a.tasks, t.place-1)
+	}
+	if after != never {
+		t.at = time.Now().Add(after)
+		heap.Push(&a.tasks, t)
+	}
+	a.setTimer()
+}
+
+func (a *alarms) setTimer() {
+	switch {
+	case len(a.tasks) > 0 && a.timer == nil:
+		a.timer = time.AfterFunc(time.Until(a.tasks[0].at), a.ring)
+	case len(a.tasks) > 0:
+		a.timer.Reset(time.Until(a.tasks[0].at))
+	case a.timer != nil:
+		a.timer.Stop()
+	}
+}
+
+func (a *alarms) ring() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for now := time.Now(); len(a.tasks) > 0 && !a.tasks[0].at.After(now); {
+		heap.Pop(&a.tasks).(*task).wakeUp()
+	}
+	a.setTimer()
+}
+
+// taskHeap is a heap ordered by deadline.
+type taskHeap []*task
+
+func (h taskHeap) Len() int           { return len(h) }
+func (h taskHeap) Less(i, j int) bool { return h[i].at.Before(h[j].at) }
+func (h taskHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].place, h[j].place = i+1, j+1
+}
+func (h *taskHeap) Push(x any) {
+	t := x.(*task)
+	*h = append(*h, t)
+	t.place = len(*h)
+}
+func (h *taskHeap) Pop() any {
+	last := len(*h) - 1
+	t := (*h)[last]
+	(*h)[last], t.place = nil, 0
+	*h = (*h)[:last]
+	return t
+}

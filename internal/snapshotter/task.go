@@ -1,0 +1,76 @@
+package snapshotter
+
+import (
+	"sync"
+	"time"
+)
+
+// task is one kind of work of a member. It has a goroutine only while it runs.
+type task struct {
+	owner *Snapshotter
+	name  string
+	do    func(*Snapshotter)
+
+	mu      sync.Mutex
+	enabled bool // between start and stop
+	wanted  bool // do has to be called, again if it is running
+	running bool
+	ended   sync.WaitGroup
+
+	// These two belong to the alarms.
+	at    time.Time
+	place int // in the heap, plus one; 0: not there
+}
+
+// start lets the task run, at once if it was woken before.
+func (t *task) start(owner *Snapshotter, name string, do func(*Snapshotter)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.owner, t.name, t.do, t.enabled = owner, name, do, true
+	t.launch()
+}
+
+// wakeUp makes the task run. It does not block.
+func (t *task) wakeUp() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.wanted = true
+	t.launch()
+}
+
+func (t *task) launch() {
+	if t.enabled && t.wanted && !t.running {
+		t.running = true
+		t.ended.Go(t.run)
+	}
+}
+
+func (t *task) run() {
+	returned := false
+	defer func() {
+		if !returned {
+			t.owner.o.Fail(errGoexit)
+		}
+	}()
+	defer t.owner.o.Recover(t.name)
+	for t.again() {
+		t.do(t.owner)
+	}
+	returned = true
+}
+
+// again takes the request to run, if there is one.
+func (t *task) again() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running, t.wanted = t.wanted && t.owner.life.Err() == nil, false
+	return t.running
+}
+
+// stop returns when the task has run for the last time.
+func (t *task) stop() {
+	t.mu.Lock()
+	t.enabled = false
+	t.mu.Unlock()
+	t.ended.Wait()
+}
