@@ -69,7 +69,8 @@ const (
 	kindHello    = 17
 	kindLocated  = 18
 	kindReport   = 19
-	lastKind     = kindReport
+	kindBeat     = 20
+	lastKind     = kindBeat
 
 	// kindRequest is the first of the kinds of requests, which are not sent among messages.
 	kindRequest = 64
@@ -128,6 +129,8 @@ func EncodedBytes(m *raft.Message) int {
 		n += smallBodyBytes + len(raft.EncodeConfiguration(b.Configuration))
 	case *message.Heartbeat:
 		n += smallBodyBytes + len(b.Addr)
+	case *message.Beat:
+		n += beatBytes(b)
 	case *message.AskMembers:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.Locate:

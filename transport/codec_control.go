@@ -133,6 +133,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.Report:
 		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
 			uint64(b.VerifyAfter)}
+	case *message.Beat:
+		w = beatToWire(b)
 	case *message.Hello:
 		w = &wireHello{b.Mismatched}
 	case *message.Members:
@@ -189,6 +191,8 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		return &message.Located{ID: w.ID}, err
 	case kindReport:
 		return decodeReport(body)
+	case kindBeat:
+		return decodeBeat(body)
 	case kindHello:
 		var w wireHello
 		err := decodeMap(body, &w)

@@ -84,6 +84,7 @@ type Heartbeat struct {
 	// give its directory a new incarnation.
 	Acked Acked
 	Renew bool
+	Bond  Bond
 }
 
 // Pace is what a follower needs to judge the silence of its leader.
@@ -133,6 +134,7 @@ type HeartbeatReply struct {
 	// Replaying: its state machine is far behind, so it should not lead yet.
 	Replaying bool
 	Wall      uint64 // the follower's wall clock, see [raft.EncodeTime]; 0: it does not say
+	Bond      Bond
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }

@@ -1,0 +1,86 @@
+package transport
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	bucketsBytes = 4 * message.BeatBuckets
+	maxBeatBytes = 4 << 10 // it has buckets, and room for fields of later releases
+)
+
+type wireBeat struct {
+	Run      uint32 `codec:"run,omitempty"`
+	Seq      uint64 `codec:"seq,omitempty"`
+	Hears    uint32 `codec:"hears,omitempty"`
+	Addr     string `codec:"addr,omitempty"`
+	Interval uint64 `codec:"interval,omitempty"`
+	Lag      uint64 `codec:"lag,omitempty"`
+	Stalled  bool   `codec:"stalled,omitempty"`
+	DiskFull bool   `codec:"disk_full,omitempty"`
+	Wall     uint64 `codec:"wall,omitempty"`
+	Pings    uint64 `codec:"pings,omitempty"`
+	Digest   uint32 `codec:"digest,omitempty"`
+	Buckets  []byte `codec:"buckets,omitempty"`
+}
+
+func beatToWire(b *message.Beat) *wireBeat {
+	w := &wireBeat{b.Run, b.Seq, b.Hears, b.Addr, uint64(b.Interval), uint64(b.Lag), b.Stalled,
+		b.DiskFull, b.Wall, b.Pings, b.Digest, nil}
+	if b.Buckets != nil {
+		w.Buckets = make([]byte, 0, bucketsBytes)
+		for _, sum := range b.Buckets {
+			w.Buckets = binary.LittleEndian.AppendUint32(w.Buckets, sum)
+		}
+	}
+	return w
+}
+
+// beatBytes bounds the body of a beat.
+func beatBytes(b *message.Beat) int {
+	n := 2*smallBodyBytes + len(b.Addr)
+	if b.Buckets != nil {
+		n += bucketsBytes
+	}
+	return n
+}
+
+func decodeBeat(body []byte) (raft.Body, error) {
+	var w wireBeat
+	if err := decodeMapUpTo(maxBeatBytes, body, &w, &w.Interval, &w.Lag); err != nil {
+		return nil, err
+	}
+	if w.Run == 0 || len(w.Buckets) != 0 && len(w.Buckets) != bucketsBytes {
+		return nil, corrupt("beat of run %d with %d bytes of buckets", w.Run, len(w.Buckets))
+	}
+	b := &message.Beat{
+		Run: w.Run, Seq: w.Seq, Hears: w.Hears, Addr: w.Addr, Interval: time.Duration(w.Interval),
+		Lag: time.Duration(w.Lag), Stalled: w.Stalled, DiskFull: w.DiskFull, Wall: w.Wall,
+		Pings: w.Pings, Digest: w.Digest,
+	}
+	if len(w.Buckets) > 0 {
+		b.Buckets = new([message.BeatBuckets]uint32)
+		for i := range b.Buckets {
+			b.Buckets[i] = binary.LittleEndian.Uint32(w.Buckets[4*i:])
+		}
+	}
+	return b, nil
+}
+
+// bondFields ends the list of a heartbeat or its reply. Members outside Hosts leave it out, which a
+// field that is added after it must undo.
+func bondFields(f *fields, b *message.Bond) {
+	if b.Run == 0 && !f.reading {
+		return
+	}
+	field(f, &b.Run)
+	f.flag(&b.Sleep)
+	f.flag(&b.Vouched)
+	if b.Run == 0 {
+		*b = message.Bond{}
+	}
+}
