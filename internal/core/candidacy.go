@@ -223,6 +223,7 @@ func (c *Core) candidacyDue() {
 func (c *Core) openElection() bool {
 	if !c.electable() {
 		c.askForStandIn()
+		c.promptVoters(c.knownVoter)
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
 		return false

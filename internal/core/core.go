@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -40,6 +41,8 @@ type Options struct {
 	// SuspicionTimeout is the least silence after which a leader is suspected, see detector.go. With
 	// 0, or the election timeout, silence raises no suspicion.
 	SuspicionTimeout time.Duration
+	// Links is set in a Host, whose groups sleep while they are idle: see links.go.
+	Links *beat.Links
 
 	// Foreign: members of another Raft library take part, see foreign.go.
 	Foreign   bool
@@ -108,6 +111,7 @@ type Core struct {
 
 	observer observer
 	verifier verifier
+	hosted   hosted
 
 	roleState
 
@@ -246,6 +250,9 @@ func New(
 	c.electAfter(c.firstTurn())
 	c.searchAt = now + c.times.search
 	c.verifier.digestedAt = now
+	if o.Links != nil { // groups that start together must not all be verified together
+		c.verifier.digestedAt += c.jitter(o.VerifyInterval / 2)
+	}
 	c.seen = c.situation()
 	return c, nil
 }
@@ -304,7 +311,7 @@ func (c *Core) NextDeadline() time.Duration {
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)
 	}
-	return min(at, c.requestDeadline())
+	return min(at, c.requestDeadline(), c.linksDeadline())
 }
 
 // Written reports that every write up to number seq is durable.
@@ -349,7 +356,11 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 	c.settlePending()
 }
 
-// stalled reports whether the oldest write has been in flight for at least d.
+// stalled reports whether the oldest write has been in flight for at least d, or the whole Host is
+// stalled.
 func (c *Core) stalled(d time.Duration) bool {
+	if c.hosted.stalled {
+		return true
+	}
 	return len(c.writes) > 0 && c.now-c.writes[0].at >= d
 }

@@ -34,6 +34,7 @@ type detector struct {
 	pace   message.Pace // as it says; zero: it does not, so its silence proves nothing
 
 	verdict   verdict
+	vouched   bool // by the beat of a Host, so its silence means nothing: see links.go
 	heardAt   time.Duration
 	suspectAt time.Duration // unless it is heard before; never: its silence has another explanation
 	lostAt    time.Duration // likewise
@@ -70,7 +71,16 @@ func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.
 // watch turns to another leader, or another term of the same one.
 func (d *detector) watch(leader raft.PeerID) {
 	d.leader, d.pace, d.suspectAt = leader, message.Pace{}, never
+	d.vouched = false
 }
+
+// vouch stops the detector. If the leader's term ends now, an election is due at lostAt.
+func (d *detector) vouch(lostAt time.Duration) {
+	d.vouched, d.verdict, d.suspectAt, d.lostAt = true, trusted, never, lostAt
+}
+
+// resume undoes vouch.
+func (d *detector) resume(lostAt time.Duration) { d.vouched, d.lostAt = false, lostAt }
 
 // hear notes a message of the leader, which is lost if no other follows within timeout.
 func (d *detector) hear(now, timeout time.Duration) {
@@ -94,7 +104,7 @@ func (d *detector) expect(pace message.Pace) {
 // it still leads, so it is lost at the same time as before.
 func (d *detector) trust(now time.Duration) {
 	d.verdict, d.suspectAt = trusted, never
-	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election {
+	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election && !d.vouched {
 		d.suspectAt = now + max(d.least, silentHeartbeats*d.pace.Interval) +
 			roundTripMargin*d.pace.RoundTrip + latenessMargin*max(d.lateness.at(now), d.pace.Lateness)
 	}
@@ -124,7 +134,12 @@ func (d *detector) excuse() { d.suspectAt = never }
 func (d *detector) disconnect() { d.verdict, d.suspectAt = suspected, never }
 
 // deadline returns when tick must be called next.
-func (d *detector) deadline() time.Duration { return min(d.suspectAt, d.lostAt) }
+func (d *detector) deadline() time.Duration {
+	if d.vouched {
+		return never
+	}
+	return min(d.suspectAt, d.lostAt)
+}
 
 // tick updates the verdict, and reports whether it has changed.
 func (d *detector) tick(now time.Duration) bool {

@@ -143,6 +143,9 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 	if b.Pre {
 		c.onRequestPreVote(m, b)
+		if !b.Transfer {
+			c.remind(m.From)
+		}
 		return
 	}
 	if m.Term > c.term() {
@@ -231,6 +234,9 @@ func (c *Core) hearsLeader() bool {
 // heardLately reports whether this member heard a leader within one election timeout, or leads
 // itself (a leader that loses its quorum steps down within that time).
 func (c *Core) heardLately() bool {
+	if c.follows() && c.detector.vouched {
+		return true
+	}
 	return c.role == Leader || (c.leader != "" && c.now-c.detector.heardAt < c.o.ElectionTimeout)
 }
 

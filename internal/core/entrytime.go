@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -109,6 +110,13 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 			g.peers = map[raft.PeerID]reading{}
 		}
 		g.peers[from] = reading{shown, c.now}
+	}
+}
+
+// keepBeatReading replaces a peer's reading by that of its last beat.
+func (c *Core) keepBeatReading(from raft.PeerID, link *beat.Link) {
+	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
+		c.keepReading(from, raft.EncodeTime(reading{shown, link.HeardAt}.shows(c.now)))
 	}
 }
 

@@ -66,7 +66,7 @@ func (c *Core) pipelines() bool { return c.understands(c.leader, envelope.Revisi
 func (c *Core) nextBatchAt() time.Duration {
 	f, limits := &c.forwards, &c.o.Replication
 	switch {
-	case len(f.queue) == 0:
+	case len(f.queue) == 0, c.leaderGone():
 		return notDue
 	case len(f.sent) == 0:
 		return c.now

@@ -28,6 +28,7 @@ func (c *Core) sendHeartbeat(p *replicator.Progress) {
 		Lease: c.leaseWanted(), Fresh: message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex},
 	}
 	beat.Pace = c.pace(p)
+	beat.Bond = c.offerBond(p)
 	if beat.Blocked {
 		c.releaseLease()
 	}
@@ -47,6 +48,7 @@ func (c *Core) sendHeartbeat(p *replicator.Progress) {
 func (c *Core) broadcast() {
 	c.releaseLeavers()
 	c.beginRound()
+	c.offerSleep()
 	for _, p := range c.leading.peers {
 		c.sendHeartbeat(p)
 		if !p.InstallDue(c.now, c.o.HeartbeatInterval) {
@@ -90,7 +92,7 @@ func (c *Core) lastQuorumAt() time.Duration {
 		return c.now
 	}
 	arrived := func(p *replicator.Progress) uint64 { return uint64(c.leading.replies[p.ID].lastAt) }
-	return time.Duration(c.quorumRound(arrived))
+	return c.hostedQuorumAt(time.Duration(c.quorumRound(arrived)))
 }
 
 // acceptLeader notes a message of this term's leader. See authorize for a second one.
@@ -134,6 +136,7 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
 		Applied: max(c.applied, 1), Replaying: c.hasBacklog(),
+		Bond: c.answerBond(b),
 	})
 	c.report(b.Round)
 }
@@ -146,6 +149,7 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
 	p.Applied = b.Applied
+	c.noteBond(p, b)
 	// A match that is not news is not the answer to a probe, which may still be behind entries.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()

@@ -188,8 +188,10 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		(c.founded() || c.life() != 0)
 }
 
-// onHello repeats what a follower did not take without this leader's life.
+// onHello repeats what a follower did not take without this leader's life. Between Hosts, a Hello
+// is also a prompt.
 func (c *Core) onHello(from raft.PeerID) {
+	c.onPrompt(from)
 	if c.leading == nil {
 		return
 	}

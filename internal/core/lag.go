@@ -27,6 +27,9 @@ type lagMeter struct {
 	lapBegan, lapped time.Duration // lapped: how long the last lap took
 }
 
+// skip leaves out the time since the last measurement, in which there was nothing to do.
+func (m *lagMeter) skip(now time.Duration) { m.lapBegan, m.movedAt = now, now }
+
 // note takes a measurement. An index that falls belongs to a member that has restarted, and has to
 // catch up again.
 func (m *lagMeter) note(now time.Duration, index, goal raft.Index) {

@@ -147,6 +147,9 @@ func (c *Core) roundInterval() time.Duration {
 	if f := c.leading.former; f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
 		return min(c.o.HeartbeatInterval, f.length/10)
 	}
+	if c.relaxed() {
+		return c.relaxedInterval()
+	}
 	return c.o.HeartbeatInterval
 }
 

@@ -47,6 +47,7 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 		if r.id(0) == b.ID {
 			c.relocate(m.From, r.there)
 			c.relocate(c.o.ID, r.back)
+			c.remind(m.From)
 		}
 	}
 	if p := c.peer(m.From); p != nil && p.Incarnation != 0 && p.Incarnation != m.Envelope.Incarnation {

@@ -17,6 +17,7 @@ import (
 // group does not use those. So once in an election timeout, each side sends a ping on its stream:
 // the leader an append without entries, which every Raft library answers, and a follower a batch
 // without sender and commands. Pings only follow heartbeats, so they keep no leader in office.
+// Hosts ping each other once for all their groups.
 
 // SilentAfter is after how many election timeouts without an answer a follower counts as down.
 const SilentAfter = 2
@@ -42,6 +43,8 @@ type PeerObservations struct {
 	// works when commands or a ping arrive from it.
 	Entries, Forwards Stream
 	Skew              time.Duration // how far its wall clock is ahead; 0: it is right, or unknown
+	Absent            bool          // a group in a Host sleeps without it
+	HostStalled       bool          // the shards or the disk of its Host make no progress
 }
 
 // Stream is what is known of one direction between a leader and a follower.
@@ -72,6 +75,13 @@ type streamObserver struct {
 }
 
 func (s streamObserver) stream(now time.Duration) Stream { return Stream{s.worked, now - s.at} }
+
+// workedAt notes when the stream last carried a ping; 0: never.
+func (s *streamObserver) workedAt(at time.Duration) {
+	if at != 0 && (at > s.at || !s.worked) {
+		*s = streamObserver{true, at}
+	}
+}
 
 // isPing reports whether a batch only shows that the stream from its sender works.
 func isPing(b *message.Propose) bool { return b.Sender == 0 && b.Seq == 0 && len(b.Commands) == 0 }
@@ -125,7 +135,7 @@ func (c *Core) observeMessage(m *raft.Message) {
 func (c *Core) observeHeartbeat(b *message.Heartbeat) {
 	o := c.termObserver()
 	o.apply.note(c.now, c.applied, max(b.Commit, c.box.Commit()))
-	if c.now >= o.pingAt && c.understands(c.leader, envelope.Revision1) {
+	if c.now >= o.pingAt && c.understands(c.leader, envelope.Revision1) && !c.detector.vouched {
 		o.pingAt = c.now + c.o.ElectionTimeout
 		c.send(c.leader, &message.Propose{})
 	}
@@ -143,10 +153,40 @@ func (c *Core) observeFollower(p *replicator.Progress) {
 	} else if c.box.OwnTermCommitted() { // before that, the commit index may be far too low
 		o.apply.note(c.now, p.Applied, c.box.Commit())
 	}
+	if c.observeLink(p) {
+		return
+	}
 	idle := p.State == replicator.Replicate && p.Match == last.Index
 	if idle && c.now >= o.pingAt && (!o.entries.worked || c.now-o.entries.at >= c.o.ElectionTimeout) {
 		o.pingAt = c.now + c.o.ElectionTimeout
 		c.send(p.ID, &message.AppendEntries{Prev: last, Commit: c.box.Commit()})
+	}
+}
+
+// observeLink takes the pings between Hosts for those of a follower, and reports whether it did.
+func (c *Core) observeLink(p *replicator.Progress) bool {
+	o := c.observer.peers[p.ID]
+	if c.o.Links == nil || o == nil || !c.followerBond(p).vouched {
+		return false
+	}
+	link := c.o.Links.To(p.ID)
+	o.forwards.workedAt(min(link.PingAt, c.now))
+	if p.Match == c.tail.Last().Index {
+		o.entries.workedAt(min(link.PingedAt, c.now))
+	}
+	return true
+}
+
+// observeSleep is called when a turn finds this member asleep. Nothing has lagged meanwhile.
+func (c *Core) observeSleep() {
+	o := c.termObserver()
+	o.apply.skip(c.now)
+	o.commit.skip(c.now)
+	for _, p := range c.peers() {
+		if c.observeLink(p) {
+			o.peers[p.ID].log.skip(c.now)
+			o.peers[p.ID].apply.skip(c.now)
+		}
 	}
 }
 
@@ -188,6 +228,9 @@ func (c *Core) Observations() Observations {
 		if f := o.peers[p.ID]; f != nil {
 			seen.Log, seen.Apply = f.log.Lag, f.apply.Lag
 			seen.Entries, seen.Forwards = f.entries.stream(c.now), f.forwards.stream(c.now)
+		}
+		if c.o.Links != nil {
+			seen.Absent, seen.HostStalled = c.followerBond(p).absent, c.o.Links.To(p.ID).Stalled
 		}
 		out.Peers = append(out.Peers, seen)
 	}

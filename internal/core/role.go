@@ -25,6 +25,7 @@ type roleState struct {
 
 	// While another member leads:
 	forwards     forwards
+	bond         bond
 	leaderCommit raft.Index    // the highest commit index in its heartbeats
 	appendCommit raft.Index    // likewise with its entries, where it may be beyond this log
 	reportAt     time.Duration // when it may be sent the next report
@@ -60,6 +61,7 @@ type leadership struct {
 
 	reports    reports
 	comparison comparison
+	sleep      sleep
 }
 
 // becomeFollower makes this member a follower in the given term. The leader may be empty: not

@@ -43,6 +43,8 @@ type Status struct {
 	Blocked         error               // while leading: why it makes no progress; nil: it does
 	CachedBytes     int                 // of entries in memory
 	DiskFull        bool                // this member's log has no room for commands
+	Asleep          bool                // see [Core.Asleep]
+	Vouched         bool                // the beat vouches for the leader, so there is no timer
 }
 
 // PeerStatus is what a leader knows of another member.
@@ -81,6 +83,7 @@ func (c *Core) Status() Status {
 		Refused:         c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(), LeaderHeardAt: c.detector.heardAt,
 		LeaderCommit: max(c.box.Commit(), c.leaderCommit, c.appendCommit),
+		Asleep:       c.Asleep(), Vouched: c.follows() && c.detector.vouched,
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.standing(p.ID).suspended() {

@@ -64,6 +64,7 @@ func (c *Core) flush() {
 		}
 		c.announceCommit()
 	}
+	c.flushLinks()
 	c.forward()
 	c.tail.Release(c.dispatched)
 	c.check()

@@ -96,6 +96,15 @@ type times struct {
 	// joinerReport is how long a new voter that has answered may take to report its version. It is
 	// less than catchUp, so that the error names the version.
 	joinerReport time.Duration
+
+	// relaxed separates the rounds of a leader for which the beat vouches. They still reveal lost
+	// entries, and carry reports.
+	relaxed time.Duration
+	// idle is how long a leader must have had nothing to do when it offers sleep. It is short, because
+	// waking costs nothing.
+	idle time.Duration
+	// probe is the longest pause between the heartbeats of a sleeping leader to an absent follower.
+	probe time.Duration
 }
 
 func newTimes(o *Options) times {
@@ -138,6 +147,10 @@ func newTimes(o *Options) times {
 
 		report:       heartbeat / 2,
 		joinerReport: 5 * election,
+
+		relaxed: max(election/2, heartbeat),
+		idle:    election / 4,
+		probe:   60 * election,
 	}
 }
 

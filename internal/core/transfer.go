@@ -288,6 +288,8 @@ func (c *Core) successor() raft.PeerID {
 			better = c.peerReplays(best)
 		case c.priority(v) != priority:
 			better = c.priority(v) > priority
+		case p.Match == best.Match && c.o.Links != nil:
+			better = c.o.Links.Precedes(p.ID, best.ID)
 		default:
 			better = p.Match > best.Match
 		}

@@ -17,8 +17,8 @@ func (c *Core) jitter(d time.Duration) time.Duration {
 
 // drawTimeout draws a time between one and two election timeouts (§5.2).
 func (c *Core) drawTimeout() time.Duration {
-	timeout := c.o.ElectionTimeout
-	if c.leaderless.removed {
+	timeout := c.o.ElectionTimeout + c.slack()
+	if c.leaderless.removed || c.hosted.cutOff && c.leader == "" {
 		timeout = c.times.removedPause
 	}
 	return timeout + c.jitter(timeout)
@@ -33,6 +33,8 @@ func (c *Core) firstTurn() time.Duration {
 		return c.loneFounderWait()
 	case c.o.Foreign:
 		return c.drawTimeout()
+	case c.o.Links != nil:
+		return c.turn()
 	}
 	return c.jitter(c.times.turn)
 }
@@ -43,7 +45,7 @@ func (c *Core) turn() time.Duration {
 	wait := 1 + c.jitter(c.times.turn/4)
 	for _, p := range c.configuration().Voters {
 		if p.ID != c.leader && c.precedes(p.ID) {
-			wait += c.times.turn
+			wait += c.turnLength()
 		}
 	}
 	return wait
@@ -51,8 +53,10 @@ func (c *Core) turn() time.Duration {
 
 // allTurns returns the time in which every voter has its turn.
 func (c *Core) allTurns() time.Duration {
-	return time.Duration(max(len(c.configuration().Voters), 1)) * c.times.turn
+	return time.Duration(max(len(c.configuration().Voters), 1)) * c.turnLength()
 }
+
+func (c *Core) turnLength() time.Duration { return c.times.turn + 2*c.hosted.lag }
 
 // deference returns how long a member without a leader leaves elections to better ones: an election
 // timeout for each priority above its own, and one if it has just failed as the leader. A member
@@ -82,7 +86,7 @@ func (c *Core) rank(priority int) (above int) {
 }
 
 // precedes reports whether another voter should take over rather than this one: its priority is
-// higher, or equal and it comes first in the configuration.
+// higher, or equal and it comes first in the configuration or, in a Host, in the group's order.
 func (c *Core) precedes(id raft.PeerID) bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -92,6 +96,9 @@ func (c *Core) precedes(id raft.PeerID) bool {
 		case c.o.ID:
 			first = false
 		case id:
+			if c.o.Links != nil {
+				first = c.o.Links.Precedes(id, c.o.ID)
+			}
 			return c.priority(p) != raft.NeverLeader &&
 				(c.priority(p) > c.priority(self) || c.priority(p) == c.priority(self) && first)
 		}

@@ -29,6 +29,7 @@ type Facts struct {
 
 	// What only the host knows. All of it may be zero.
 	Age                time.Duration // of Status and Seen
+	HostStalled        time.Duration // for how long, if the shards or the disk of its Host are
 	Stopped            bool
 	Fault              error
 	WhyNoLeader        string
@@ -83,6 +84,8 @@ type judge struct {
 	*Facts
 	Verdict
 	patience time.Duration
+	// Age is one of these. The facts of a sleeping member hold until it is given a turn.
+	overdue, slept time.Duration
 	// notStoring are the members whose logs don't help to commit a command.
 	notStoring []raft.PeerID
 }
@@ -90,6 +93,11 @@ type judge struct {
 // Judge returns the verdict: of a leader on its whole group, of any other member on itself.
 func Judge(f *Facts) Verdict {
 	j := judge{Facts: f, patience: Patience * f.ElectionTimeout}
+	if f.Status != nil && (f.Status.Asleep || f.Status.Vouched) {
+		j.slept = f.Age
+	} else {
+		j.overdue = f.Age
+	}
 	switch {
 	case f.Fault != nil:
 		j.problem(f.ID, Failed, "this member has failed: %v", f.Fault)
@@ -157,7 +165,7 @@ func (j *judge) judgeGroup() {
 	if s.Transferring != "" {
 		j.problem("", Changing, "leadership is being handed to %s", s.Transferring)
 	}
-	if d := j.Seen.TimeAhead; d > 0 {
+	if d := j.Seen.TimeAhead - j.slept/10; d > 0 {
 		j.warn("", TimeAhead, "the time of entries is %v ahead of the clocks: a clock was ahead, or the "+
 			"clocks are behind now. It runs a tenth slower until they have caught up", rounded(d))
 	}
@@ -174,7 +182,7 @@ func (j *judge) whyNoCommit() string {
 		return "fewer than a majority of the voters store entries"
 	case j.Seen.Commit.Stalled >= j.patience:
 		return fmt.Sprintf("entries have waited for %v", rounded(j.Seen.Commit.Stalled))
-	case s.LacksState || max(j.Seen.Apply.Stalled, j.Age) >= j.patience:
+	case s.LacksState || max(j.Seen.Apply.Stalled, j.overdue, j.HostStalled) >= j.patience:
 		return "the leader makes no progress"
 	}
 	return ""

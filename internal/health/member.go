@@ -37,8 +37,10 @@ func (j *judge) judgeSelf() {
 	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
 	add(j.Seen.Writing >= j.patience, Stalled,
 		"a write to the log has taken %v so far: check the disk", rounded(j.Seen.Writing))
-	add(j.Age >= j.patience && s.Leader != "", Stalled, "this member has done nothing for %v: look "+
-		"for a logger or a transport that blocks", rounded(j.Age))
+	add(j.HostStalled > 0, Stalled, "work has waited in this process for %v: check the disk, and "+
+		"look for a logger or a transport that blocks", rounded(j.HostStalled))
+	add(j.overdue >= j.patience && s.Leader != "", Stalled, "this member has done nothing for %v: "+
+		"look for a logger or a transport that blocks", rounded(j.Age))
 
 	installs := s.Installing.Last.Index > 0
 	add(s.LacksState, LacksState,
@@ -95,10 +97,16 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 // judgeStorage finds what keeps a follower from helping to commit, and reports whether it helps.
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
 	before := len(j.Problems)
+	silence := p.LastHeard
+	if seen.Absent {
+		silence += j.slept
+	}
 	switch quiet := seen.Entries.Quiet; {
-	case p.LastHeard >= core.SilentAfter*j.ElectionTimeout:
+	case seen.HostStalled:
+		j.problem(p.ID, Stalled, "its process makes no progress: check its disk, and look at its log")
+	case silence >= core.SilentAfter*j.ElectionTimeout:
 		j.problem(p.ID, Silent, "not heard by the leader for %v: see that it runs and can be reached",
-			rounded(p.LastHeard))
+			rounded(silence))
 	case p.DiskFull:
 		j.problem(p.ID, DiskFull, "the disk is full: make room")
 	case p.Snapshot.Last.Index > 0 && p.Hindrance != "":

@@ -15,6 +15,7 @@ import (
 func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
 	c := m.core
 	c.SetWallClock(now, wall)
+	c.ReadLinks(now)
 	if in.Written > 0 {
 		c.Written(now, in.Written)
 		in.Written = 0

@@ -34,8 +34,9 @@ var mayImport = map[string][]string{
 	"internal/format":          {"raft"},
 	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},
+	"internal/beat":            {"raft"},
 	"internal/core": {
-		"raft", "internal/invariant", "ballotbox", "replicator", "logmanager",
+		"raft", "internal/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport": {
 		"internal/address", "internal/certs",

@@ -16,6 +16,7 @@ import (
 
 // ordered are the packages in which the same seed must always give the same run.
 var ordered = []string{
+	"internal/beat",
 	"internal/core", "internal/member", "ballotbox", "replicator", "logmanager", "internal/sim",
 	"internal/shard",
 }

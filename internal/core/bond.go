@@ -1,0 +1,101 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// bond is a follower's side of its bond with the leader, see links.go.
+type bond struct {
+	run     uint32 // of the leader's Host; 0: there is no bond
+	round   uint64 // the newest one heard
+	doubted bool   // since then, that Host has seemed to lack the bond
+
+	agreed   bool       // to sleep, in that round
+	last     raft.Index // of the log at that time
+	promptAt time.Duration
+
+	// The events of the leader's stream that were handled, or came before this member followed it.
+	watching          bool
+	brokenAt, resetAt time.Duration
+}
+
+// answerBond makes or confirms the bond that a heartbeat offers, and returns the answer.
+func (c *Core) answerBond(h *message.Heartbeat) message.Bond {
+	if c.o.Links == nil {
+		return message.Bond{}
+	}
+	b := &c.bond
+	if h.Bond.Run != 0 && h.Round >= b.round {
+		b.run, b.round, b.doubted = h.Bond.Run, h.Round, false
+		c.judgeLeader(false)
+		b.last, b.promptAt = c.tail.Last().Index, c.now
+		if b.agreed = h.Bond.Sleep && c.detector.vouched && c.idle(); !b.agreed {
+			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
+		}
+	}
+	if b.run == 0 {
+		return message.Bond{}
+	}
+	return message.Bond{Run: c.o.Links.Self().Run, Sleep: b.agreed, Vouched: c.detector.vouched}
+}
+
+// judgeLeader stops the failure detector while the beat vouches for the leader, and starts it again
+// when that ends.
+func (c *Core) judgeLeader(doubted bool) {
+	b, d, link := &c.bond, &c.detector, c.o.Links.To(c.leader)
+	c.hosted.cutOff = false
+	if doubted && !b.doubted && b.run != 0 {
+		b.doubted, b.promptAt = true, c.now
+	}
+	if d.vouched && link.Run == b.run {
+		d.heardAt = max(d.heardAt, min(link.HeardAt, c.now))
+		c.keepSpeaker(c.leader)
+	}
+	switch {
+	case link.Vouches(b.run) && !b.doubted:
+		d.vouch(c.now + c.drawTimeout())
+		if c.candidacy.reason == leaderSuspected {
+			c.dropCandidacy()
+		}
+	case d.vouched:
+		d.resume(c.now + c.drawTimeout())
+		if !link.Vouches(b.run) { // a doubt alone is usually about another group
+			c.StreamBroken(c.now, c.leader)
+			c.promptVoters(c.precedes)
+		}
+	}
+}
+
+// flushBond handles the events of the leader's stream, after the messages that came before them. It
+// also asks for a heartbeat if this member needs one.
+func (c *Core) flushBond() {
+	b, link := &c.bond, c.o.Links.To(c.leader)
+	switch {
+	case !b.watching || link.Up || c.detector.vouched || c.detector.verdict != trusted:
+	case link.BrokenAt != b.brokenAt:
+		c.StreamBroken(c.now, c.leader)
+	case link.ResetAt != b.resetAt:
+		c.StreamReset(c.now, c.leader)
+	}
+	b.watching, b.brokenAt, b.resetAt = true, link.BrokenAt, link.ResetAt
+	b.agreed = b.agreed && b.last == c.tail.Last().Index
+	if c.now >= c.promptDeadline() {
+		b.promptAt = c.now + c.times.repeat + c.slack()
+		c.send(c.leader, &message.Hello{})
+	}
+}
+
+// promptDeadline returns when a follower asks its leader, which may sleep, for a heartbeat.
+func (c *Core) promptDeadline() time.Duration {
+	if b := &c.bond; b.run != 0 && (b.doubted || c.needsRounds()) {
+		return b.promptAt
+	}
+	return never
+}
+
+// leaderGone reports whether the beat has given the leader up. Commands then wait for the next one:
+// once they are sent, their outcome would be unknown.
+func (c *Core) leaderGone() bool { return c.bond.run != 0 && c.detector.verdict == suspected }

@@ -1,0 +1,176 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A member of a Host leaves it to package beat to judge the other processes. While the beat vouches
+// for the other side of a bond, a follower has no election timer (bond.go), and a leader keeps its
+// quorum. Heartbeats are then only needed for what they carry: they are rare while the group is
+// used, and stop when it is idle (sleep.go). Where the beat does not vouch, a member behaves like
+// any other.
+//
+// The beat only ever stands in for "it is still there". It never raises a round, a match or a
+// lease, so no read or commit rests on it.
+
+// Never is the deadline of a member that needs no Tick.
+const Never = never
+
+// lagMargin is how many queues an answer may wait in: a shard and a disk on either side.
+const lagMargin = 4
+
+// hosted is what a member of a Host keeps in every role. It stays zero in any other member.
+type hosted struct {
+	// lag is how long work has lately waited in this process, or in that of a voter. Timeouts grow
+	// with it, or an overloaded process would cause elections, and so more load.
+	lag     time.Duration
+	stalled bool // this process is, see [beat.Self]
+	cutOff  bool // there is no leader, and the processes of too many voters are down to elect one
+	begun   bool
+}
+
+// ReadLinks learns what the beat has found out. The owner calls it before the other inputs of a
+// turn.
+func (c *Core) ReadLinks(now time.Duration) {
+	links := c.o.Links
+	if links == nil {
+		return
+	}
+	c.advance(now)
+	h, self := &c.hosted, links.Self()
+	h.lag, h.stalled = min(self.Lag, c.o.ElectionTimeout), self.Stalled
+	for _, v := range c.configuration().Voters {
+		if link := links.To(v.ID); link.Up {
+			h.lag = max(h.lag, link.Lag)
+		}
+	}
+	if !h.begun {
+		h.begun = true
+		c.promptVoters(c.precedes)
+	}
+	if c.bond.agreed || c.Asleep() {
+		c.observeSleep()
+	}
+	c.judgeLinks(links.TakeDoubt())
+}
+
+func (c *Core) judgeLinks(doubted bool) {
+	switch {
+	case c.leading != nil:
+		for _, p := range c.leading.peers {
+			c.judgeFollower(p, doubted)
+		}
+	case c.follows():
+		c.judgeLeader(doubted)
+	default:
+		c.judgeVoters()
+	}
+}
+
+// judgeVoters keeps a process that is cut off from asking for votes in all its groups all the time,
+// and lets it ask as soon as that ends.
+func (c *Core) judgeVoters() {
+	was, conf := c.hosted.cutOff, c.configuration()
+	c.hosted.cutOff = len(conf.Voters) > 0 &&
+		!ballotbox.Agreed(conf, func(id raft.PeerID) bool { return !c.o.Links.To(id).Down() })
+	if was && !c.hosted.cutOff {
+		c.plan(noLeader, min(c.candidacy.at, c.now+c.allTurns()+c.turn()))
+	}
+}
+
+// flushLinks tells the beat whom this member depends on, and sets the timers that it still needs.
+func (c *Core) flushLinks() {
+	if c.o.Links == nil {
+		return
+	}
+	var stack [8]beat.Tie
+	if c.o.Links.SetTies(c.appendTies(stack[:0])) {
+		c.judgeLinks(false)
+		c.o.Links.SetTies(c.appendTies(stack[:0])) // that may have ended a bond
+	}
+	if c.leading != nil {
+		c.paceRounds()
+	} else if c.follows() {
+		c.flushBond()
+	}
+}
+
+func (c *Core) appendTies(ties []beat.Tie) []beat.Tie {
+	tie := func(id raft.PeerID, run uint32) beat.Tie {
+		if run == 0 {
+			return beat.Tie{Peer: id}
+		}
+		addr, _ := c.Address(id)
+		return beat.Tie{Peer: id, Term: c.term(), Addr: addr}
+	}
+	switch {
+	case c.leading != nil:
+		for _, p := range c.leading.peers {
+			ties = append(ties, tie(p.ID, c.followerBond(p).run))
+		}
+	case c.follows():
+		ties = append(ties, tie(c.leader, c.bond.run))
+	default:
+		c.eachVoter(func(id raft.PeerID) { ties = append(ties, beat.Tie{Peer: id}) })
+	}
+	return ties
+}
+
+// linksDeadline returns when a member of a Host needs a turn although its other timers rest.
+func (c *Core) linksDeadline() time.Duration {
+	if c.o.Links == nil {
+		return never
+	}
+	at := c.promptDeadline()
+	if c.leading != nil && c.leading.sleep.asleep {
+		at = c.leading.sleep.until
+	}
+	for _, m := range c.mismatches { // the status changes
+		if end := m.heardAt + c.times.mismatch; end > c.now {
+			at = min(at, end)
+		}
+	}
+	return at
+}
+
+// slack returns how much longer than usual an answer may take now.
+func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
+
+// promptVoters gives some voters in other Hosts a turn. A leader among them then sends a heartbeat,
+// and one that should campaign before this member does not miss its moment.
+func (c *Core) promptVoters(which func(raft.PeerID) bool) {
+	if c.o.Links == nil || c.removed() {
+		return
+	}
+	for _, v := range c.configuration().Voters {
+		if c.o.Links.To(v.ID).Up && which(v.ID) {
+			c.send(v.ID, &message.Hello{})
+		}
+	}
+}
+
+// onPrompt handles a sign that a peer is there, and waits for this member.
+func (c *Core) onPrompt(from raft.PeerID) {
+	if c.o.Links == nil {
+		return
+	}
+	if p := c.peer(from); p != nil {
+		c.followerBond(p).unsettle(c.leading.round)
+	} else if c.role == PreCandidate && c.configuration().IsVoter(from) && !c.precedes(from) {
+		c.plan(noLeader, min(c.candidacy.at, c.now+c.turn()))
+	}
+}
+
+// keepSpeaker extends a peer's word on what it understands: it has not been restarted.
+func (c *Core) keepSpeaker(id raft.PeerID) {
+	for i := range c.speakers {
+		if s := &c.speakers[i]; s.id == id {
+			s.heardAt = c.now
+		}
+	}
+}

@@ -1,0 +1,311 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// A leader in a Host that has had nothing to do for a while offers sleep with its heartbeats. Once
+// every follower has agreed or is absent, and the beat vouches for a quorum, it stops its timers.
+//
+// No input has to wake it. After every turn, paceRounds asks anew whether it may sleep. And the
+// followers need not be told that it is awake, because their trust never rested on its heartbeats.
+
+// sleep is what a leader in a Host keeps.
+type sleep struct {
+	usedAt  time.Duration // when it last had something to do
+	offered uint64        // the first round since then that offered sleep; 0: none
+	asleep  bool
+	until   time.Duration // when it needs a turn while it sleeps
+	sleptAt time.Duration // when it last slept
+	bonds   []*followerBond
+}
+
+// followerBond is a leader's side of its bond with a follower, see links.go.
+type followerBond struct {
+	of  *replicator.Progress
+	run uint32 // of the follower's Host; 0: there is no bond
+
+	// As of its last reply:
+	repliedAt time.Duration
+	plain     bool // it is in no Host
+	watchful  bool // it goes by this leader's heartbeats
+
+	askedAt time.Duration // of the first heartbeat since that reply; 0: there was none
+	agreed  uint64        // the round in which it has agreed to sleep; 0: it has not
+	void    uint64        // up to this round no agreement counts
+
+	vouched      bool // by the beat
+	absent       bool // the group sleeps without it
+	probedAt     time.Duration
+	deliveringAt time.Duration
+}
+
+// unsettle makes the follower agree again, in a later round than the given one.
+func (b *followerBond) unsettle(round uint64) { b.agreed, b.void = 0, round }
+
+func (c *Core) followerBond(p *replicator.Progress) *followerBond {
+	s := &c.leading.sleep
+	for _, b := range s.bonds {
+		if b.of == p {
+			return b
+		}
+	}
+	s.bonds = slices.DeleteFunc(s.bonds, func(b *followerBond) bool { return c.peer(b.of.ID) != b.of })
+	b := &followerBond{of: p, deliveringAt: c.o.Links.To(p.ID).DeliveringAt}
+	s.bonds = append(s.bonds, b)
+	return b
+}
+
+// Asleep reports whether this member is idle, and neither sends nor expects heartbeats.
+func (c *Core) Asleep() bool {
+	if c.leading != nil {
+		return c.leading.sleep.asleep
+	}
+	return c.bond.agreed && c.detector.vouched && c.idle()
+}
+
+// idle reports whether this member has stored and applied its whole log, and nobody waits for it.
+func (c *Core) idle() bool {
+	last := c.tail.Last().Index
+	return c.applied == last && c.tail.Durable() == last && c.termDurable() &&
+		c.pendingBytes == 0 && c.pendingReads()+len(c.held.proposals) == 0 && !c.needsRounds()
+}
+
+// needsRounds reports whether this member waits for something that goes with heartbeats. A version
+// above the group's is no such thing once it is noted: an upgrade may take days.
+func (c *Core) needsRounds() bool {
+	conf := c.configuration()
+	own := raft.Description{ID: c.o.ID, Version: c.o.Version, Labels: c.o.Labels}
+	return c.lacksState() || conf.Life != 0 &&
+		(!sameDescription(conf.Description(c.o.ID), own) || c.verifier.hasNews(&conf.Verification))
+}
+
+// busyLeading reports whether this leader does something that needs frequent rounds.
+func (c *Core) busyLeading() bool {
+	l := c.leading
+	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.leaseHeld || c.blocked()
+}
+
+// quiet reports whether this leader has nothing to do.
+func (c *Core) quiet() bool {
+	conf := c.configuration()
+	if !c.idle() || c.busyLeading() || conf.Joint() || !c.votes() {
+		return false
+	}
+	behind := func(p raft.Peer) bool { return conf.Description(p.ID).Version <= conf.Version }
+	versionRises := c.o.Version > conf.Version && !slices.ContainsFunc(conf.Members(), behind)
+	return conf.Life == 0 || !versionRises && conf.Verification.Pending == 0 && !c.verificationDue()
+}
+
+// offerSleep is called when a regular round has begun.
+func (c *Core) offerSleep() {
+	if l := c.leading; c.o.Links != nil && c.now-l.sleep.usedAt >= c.times.idle && c.unwatched() {
+		l.sleep.offered = cmp.Or(l.sleep.offered, l.round)
+	}
+}
+
+// offerBond returns what the heartbeat that is being sent says of the bond.
+func (c *Core) offerBond(p *replicator.Progress) message.Bond {
+	if c.o.Links == nil {
+		return message.Bond{}
+	}
+	b := c.followerBond(p)
+	b.askedAt, b.probedAt = cmp.Or(b.askedAt, c.now), c.now
+	if !c.understands(p.ID, envelope.Revision1) {
+		return message.Bond{}
+	}
+	return message.Bond{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
+}
+
+// noteBond learns a follower's answer to offerBond.
+func (c *Core) noteBond(p *replicator.Progress, r *message.HeartbeatReply) {
+	if c.o.Links == nil {
+		return
+	}
+	b := c.followerBond(p)
+	b.run, b.plain, b.watchful = r.Bond.Run, r.Bond.Run == 0, !r.Bond.Vouched
+	b.repliedAt, b.askedAt, b.absent = c.now, 0, false
+	if !r.Bond.Sleep {
+		b.unsettle(max(b.void, r.Round))
+	} else if r.Round > b.void {
+		b.agreed = r.Round
+	}
+	c.judgeFollower(p, false)
+}
+
+// judgeFollower decides whether the beat vouches for a follower, or whether that is absent.
+func (c *Core) judgeFollower(p *replicator.Progress, doubted bool) {
+	b, link := c.followerBond(p), c.o.Links.To(p.ID)
+	c.hosted.cutOff = false
+	if doubted {
+		b.unsettle(c.leading.round)
+	}
+	if link.DeliveringAt != b.deliveringAt {
+		b.deliveringAt = link.DeliveringAt
+		c.Delivering(c.now, p.ID)
+	}
+	if b.vouched && b.askedAt == 0 && link.Run == b.run {
+		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
+	}
+	changed := link.Since >= b.repliedAt // else the reply is the later word
+	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
+	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
+		b.run, b.absent = 0, !b.plain
+	}
+	b.vouched = link.Vouches(b.run)
+	b.absent = !b.vouched && (b.absent || link.Stalled || link.Down() && changed && !b.plain)
+	if b.absent || !link.Up && link.BrokenAt > p.LastReply {
+		delete(c.observer.peers, p.ID) // it has to show again that it works
+		b.unsettle(c.leading.round)
+	}
+	if !b.vouched {
+		return
+	}
+	c.keepSpeaker(p.ID)
+	if b.askedAt == 0 {
+		p.LastReply = c.now
+	}
+	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // what replies would have told
+		p.DiskFull = link.DiskFull
+		c.keepBeatReading(p.ID, link)
+	}
+}
+
+// vouchedQuorum reports whether the beat vouches for a quorum of this leader.
+func (c *Core) vouchedQuorum() bool {
+	return ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
+		p := c.peer(id)
+		return id == c.o.ID || p != nil && c.followerBond(p).vouched && c.standing(id) == counts
+	})
+}
+
+// hostedQuorumAt is lastQuorumAt in a Host, given the time that replies alone show.
+func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
+	switch l := c.leading; {
+	case c.o.Links == nil:
+		return replied
+	case c.vouchedQuorum():
+		return c.now
+	default:
+		return max(replied, l.since, l.sleep.sleptAt) + c.slack()
+	}
+}
+
+// unwatched reports whether no follower that is there needs frequent heartbeats.
+func (c *Core) unwatched() bool {
+	return !slices.ContainsFunc(c.leading.peers, func(p *replicator.Progress) bool {
+		b := c.followerBond(p)
+		return !b.absent && (b.watchful || b.probedAt == 0 || !c.o.Links.To(p.ID).Up ||
+			p.State == replicator.Snapshot)
+	})
+}
+
+// relaxed reports whether rare rounds are enough.
+func (c *Core) relaxed() bool {
+	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.unwatched()
+}
+
+// relaxedInterval returns the time between rare rounds. A lease must survive the loss of one.
+func (c *Core) relaxedInterval() time.Duration {
+	if c.o.LeaseReads {
+		return max(c.times.relaxed/2, c.o.HeartbeatInterval)
+	}
+	return min(c.times.relaxed+c.hosted.lag, c.o.ElectionTimeout)
+}
+
+// maySleep reports whether the followers let a quiet leader sleep.
+func (c *Core) maySleep() bool {
+	offered, last := c.leading.sleep.offered, c.tail.Last().Index
+	objects := func(p *replicator.Progress) bool {
+		b := c.followerBond(p)
+		return !b.absent && (!b.vouched || b.agreed < offered || b.askedAt != 0 ||
+			p.Match < last || p.Applied < last || c.standing(p.ID).suspended())
+	}
+	return offered != 0 && !slices.ContainsFunc(c.leading.peers, objects) && c.vouchedQuorum() &&
+		c.now < c.yieldAt()
+}
+
+// yieldAt returns from when on this leader wants to hand over to a better one.
+func (c *Core) yieldAt() time.Duration {
+	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
+		return c.yielding.notUntil
+	}
+	return never
+}
+
+// paceRounds puts this leader to sleep or wakes it, and plans its next round.
+func (c *Core) paceRounds() {
+	l := c.leading
+	s := &l.sleep
+	if !c.quiet() {
+		s.usedAt, s.offered = c.now, 0
+	}
+	slept := s.asleep
+	if s.asleep = c.maySleep(); s.asleep {
+		s.until = min(c.probeAbsent(), c.yieldAt(), c.verificationAt())
+		l.heartbeatAt, l.checkAt = never, never
+		return
+	}
+	if slept {
+		s.sleptAt = c.now
+		if s.offered != 0 { // it is not in use, so a follower is the reason
+			l.heartbeatAt = c.now + c.o.HeartbeatInterval
+		}
+	}
+	l.heartbeatAt = min(l.heartbeatAt, c.now+c.roundInterval())
+	l.checkAt = l.heartbeatAt
+}
+
+// verificationAt returns when verificationDue wakes this leader.
+func (c *Core) verificationAt() time.Duration {
+	last := max(c.verifier.digestedAt, c.leading.comparison.since)
+	if c.o.VerifyInterval <= 0 || c.configuration().Life == 0 {
+		return never
+	}
+	return last + min(c.o.VerifyInterval, never-last)
+}
+
+// probeAbsent sends a heartbeat to absent followers now and then, and returns when the next is due.
+// Most speak up when they are back, but one that has lost its data may know nobody.
+func (c *Core) probeAbsent() time.Duration {
+	next := never
+	for _, p := range c.leading.peers {
+		if b := c.followerBond(p); b.absent {
+			if c.now >= c.probeAt(b) {
+				c.beginRound()
+				c.sendHeartbeat(p)
+			}
+			next = min(next, c.probeAt(b))
+		}
+	}
+	return next
+}
+
+// probeAt doubles the pause with each probe, and begins anew when the follower's process is back.
+func (c *Core) probeAt(b *followerBond) time.Duration {
+	switch link := c.o.Links.To(b.of.ID); {
+	case link.Down():
+		return max(b.probedAt, link.Since) + c.times.probe
+	case b.probedAt < link.Since:
+		return link.Since
+	default:
+		silence := b.probedAt - max(b.askedAt, link.Since)
+		return b.probedAt + min(max(silence, c.o.ElectionTimeout), c.times.probe)
+	}
+}
+
+// remind sends a heartbeat to a follower that has lost this leader, or was found at a new address.
+// In a Host the next round may be far away.
+func (c *Core) remind(id raft.PeerID) {
+	if c.o.Links != nil && c.leading != nil {
+		c.onHello(id)
+	}
+}
