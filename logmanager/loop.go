@@ -13,11 +13,7 @@ import (
 // OpenDir opens the store in dir, which it creates if necessary, and locks it for this process. It
 // starts a goroutine that prepares segments; Close ends it.
 func OpenDir(dir string, o SegmentOptions) (*Segments, error) {
-	if o.Salt == 0 {
-		var salt [8]byte
-		_, _ = rand.Read(salt[:]) // never fails
-		o.Salt = binary.LittleEndian.Uint64(salt[:])
-	}
+	o.drawSalt()
 	return StartSegments(vfs.OS(), dir, o)
 }
 
@@ -28,11 +24,35 @@ func StartSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.startPreparer()
+	return s, nil
+}
+
+// StartShared is [OpenShared] with a goroutine that calls [Shared.Prepare]; Close ends it. It draws
+// o.Salt if that is 0.
+func StartShared(files FS, dir string, o SegmentOptions) (*Shared, error) {
+	o.drawSalt()
+	s, err := OpenShared(files, dir, o)
+	if err != nil {
+		return nil, err
+	}
+	s.startPreparer()
+	return s, nil
+}
+
+func (o *SegmentOptions) drawSalt() {
+	if o.Salt == 0 {
+		var salt [8]byte
+		_, _ = rand.Read(salt[:]) // never fails
+		o.Salt = binary.LittleEndian.Uint64(salt[:])
+	}
+}
+
+func (s *stream) startPreparer() {
 	s.preparer = preparer{wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		ended: make(chan struct{})}
 	s.preparer.notify()
 	go s.prepareLoop()
-	return s, nil
 }
 
 // preparer is the goroutine that prepares segments. The zero value is none.
@@ -69,7 +89,7 @@ const (
 	probePause = time.Second
 )
 
-func (s *Segments) prepareLoop() {
+func (s *stream) prepareLoop() {
 	defer close(s.preparer.ended)
 	for {
 		var probe <-chan time.Time
@@ -88,7 +108,7 @@ func (s *Segments) prepareLoop() {
 }
 
 // prepareSome does a part of what [Segments.Prepare] does, and reports whether more is left.
-func (s *Segments) prepareSome() (more bool) {
+func (s *stream) prepareSome() (more bool) {
 	removal := s.retired.remove(s.files, s.dir, s.names)
 	more, err := s.spares.prepare()
 	err = errors.Join(removal, err)

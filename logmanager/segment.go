@@ -1,11 +1,9 @@
 package logmanager
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
-	"path"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -65,40 +63,15 @@ func (o *SegmentOptions) complete() error {
 // Load and Read see the effect of Write.Compact at once. Its space is freed by [Segments.Prepare],
 // in whole segments, when no group needs a segment or any older one.
 type Segments struct {
-	log      *slog.Logger
-	files    vfs.FS
-	dir      string
-	who      identity
-	covered  func(raft.GroupID) raft.Index
-	visit    func(*Record) error
-	lock     vfs.Lock
-	names    vfs.Dir // dir, open
-	mark     markFile
-	preparer preparer
-	spares   spares
-	retired  retired
-	views    views
+	stream
+	views views
 
 	// The fields below belong to the goroutine that writes.
 
-	segments []*segment // oldest first; the last one is written to
-	groups   []*group   // by number - 1
-	byID     map[raft.GroupID]*group
-	end      int64  // where the next append goes in the last segment
-	opening  int64  // size of the last segment's head and first batch
-	sequence uint64 // of the last batch
-	clean    bool   // the last batch says that the store was closed
-	failed   error  // why no write is possible
-	done     step   // how far an interrupted Write has come
-
-	mayRetire    bool   // the first segment may no longer be needed
-	oldestNeeded uint64 // the oldest segment that a group needs, or an older one
-
-	buf   []byte   // the append being made
-	head  int      // where the open batch begins in buf; -1: none is open
-	open  batch    // the open batch
-	back  uint32   // completed batches in buf
-	dirty []*group // groups whose views have to be published
+	groups       []*group // by number - 1
+	byID         map[raft.GroupID]*group
+	oldestNeeded uint64   // the oldest segment that a group needs, or an older one
+	dirty        []*group // groups whose views have to be published
 }
 
 var _ Store = (*Segments)(nil)
@@ -115,34 +88,15 @@ type FS = vfs.FS
 // of its end is an error, [raft.ErrCorrupt], and so is any other damage; the text names file and
 // offset. Other errors wrap [raft.ErrWrongCluster], [raft.ErrFormat] or [raft.ErrDiskFull].
 func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
-	if err := o.complete(); err != nil {
-		return nil, err
-	}
-	if err := files.MkdirAll(dir); err != nil {
-		return nil, storageError("create "+dir, err)
-	}
-	lock, err := files.Lock(path.Join(dir, lockName), o.Holder)
-	if err != nil {
-		return nil, storageError("lock", err)
-	}
-	names, err := files.OpenDir(dir)
-	if err != nil {
-		return nil, errors.Join(storageError("open "+dir, err), lock.Close())
-	}
-	who := identity{o.Cluster, o.Peer}
 	s := &Segments{
-		log: o.Logger, files: files, dir: dir, who: who, lock: lock, names: names, covered: o.Covered,
-		visit: o.visit, byID: map[raft.GroupID]*group{},
-		head: -1, oldestNeeded: math.MaxUint64,
+		byID: map[raft.GroupID]*group{}, oldestNeeded: math.MaxUint64,
 		views: views{byGroup: map[raft.GroupID]view{}},
 	}
-	s.spares.init(segmentMaker{
-		files: files, dir: dir, names: names, who: who, salt: o.Salt,
-		first: o.FirstSegmentBytes, most: o.MaxSegmentBytes,
-		next: 1, size: o.FirstSegmentBytes,
-	})
-	if err := s.recover(); err != nil {
-		return nil, errors.Join(err, s.release())
+	if err := s.init(files, dir, o, segmentVersion, s); err != nil {
+		return nil, err
+	}
+	for _, g := range s.groups {
+		s.views.publish(g)
 	}
 	return s, nil
 }
@@ -151,14 +105,7 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 // needed, and prepares the next segment. It may be called concurrently with all other methods. An
 // error is harmless: Write creates the segment when it needs it, and files that could not be
 // removed are tried again by the next call.
-func (s *Segments) Prepare() error {
-	removal := s.retired.remove(s.files, s.dir, s.names)
-	for {
-		if more, err := s.spares.prepare(); !more || err != nil {
-			return errors.Join(removal, err)
-		}
-	}
-}
+func (s *Segments) Prepare() error { return s.prepare() }
 
 // Load returns what is durable of a group.
 func (s *Segments) Load(id raft.GroupID) (Stored, error) {
@@ -172,37 +119,7 @@ func (s *Segments) Load(id raft.GroupID) (Stored, error) {
 
 // Close marks the end of the stream, unless a write has failed, and releases the files and the
 // lock.
-func (s *Segments) Close() error {
-	if s.lock == nil {
-		return nil
-	}
-	var err error
-	if s.failed == nil && !s.clean && s.sequence > 0 {
-		err = s.writeClose()
-	}
-	s.failed = fmt.Errorf("log store: %w", raft.ErrStopped)
-	return errors.Join(err, s.release())
-}
+func (s *Segments) Close() error { return s.close() }
 
 // Check implements [CheckedStore].
-func (s *Segments) Check() error {
-	if err := s.lock.Check(); err != nil {
-		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use: %w",
-			raft.ErrLostLog, s.dir, err)
-	}
-	return nil
-}
-
-func (s *Segments) release() error {
-	err := errors.Join(s.spares.close(), s.retired.close())
-	s.preparer.close()
-	for _, seg := range s.segments {
-		err = errors.Join(err, seg.file.Close())
-	}
-	if s.mark.file != nil {
-		err = errors.Join(err, s.mark.file.Close())
-	}
-	err = errors.Join(err, s.names.Close(), s.lock.Close())
-	s.lock = nil
-	return err
-}
+func (s *Segments) Check() error { return s.check() }

@@ -325,7 +325,7 @@ func TestNewerVersion(t *testing.T) {
 	require.NoError(t, err)
 	_, err = logmanager.OpenSegments(files, "log", options())
 	require.ErrorContains(t, err,
-		"log-00000002.seg has format version 7, this program reads version 1:")
+		"log-00000002.seg has format version 7, this program reads version 2:")
 	require.NotErrorIs(t, err, raft.ErrCorrupt)
 }
 

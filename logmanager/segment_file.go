@@ -20,10 +20,12 @@ type segment struct {
 	size   int64
 	filled int64 // zeros were written up to here; beyond, space is only allocated
 	file   vfs.File
+	opened bool // it has an opening batch; only a shared log keeps track
 
-	// Guarded by Segments.retired.
+	// Guarded by stream.retired.
 	readers int
 	closed  bool
+	parked  bool // file is nil while there are no readers
 }
 
 var errUnreadable = errors.New("unreadable")
@@ -75,12 +77,15 @@ type segmentMaker struct {
 	first, most int64  // sizes
 	next        uint64 // number of the next segment
 	size        int64  // its size, if the disk has the space
-	zeros       []byte // fillBytes of them; nil until needed
+	version     uint32
 }
 
 // fillBytes is how much of a spare is filled and synced at once: a concurrent write never waits for
 // more.
 const fillBytes = 512 << 10
+
+// zeros is only read, so it takes no memory of its own.
+var zeros [fillBytes]byte
 
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
 // at least atLeast bytes.
@@ -120,7 +125,7 @@ func (m *segmentMaker) createWith(size int64) (*segment, error) {
 	s.file = file
 	err = file.Allocate(s.size)
 	if err == nil {
-		_, err = file.WriteAt(encodeSegmentHead(s, m.who), 0)
+		_, err = file.WriteAt(encodeSegmentHead(s, m.who, m.version), 0)
 	}
 	if err == nil {
 		err = file.Sync()
@@ -140,10 +145,7 @@ func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	if n == 0 {
 		return false, nil
 	}
-	if m.zeros == nil {
-		m.zeros = make([]byte, fillBytes)
-	}
-	if _, err = s.file.WriteAt(m.zeros[:n], s.filled); err == nil {
+	if _, err = s.file.WriteAt(zeros[:n], s.filled); err == nil {
 		err = s.file.SyncData()
 	}
 	if err != nil {

@@ -84,10 +84,10 @@ func segmentSalt(salt, number uint64) uint32 {
 //	36  lengths  uint8 of the cluster id, uint8 of the peer id
 //	38  cluster id, peer id, zeros
 //	508 salt     uint32  of the batches' heads; 0: none
-func encodeSegmentHead(s *segment, who identity) []byte {
+func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	b := make([]byte, segmentHead)
 	copy(b, segmentMagic)
-	binary.LittleEndian.PutUint32(b[8:], segmentVersion)
+	binary.LittleEndian.PutUint32(b[8:], version)
 	binary.LittleEndian.PutUint32(b[12:], raft.Checksum(b[:12]))
 	binary.LittleEndian.PutUint64(b[20:], s.number)
 	binary.LittleEndian.PutUint64(b[28:], uint64(s.size))
@@ -100,10 +100,13 @@ func encodeSegmentHead(s *segment, who identity) []byte {
 }
 
 // readHead verifies b, the segment's head, and sets the salt. The owner must be who.
-func (s *segment) readHead(b []byte, who identity) error {
+func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	name := s.name
 	if err := checkHead(name, b); err != nil {
 		return err
+	}
+	if found := versionIn(b); found != version {
+		return otherKindOfLog(name, found)
 	}
 	found, err := identityIn(name, b)
 	if err != nil {
@@ -133,13 +136,24 @@ func checkHead(name string, b []byte) error {
 	if raft.Checksum(b[:12]) != binary.LittleEndian.Uint32(b[12:]) {
 		return corrupt(name, 8, "checksum of magic and version is wrong")
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
-		return otherVersion(name, v, segmentVersion)
+	if v := versionIn(b); v != segmentVersion && v != sharedVersion {
+		return otherVersion(name, v, sharedVersion)
 	}
 	if raft.Checksum(b[20:segmentHead]) != binary.LittleEndian.Uint32(b[16:]) {
 		return corrupt(name, 16, "checksum of the segment's head is wrong")
 	}
 	return nil
+}
+
+func versionIn(head []byte) uint32 { return binary.LittleEndian.Uint32(head[8:]) }
+
+func otherKindOfLog(name string, found uint32) error {
+	whose, how := "a single member", "node.Start"
+	if found == sharedVersion {
+		whose, how = "a Host", "node.NewHost"
+	}
+	return fmt.Errorf("log store: %w: %s has format version %d, so it is the log of %s: open it "+
+		"with %s, or choose another directory", raft.ErrFormat, name, found, whose, how)
 }
 
 func otherVersion(name string, found, known uint32) error {
@@ -176,7 +190,7 @@ func wrongOwner(name string, found, wanted identity) error {
 //
 // The salt distinguishes a head from a command that looks like one, because a client does not know
 // it. Without a salt, an interrupted append with such a command would look like damage; see
-// Segments.checkEnd.
+// stream.checkEnd.
 type batch struct {
 	segment, sequence     uint64
 	back, group           uint32
@@ -273,12 +287,7 @@ func appendTruncate(b []byte, from raft.Index) []byte {
 	return endRecord(b, at)
 }
 
-func appendReset(b []byte, id raft.LogID) []byte {
-	at := len(b)
-	b = binary.LittleEndian.AppendUint64(beginRecord(b, recordReset), uint64(id.Term))
-	b = binary.LittleEndian.AppendUint64(b, uint64(id.Index))
-	return endRecord(b, at)
-}
+func appendReset(b []byte, id raft.LogID) []byte { return appendID(b, recordReset, id) }
 
 func appendHardState(b []byte, hs raft.HardState) []byte {
 	at := len(b)
@@ -292,7 +301,7 @@ func appendGroup(b []byte, number uint32, id raft.GroupID) []byte {
 	return endRecord(append(b, id...), at)
 }
 
-func appendState(b []byte, g *group) []byte {
+func appendState(b []byte, id raft.GroupID, g *state) []byte {
 	at := len(b)
 	b = binary.LittleEndian.AppendUint32(beginRecord(b, recordState), g.number)
 	for _, v := range [...]uint64{uint64(g.hard.Term), uint64(g.base.Term), uint64(g.base.Index),
@@ -302,15 +311,15 @@ func appendState(b []byte, g *group) []byte {
 	lengthAt := len(b)
 	b = g.hard.AppendVote(append(b, 0))
 	b[lengthAt] = byte(len(b) - lengthAt - 1)
-	return endRecord(append(b, g.id...), at)
+	return endRecord(append(b, id...), at)
 }
 
 const stateHead = 4 + 5*8 + 1
 
 // stateBytes returns the size of a group's state record.
-func stateBytes(g *group) int {
+func stateBytes(id raft.GroupID, g *state) int {
 	var vote [raft.MaxVoteBytes]byte
-	return recordHead + stateHead + len(g.hard.AppendVote(vote[:0])) + len(g.id)
+	return recordHead + stateHead + len(g.hard.AppendVote(vote[:0])) + len(id)
 }
 
 // decodeState decodes the body of a state record into a new group.

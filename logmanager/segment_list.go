@@ -9,7 +9,7 @@ import (
 // list returns the numbers of the segments, which must have no gap, and removes spares. It can't
 // know whether older segments are missing; the member compares the log's beginning with the
 // snapshots.
-func (s *Segments) list() (numbers []uint64, err error) {
+func (s *stream) list() (numbers []uint64, err error) {
 	names, err := s.files.List(s.dir)
 	if err != nil {
 		return nil, storageError("list "+s.dir, err)
@@ -51,14 +51,14 @@ func (s *Segments) list() (numbers []uint64, err error) {
 	return numbers, nil
 }
 
-func (s *Segments) missing(number uint64) error {
+func (s *stream) missing(number uint64) error {
 	name := path.Join(s.dir, segmentName(number)+segmentSuffix)
 	return corrupt(name, 0, "the file is missing, but others of the log exist")
 }
 
 // retireAgain continues an interrupted removal of the segments before the first one. The files are
 // removed later, when the rest was verified.
-func (s *Segments) retireAgain(names []string, first uint64) {
+func (s *stream) retireAgain(names []string, first uint64) {
 	var list []*segment
 	for _, name := range names {
 		number, ok := parseSegmentName(name, segmentSuffix)

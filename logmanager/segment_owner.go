@@ -17,10 +17,21 @@ import (
 // nothing. The error wraps [fs.ErrNotExist] if there is no log, and [raft.ErrCorrupt] if it is so
 // damaged that no segment says whose it is.
 func OwnerOf(dir string) (cluster string, peer raft.PeerID, err error) {
+	who, _, err := identify(dir)
+	return who.cluster, who.peer, err
+}
+
+// IsShared reports whether dir has a log for [OpenShared]. If [OwnerOf] fails, it returns false.
+func IsShared(dir string) bool {
+	_, version, err := identify(dir)
+	return err == nil && version == sharedVersion
+}
+
+func identify(dir string) (who identity, version uint32, err error) {
 	files := vfs.OS()
 	names, err := files.List(dir)
 	if err != nil {
-		return "", "", storageError("list "+dir, err)
+		return who, 0, storageError("list "+dir, err)
 	}
 	var damage error // the first
 	for _, name := range names {
@@ -28,33 +39,34 @@ func OwnerOf(dir string) (cluster string, peer raft.PeerID, err error) {
 		if !ok {
 			continue
 		}
-		who, err := ownerOf(files, path.Join(dir, name), number)
+		who, version, err := ownerOf(files, path.Join(dir, name), number)
 		if !errors.Is(err, raft.ErrCorrupt) {
-			return who.cluster, who.peer, err
+			return who, version, err
 		}
 		damage = cmp.Or(damage, err)
 	}
 	if damage != nil {
-		return "", "", damage
+		return who, 0, damage
 	}
-	return "", "", fmt.Errorf("log store: %w: no log segments in %s", fs.ErrNotExist, dir)
+	return who, 0, fmt.Errorf("log store: %w: no log segments in %s", fs.ErrNotExist, dir)
 }
 
-func ownerOf(files vfs.FS, name string, number uint64) (who identity, err error) {
+func ownerOf(files vfs.FS, name string, number uint64) (who identity, version uint32, err error) {
 	f, err := files.OpenRead(name)
 	if err != nil {
-		return who, storageError("open "+name, err)
+		return who, 0, storageError("open "+name, err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s := &segment{name: name, number: number, file: f}
 	b := make([]byte, segmentHead)
 	if err := s.readAt(b, 0); err != nil {
-		return who, err
+		return who, 0, err
 	}
 	if err := checkHead(name, b); err != nil {
-		return who, err
+		return who, 0, err
 	}
-	return identityIn(name, b)
+	who, err = identityIn(name, b)
+	return who, versionIn(b), err
 }
 
 // Groups returns the groups in the store, sorted. It must not be called concurrently with Write.

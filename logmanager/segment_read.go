@@ -37,8 +37,8 @@ func (s *Segments) Read(
 			to = min(to, v.points[i+1].first-1)
 		}
 		seg := v.points[i].segment
-		if !s.retired.acquire(seg) {
-			return dst, fmt.Errorf("log store: read entry %d: %w", lo, raft.ErrCompacted)
+		if err := s.retired.acquire(s.files, seg); err != nil {
+			return dst, fmt.Errorf("log store: read entry %d: %w", lo, err)
 		}
 		err := r.collect(v.points[i], to)
 		if s.retired.release(seg) {

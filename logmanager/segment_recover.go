@@ -15,7 +15,7 @@ const scanBytes = 1 << 20
 
 // recover reads the stream, and sets up the store to continue at its end. It changes nothing on
 // disk before it has verified everything.
-func (s *Segments) recover() error {
+func (s *stream) recover() error {
 	numbers, err := s.list()
 	if err != nil {
 		return err
@@ -35,12 +35,9 @@ func (s *Segments) recover() error {
 		s.segments = append(s.segments, first)
 		return s.raiseMark()
 	}
-	last, err := s.replayAll(numbers)
+	last, err := s.content.replayAll(numbers)
 	if err != nil {
 		return err
-	}
-	for _, g := range s.groups {
-		s.views.publish(g)
 	}
 	s.spares.maker.setNext(s.last())
 	if err := s.rewriteEnd(last); err != nil {
@@ -58,13 +55,13 @@ type ending struct {
 	// data is the last append as it was verified. To read it again is no substitute: after a failed
 	// sync, the kernel may drop it from the page cache at any moment.
 	data []byte
-	torn int64 // an incomplete append follows up to here; Segments.end: none
+	torn int64 // an incomplete append follows up to here; stream.end: none
 }
 
 // replayAll replays the segments. If one is damaged, it begins with a later one, provided that
 // snapshots cover everything before that.
 func (s *Segments) replayAll(numbers []uint64) (ending, error) {
-	last, at, damage := s.replayFrom(numbers)
+	last, at, damage := s.replayChecked(numbers)
 	if damage == nil || s.covered == nil ||
 		!errors.Is(damage, raft.ErrCorrupt) && !errors.Is(damage, errUnreadable) {
 		return last, damage
@@ -72,7 +69,7 @@ func (s *Segments) replayAll(numbers []uint64) (ending, error) {
 	for first := max(at, 1); first < len(numbers); first = max(at, first+1) {
 		s.undoReplay()
 		var err error
-		if last, at, err = s.replayFrom(numbers[first:]); errors.Is(err, raft.ErrFormat) {
+		if last, at, err = s.replayChecked(numbers[first:]); errors.Is(err, raft.ErrFormat) {
 			return last, err
 		}
 		if err != nil {
@@ -109,8 +106,24 @@ func (s *Segments) allCovered() bool {
 	})
 }
 
+// replayChecked is replayFrom with a check of the groups that result.
+func (s *Segments) replayChecked(numbers []uint64) (last ending, at int, err error) {
+	if last, at, err = s.replayFrom(numbers); err != nil {
+		return last, at, err
+	}
+	for _, g := range s.groups {
+		if g.hard.Term < g.last.Term {
+			return last, len(numbers), corrupt(s.last().name, s.end, fmt.Sprintf(
+				"group %s has entries of term %d and a hard state of term %d", g.id, g.last.Term, g.hard.Term))
+		}
+	}
+	return last, at, nil
+}
+
+func (s *Segments) isolate(*segment, *batch, []byte) bool { return false }
+
 // replayFrom replays the segments. With an error it returns the index of the segment that failed.
-func (s *Segments) replayFrom(numbers []uint64) (last ending, at int, err error) {
+func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
 	w := window{least: scanBytes}
 	for i, number := range numbers {
 		name := path.Join(s.dir, segmentName(number)+segmentSuffix)
@@ -118,7 +131,7 @@ func (s *Segments) replayFrom(numbers []uint64) (last ending, at int, err error)
 		if seg.file, err = s.files.Open(name); err != nil {
 			return last, i, storageError("open "+name, err)
 		}
-		s.segments = append(s.segments, seg)
+		s.push(seg)
 		if seg.size, err = seg.file.Size(); err != nil {
 			return last, i, storageError("size of "+name, err)
 		}
@@ -127,21 +140,15 @@ func (s *Segments) replayFrom(numbers []uint64) (last ending, at int, err error)
 			return last, i, err
 		}
 	}
-	for _, g := range s.groups {
-		if g.hard.Term < g.last.Term {
-			return last, len(numbers), corrupt(s.last().name, s.end, fmt.Sprintf(
-				"group %s has entries of term %d and a hard state of term %d", g.id, g.last.Term, g.hard.Term))
-		}
-	}
 	return last, len(numbers), s.checkMark()
 }
 
 // scan replays the batches of one segment, and checks what follows them.
-func (s *Segments) scan(w *window, last bool) (end ending, err error) {
+func (s *stream) scan(w *window, last bool) (end ending, err error) {
 	seg := w.segment
 	b, err := w.read(0, int(min(seg.size, segmentHead)))
 	if err == nil {
-		err = seg.readHead(b, s.who)
+		err = seg.readHead(b, s.who, s.version)
 	}
 	if err != nil {
 		return end, err
@@ -166,9 +173,10 @@ func (s *Segments) scan(w *window, last bool) (end ending, err error) {
 			return end, err
 		}
 		if raft.Checksum(payload) != h.sum {
-			break
-		}
-		if err := s.replay(seg, &h, payload[:h.payload]); err != nil {
+			if last && !s.wasDurable(seg, &h) || !s.content.isolate(seg, &h, payload[:h.payload]) {
+				break
+			}
+		} else if err := s.content.replay(seg, &h, payload[:h.payload]); err != nil {
 			return end, err
 		}
 		if h.back == 0 {
@@ -187,9 +195,25 @@ func (s *Segments) scan(w *window, last bool) (end ending, err error) {
 	return end, err
 }
 
+// wasDurable reports whether the watermark or a later append proves that the batch at s.end, in the
+// last segment, was once complete.
+func (s *stream) wasDurable(seg *segment, h *batch) bool {
+	if h.sequence <= s.mark.newest.sequence {
+		return true
+	}
+	w := window{least: windowBytes, segment: seg}
+	for at, next := s.end, *h; next.first() <= h.sequence; {
+		at += batchHead + next.padded()
+		if valid, _ := w.head(&next, at); !valid {
+			return false // checkEnd looks further, and reports an error of the disk
+		}
+	}
+	return true
+}
+
 // frontRemoved reports whether older segments were removed, so that the stream begins with the
 // first one left.
-func (s *Segments) frontRemoved() bool { return s.segments[0].number > 1 }
+func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 
 // checkEnd decides what the bytes after the last valid batch of a segment mean:
 //
@@ -201,7 +225,7 @@ func (s *Segments) frontRemoved() bool { return s.segments[0].number > 1 }
 //     append follows. An append begins only when the one before is durable, so this is damage too.
 //
 // It returns where such an append ends.
-func (s *Segments) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
+func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		return torn, err
@@ -254,7 +278,7 @@ func withoutZeros(b []byte) int {
 // zeros, because a part of it could later look like the continuation of the next append.
 //
 // A crash in between does no harm: it can only change bytes of the incomplete append.
-func (s *Segments) rewriteEnd(last ending) error {
+func (s *stream) rewriteEnd(last ending) error {
 	seg := s.last()
 	if last.torn > s.end {
 		s.log.Warn("log store: removed the last write, which is incomplete. This is normal after a "+

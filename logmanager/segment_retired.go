@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // retired are the segments that the log no longer needs. Their files are removed when nobody reads
@@ -26,16 +27,55 @@ func (r *retired) add(list []*segment) {
 	r.list = append(r.list, list...)
 }
 
-// acquire keeps the segment's file open for a reader until release. It returns false if the file is
-// closed.
-func (r *retired) acquire(s *segment) bool {
+// acquire keeps the segment's file open for a reader until release. raft.ErrCompacted: the segment
+// is gone.
+func (r *retired) acquire(files vfs.FS, s *segment) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.closed {
-		return false
+		return raft.ErrCompacted
+	}
+	if s.file == nil {
+		if r.closed {
+			return raft.ErrStopped
+		}
+		file, err := files.OpenRead(s.name)
+		if err != nil {
+			return err
+		}
+		s.file = file
 	}
 	s.readers++
-	return true
+	return nil
+}
+
+// park has the file of a complete segment closed whenever nobody reads it.
+func (r *retired) park(s *segment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.parked = true
+	s.closeIfUnused()
+}
+
+func (s *segment) closeIfUnused() {
+	if s.parked && s.readers == 0 {
+		_ = s.file.Close() // all of it is durable
+		s.file = nil
+	}
+}
+
+// closeLive closes a segment that is not retired.
+func (r *retired) closeLive(s *segment) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return s.closeFile()
+}
+
+func (s *segment) closeFile() error {
+	if s.parked {
+		return nil // the last reader closes it
+	}
+	return s.file.Close()
 }
 
 // release ends an acquire. It reports whether files may have been waiting for that to be removed.
@@ -43,6 +83,7 @@ func (r *retired) release(s *segment) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.readers--
+	s.closeIfUnused()
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
@@ -79,7 +120,7 @@ func (r *retired) closeFiles() (err error) {
 	for _, s := range r.list {
 		if !s.closed {
 			s.closed = true
-			err = errors.Join(err, s.file.Close())
+			err = errors.Join(err, s.closeFile())
 		}
 	}
 	return err

@@ -20,6 +20,12 @@ const (
 	RecordGroup     RecordKind = "group"      // begins the log of Group
 	RecordState     RecordKind = "state"      // begins a file: HardState, and At, the last entry
 	RecordClose     RecordKind = "close"      // the store was closed in order
+
+	// Only in the log of a Host:
+
+	RecordRemove RecordKind = "remove" // removes Group, or repeats its tombstone
+	RecordMove   RecordKind = "move"   // completes a copy of the log of Group, which ends with At
+	RecordLost   RecordKind = "lost"   // the log of Group is damaged
 )
 
 // Record is one record in the files of a log. Its kind says which of the last three fields it has.
@@ -36,14 +42,23 @@ type Record struct {
 // Scan calls visit for each record in the log in dir, oldest first: also for entries that were
 // truncated or compacted later. It changes nothing. It returns the first error of visit, or
 // [raft.ErrCorrupt] where the log is damaged.
+//
+// In the log of a Host, an entry that was moved appears once for each copy, and damage to one group
+// is a [RecordLost] at the end.
 func Scan(dir string, visit func(*Record) error) error {
-	cluster, peer, err := OwnerOf(dir)
+	who, version, err := identify(dir)
 	if err != nil {
 		return err
 	}
-	s, err := OpenSegments(vfs.ReadOnly(), dir, SegmentOptions{
-		Cluster: cluster, Peer: peer, Holder: "a program that reads the log", visit: visit,
-	})
+	o := SegmentOptions{
+		Cluster: who.cluster, Peer: who.peer, Holder: "a program that reads the log", visit: visit,
+	}
+	var s Store
+	if version == sharedVersion {
+		s, err = OpenShared(vfs.ReadOnly(), dir, o)
+	} else {
+		s, err = OpenSegments(vfs.ReadOnly(), dir, o)
+	}
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func TestFilesOfAnotherVersion(t *testing.T) {
 		version uint32
 		advice  string
 	}{
-		{"log-00000001.seg", 12, 2, "run the newer program"},
+		{"log-00000001.seg", 12, 3, "run the newer program"},
 		{"log-00000001.seg", 12, 0, "older than any release"},
 		{"WATERMARK", 40, 2, "run the newer program"},
 	} {

@@ -18,12 +18,17 @@ type group struct {
 	view
 }
 
+// state is what a state record says of a group.
+type state struct {
+	number     uint32 // of the group
+	hard       raft.HardState
+	base, last raft.LogID
+}
+
 // view is a group as readers see it. Its slices are only appended to. Truncation and compaction
 // copy them, so that an existing view does not change.
 type view struct {
-	number         uint32 // of the group
-	hard           raft.HardState
-	base, last     raft.LogID
+	state
 	runs           []Run
 	configurations []raft.Entry
 	points         []point

@@ -20,13 +20,15 @@ const (
 var errUnfinished = errors.New("log store: an earlier write was interrupted by a panic")
 
 // Write appends the writes to the stream, with one sync for all of them. See [Store].
-func (s *Segments) Write(batch []Write) error {
+func (s *Segments) Write(batch []Write) error { return s.write(batch) }
+
+func (s *stream) write(batch []Write) error {
 	if s.failed != nil {
 		return s.failed
 	}
 	s.failed = errUnfinished // stays if an invariant check panics
 	for s.done.writes < len(batch) {
-		err := s.add(&batch[s.done.writes])
+		err := s.content.add(&batch[s.done.writes])
 		if err != nil {
 			return s.interrupt(err)
 		}
@@ -37,14 +39,14 @@ func (s *Segments) Write(batch []Write) error {
 	}
 	s.done, s.failed = step{}, nil
 	if s.mayRetire {
-		s.retireFront()
+		s.content.retireFront()
 	}
 	return nil
 }
 
 // interrupt ends a Write with an error. After [ErrAgain] everything up to s.done is durable or in
 // the buffer, and the rest was not begun.
-func (s *Segments) interrupt(err error) error {
+func (s *stream) interrupt(err error) error {
 	s.failed = err
 	if errors.Is(err, ErrAgain) {
 		s.failed = nil
@@ -71,8 +73,7 @@ const (
 // add encodes one write into the buffer, and begins new segments as needed. If it can't create one,
 // s.done says exactly what was added before.
 func (s *Segments) add(w *Write) error {
-	if w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 && w.Compact == 0 &&
-		len(w.Entries) == 0 {
+	if w.empty() {
 		return nil
 	}
 	g, err := s.group(w.Group)
@@ -195,7 +196,9 @@ func (s *Segments) Compact(id raft.GroupID, to raft.Index) {
 
 // Room implements [BoundedStore]. A record is never split, so it returns the larger one of the
 // space left in the current segment and the space that can follow it, not their sum.
-func (s *Segments) Room() int64 {
+func (s *Segments) Room() int64 { return s.room() }
+
+func (s *stream) room() int64 {
 	next := s.spares.room.Load()
 	if next == math.MaxInt64 {
 		return next
@@ -230,14 +233,14 @@ func (s *Segments) addEntry(g *group, e *raft.Entry) error {
 }
 
 // last returns the segment that is written to.
-func (s *Segments) last() *segment { return s.segments[len(s.segments)-1] }
+func (s *stream) last() *segment { return s.segments[len(s.segments)-1] }
 
 // fresh reports whether the last segment has no batch yet.
-func (s *Segments) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
+func (s *stream) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
 
 // reserve makes sure that the open batch belongs to the group, and that a record of n bytes fits
 // into it and into the last segment.
-func (s *Segments) reserve(number uint32, n int) error {
+func (s *stream) reserve(number uint32, n int) error {
 	if s.head >= 0 {
 		payload := len(s.buf) - s.head - batchHead
 		if s.open.group != number || payload > 0 && payload+n > batchBytes {
@@ -249,7 +252,7 @@ func (s *Segments) reserve(number uint32, n int) error {
 		need += batchHead
 	}
 	if s.fresh() {
-		need += s.openingBytes()
+		need += s.content.openingBytes()
 	}
 	if s.end+int64(len(s.buf))+need > s.last().size {
 		if err := s.rotate(int64(n)); err != nil {
@@ -257,7 +260,7 @@ func (s *Segments) reserve(number uint32, n int) error {
 		}
 	}
 	if s.fresh() {
-		s.addOpening()
+		s.content.addOpening()
 	}
 	if s.head < 0 {
 		s.beginBatch(number)
@@ -267,17 +270,20 @@ func (s *Segments) reserve(number uint32, n int) error {
 
 // rotate begins the next segment, in which a record of n bytes fits. The buffer is written to the
 // old one, and durable before the new one gets its name.
-func (s *Segments) rotate(n int64) error {
+func (s *stream) rotate(n int64) error {
 	if err := s.flush(); err != nil {
 		return err
 	}
-	need := segmentHead + s.openingBytes() + batchHead + n + alignment + closeBytes
+	need := segmentHead + s.content.openingBytes() + batchHead + n + alignment + closeBytes
+	if s.version == sharedVersion {
+		need += s.content.openingBytes() // with many groups, a segment must not be all opening
+	}
 	seg, err := s.spares.take(need)
 	if err != nil {
 		return err
 	}
-	s.segments = append(s.segments, seg)
-	s.end, s.opening = segmentHead, segmentHead+s.openingBytes()
+	s.push(seg)
+	s.end, s.opening = segmentHead, segmentHead+s.content.openingBytes()
 	s.preparer.notify()
 	s.mayRetire = true // a group without entries may have needed only the old one
 	return s.raiseMark()
@@ -286,7 +292,7 @@ func (s *Segments) rotate(n int64) error {
 func (s *Segments) openingBytes() int64 {
 	n := int64(batchHead + alignment)
 	for _, g := range s.groups {
-		n += int64(stateBytes(g))
+		n += int64(stateBytes(g.id, &g.state))
 	}
 	return n
 }
@@ -296,20 +302,20 @@ func (s *Segments) openingBytes() int64 {
 func (s *Segments) addOpening() {
 	s.beginBatch(0)
 	for _, g := range s.groups {
-		s.buf = appendState(s.buf, g)
+		s.buf = appendState(s.buf, g.id, &g.state)
 		s.open.records++
 	}
 	s.endBatch()
 }
 
-func (s *Segments) beginBatch(number uint32) {
+func (s *stream) beginBatch(number uint32) {
 	s.head = len(s.buf)
 	s.open = batch{segment: s.last().number, sequence: s.sequence + 1, back: s.back, group: number}
 	s.buf = append(s.buf, make([]byte, batchHead)...)
 }
 
 // endBatch completes the open batch, if there is one.
-func (s *Segments) endBatch() {
+func (s *stream) endBatch() {
 	if s.head < 0 {
 		return
 	}
@@ -327,26 +333,30 @@ func (s *Segments) endBatch() {
 }
 
 // flush writes and syncs the buffer, and then publishes it to readers.
-func (s *Segments) flush() error {
+func (s *stream) flush() error {
 	s.endBatch()
 	if len(s.buf) > 0 {
 		if err := s.sync(); err != nil {
 			return err
 		}
 	}
+	s.content.publish()
+	return nil
+}
+
+func (s *Segments) publish() {
 	for i, g := range s.dirty {
 		g.dirty = false
 		s.views.publish(g)
 		s.dirty[i] = nil
 	}
 	s.dirty = s.dirty[:0]
-	return nil
 }
 
 // sync writes and syncs the buffer. A write can lack space although the segment has all of its own:
 // file systems that copy on write, such as btrfs and ZFS, put it elsewhere. It can be repeated,
 // unlike a sync.
-func (s *Segments) sync() error {
+func (s *stream) sync() error {
 	seg := s.last()
 	if _, err := seg.file.WriteAt(s.buf, s.end); err != nil {
 		return retryable(storageError("write "+seg.name, err))
@@ -365,7 +375,7 @@ func (s *Segments) sync() error {
 
 // writeClose ends the stream with a batch that says that the store was closed. After that, an
 // incomplete batch before it is damage and not an interrupted write. Every segment has room for it.
-func (s *Segments) writeClose() error {
+func (s *stream) writeClose() error {
 	if s.fresh() {
 		return nil // the older segment is complete, which proves the same
 	}

@@ -80,6 +80,11 @@ type Write struct {
 	Compact   raft.Index      // entries up to here may be removed at any time; 0: none
 }
 
+func (w *Write) empty() bool {
+	return w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 && w.Compact == 0 &&
+		len(w.Entries) == 0
+}
+
 // Stored is what a store has of one group when a member starts.
 type Stored struct {
 	HardState      raft.HardState

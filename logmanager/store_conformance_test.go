@@ -36,6 +36,12 @@ var stores = []struct {
 			return logmanager.StartSegments(vfs.OS(), dir, options())
 		}
 	}},
+	{"shared", func(*testing.T) opener {
+		files := vfs.NewMem(source(1))
+		return func() (logmanager.Store, error) {
+			return logmanager.StartShared(files, "log", options())
+		}
+	}},
 	{"boltlog", func(t *testing.T) opener {
 		path := filepath.Join(t.TempDir(), "log.db")
 		return func() (logmanager.Store, error) {

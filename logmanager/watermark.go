@@ -75,7 +75,7 @@ func (w watermark) before(x watermark) bool {
 }
 
 // raise writes and syncs a watermark, unless it is the same as the newest. If there is no space for
-// it, the older one remains, which is true as well; see [Segments.sync].
+// it, the older one remains, which is true as well; see [stream.sync].
 func (m *markFile) raise(w watermark) error {
 	if !m.newest.before(w) {
 		return nil
@@ -124,7 +124,7 @@ func decodeMark(b []byte) (w watermark, version uint32) {
 }
 
 // checkMark returns an error if the log ends before its watermark.
-func (s *Segments) checkMark() error {
+func (s *stream) checkMark() error {
 	last, m := s.last(), s.mark.newest
 	if last.number < m.segment {
 		return s.missing(m.segment)
@@ -137,6 +137,6 @@ func (s *Segments) checkMark() error {
 }
 
 // raiseMark records that everything written so far is durable.
-func (s *Segments) raiseMark() error {
+func (s *stream) raiseMark() error {
 	return s.mark.raise(watermark{s.last().number, s.sequence})
 }

@@ -1,0 +1,197 @@
+package logmanager
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Shared is the log of a Host: a [Store] for thousands of groups, in version 2 of the format.
+// Unlike [Segments] it can remove a group, a quiet group does not keep old segments from being
+// removed (see [Shared.Reclaim]), and damage to a group's batch costs that group only. Its index
+// takes 16 bytes for each write of entries, until they are compacted or moved.
+//
+// Only the goroutine that calls Write calls Admit, Remove, Reclaim, Compact, Room and Check.
+type Shared struct {
+	stream
+
+	// mu guards what readers see, which is durable. It is never held during I/O.
+	mu       sync.RWMutex
+	visible  map[raft.GroupID]groupLog
+	readable []*segment // oldest first
+	notes    map[raft.GroupID]string
+
+	// The fields below belong to the goroutine that writes.
+
+	groups     []*sharedGroup // in an order that depends only on the calls so far
+	byID       map[raft.GroupID]*sharedGroup
+	byNumber   map[uint32]*sharedGroup
+	lastNumber uint32
+	tombstones tombstones
+	dirty      []*sharedGroup // to be published
+	move       move
+	plan       plan
+	admitted   map[raft.GroupID]outcome // only during Admit
+}
+
+var (
+	_ BoundedStore = (*Shared)(nil)
+	_ CheckedStore = (*Shared)(nil)
+)
+
+// sharedGroup is a group as the writer knows it: with everything in the stream, durable or not.
+type sharedGroup struct {
+	groupLog
+	id    raft.GroupID
+	slot  int  // in Shared.groups
+	dirty bool // it is in Shared.dirty
+
+	skipping   bool   // replay has missed a batch, and ignores records until one has the whole state
+	damagedIn  uint64 // the segment with damage that no opening has recorded yet; 0: none
+	unreadable bool   // a move has found damage, and no entry was removed since
+}
+
+// maxSharedSegment keeps offsets within 32 bits.
+const maxSharedSegment = 1 << 30
+
+// OpenShared is [OpenSegments] for a shared log. Each of the two refuses the other's directory with
+// [raft.ErrFormat].
+//
+// Damage that concerns one group is no error here. Load and Read return [raft.ErrCorrupt] for that
+// group, until it is removed.
+func OpenShared(files FS, dir string, o SegmentOptions) (*Shared, error) {
+	if size := max(o.FirstSegmentBytes, o.MaxSegmentBytes); size > maxSharedSegment {
+		return nil, fmt.Errorf("log store: segments of %d bytes are too large, the limit is %d",
+			size, maxSharedSegment)
+	}
+	s := &Shared{
+		visible: map[raft.GroupID]groupLog{}, notes: map[raft.GroupID]string{},
+		byID: map[raft.GroupID]*sharedGroup{}, byNumber: map[uint32]*sharedGroup{},
+		tombstones: tombstones{notes: map[raft.GroupID]string{}},
+		admitted:   map[raft.GroupID]outcome{},
+	}
+	if err := s.init(files, dir, o, sharedVersion, s); err != nil {
+		return nil, err
+	}
+	s.opening, s.mayRetire = segmentHead+s.openingBytes(), true
+	s.plan.horizon = s.last().number
+	s.publish()
+	return s, nil
+}
+
+// Prepare is like [Segments.Prepare].
+func (s *Shared) Prepare() error { return s.prepare() }
+
+// Close is like [Segments.Close].
+func (s *Shared) Close() error { return s.close() }
+
+// Check implements [CheckedStore].
+func (s *Shared) Check() error { return s.check() }
+
+// electionBytes is the room that is kept for each group: enough for three elections.
+const electionBytes = 1 << 10
+
+// Room implements [BoundedStore], for all groups together. It leaves out a reserve with which every
+// group can still elect a leader, and small groups can be moved.
+func (s *Shared) Room() int64 {
+	if s.room() == math.MaxInt64 {
+		return math.MaxInt64
+	}
+	return max(s.roomForMoves()-s.smallBytes(), 0)
+}
+
+func (s *Shared) roomForMoves() int64 { return s.room() - electionBytes*int64(len(s.groups)) }
+
+// Load returns what is durable of a group; a zero Stored if it was removed.
+func (s *Shared) Load(id raft.GroupID) (Stored, error) {
+	l, _ := s.view(id)
+	return Stored{
+		HardState: l.hard, Base: l.base, Last: l.last, Sizes: l.sizes(),
+		Runs: slices.Clone(l.runs), Configurations: slices.Clone(l.configurations),
+	}, l.damage
+}
+
+// view returns what is durable of a group, and the segments that this refers to.
+func (s *Shared) view(id raft.GroupID) (groupLog, []*segment) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.visible[id], s.readable
+}
+
+// Groups returns the groups in the store, sorted: damaged ones too, but not removed ones.
+func (s *Shared) Groups() []raft.GroupID {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Sorted(maps.Keys(s.visible))
+}
+
+// GroupBytes returns the size of the frames of a group's entries. It is an estimate for a write of
+// which only a part was compacted or truncated.
+func (s *Shared) GroupBytes(id raft.GroupID) int64 {
+	l, _ := s.view(id)
+	return l.bytes()
+}
+
+// Usage says how large a [Shared] log is.
+type Usage struct {
+	Groups    int   // without removed ones
+	Segments  int   // without the spare, and those that are about to be removed
+	Bytes     int64 // of these segments
+	LiveBytes int64 // the sum of [Shared.GroupBytes]
+}
+
+// Usage adds up the sizes of all groups and segments.
+func (s *Shared) Usage() Usage {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	u := Usage{Groups: len(s.visible), Segments: len(s.readable), Bytes: totalSize(s.readable)}
+	for _, l := range s.visible { // order: a sum
+		u.LiveBytes += l.bytes()
+	}
+	return u
+}
+
+func totalSize(segments []*segment) (n int64) {
+	for _, seg := range segments {
+		n += seg.size
+	}
+	return n
+}
+
+// touch notes that a group has changed.
+func (s *Shared) touch(g *sharedGroup) {
+	if !g.dirty {
+		g.dirty = true
+		s.dirty = append(s.dirty, g)
+	}
+}
+
+func (s *Shared) publish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readable = s.segments
+	for _, g := range s.dirty {
+		g.dirty = false
+		if s.byID[g.id] == g {
+			s.visible[g.id] = g.groupLog
+		} else {
+			delete(s.visible, g.id) // a successor with the same id comes later in the list
+		}
+	}
+	clear(s.dirty)
+	s.dirty = s.dirty[:0]
+	s.tombstones.publish(s.notes)
+}
+
+func (s *Shared) addGroup(number uint32, id raft.GroupID) *sharedGroup {
+	g := &sharedGroup{id: id, slot: len(s.groups)}
+	g.number, s.lastNumber = number, max(s.lastNumber, number)
+	s.groups, s.byID[id], s.byNumber[number] = append(s.groups, g), g, g
+	s.tombstones.drop(id)
+	s.touch(g)
+	return g
+}

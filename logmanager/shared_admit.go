@@ -1,0 +1,115 @@
+package logmanager
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Admit returns the writes of a batch that fit their groups' logs, in the batch's own memory. First
+// it calls refuse for each of the others, and for all that follow it in the same group. So a defect
+// in one member does not make Write fail for all. A batch is not admitted again after [ErrAgain].
+func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write {
+	defer clear(s.admitted)
+	var refused []int
+	for i := range batch {
+		w := &batch[i]
+		o, ok := s.admitted[w.Group]
+		if !ok {
+			o = s.outcomeOf(w.Group)
+		}
+		err := o.apply(w)
+		s.admitted[w.Group] = o
+		if err != nil {
+			refuse(w, err)
+			refused = append(refused, i)
+		}
+	}
+	if len(refused) == 0 {
+		return batch
+	}
+	n := 0
+	for i := range batch {
+		if _, found := slices.BinarySearch(refused, i); !found {
+			batch[n] = batch[i]
+			n++
+		}
+	}
+	clear(batch[n:])
+	return batch[:n]
+}
+
+// outcome is a group's log as it would be after some writes, as far as the next one depends on it.
+type outcome struct {
+	term       raft.Term
+	base, last raft.LogID
+	runs       runs  // shared with the group, so without spare capacity
+	err        error // why the group takes no more writes
+}
+
+func (s *Shared) outcomeOf(id raft.GroupID) outcome {
+	g := s.byID[id]
+	if g == nil {
+		return outcome{err: id.Validate()}
+	}
+	return outcome{g.hard.Term, g.base, g.last, slices.Clip(g.runs), g.damage}
+}
+
+func (o *outcome) apply(w *Write) error {
+	if w.empty() {
+		return nil
+	}
+	if o.err == nil {
+		if what := o.advance(w); what != "" {
+			o.err = fmt.Errorf("log store: refused a write of group %s, which is a bug: %s", w.Group, what)
+		}
+	}
+	return o.err
+}
+
+// advance returns what is wrong with a write, or "".
+func (o *outcome) advance(w *Write) string {
+	if hs := w.HardState; hs != nil {
+		if hs.Term < o.term || len(hs.Vote) > raft.MaxIDBytes {
+			return fmt.Sprintf("vote for %q in term %d, after term %d", hs.Vote, hs.Term, o.term)
+		}
+		o.term = hs.Term
+	}
+	if id := w.Reset; id != (raft.LogID{}) {
+		if id.Index < max(o.base.Index, 1) || id.Term < o.base.Term || id.Term > o.term {
+			return fmt.Sprintf("reset to %v, the base is %v, the term is %d", id, o.base, o.term)
+		}
+		o.base, o.last, o.runs = id, id, nil
+	}
+	if from := w.Truncate; from != 0 && from <= o.last.Index {
+		if from <= o.base.Index {
+			return fmt.Sprintf("truncation from %d, the base is %v", from, o.base)
+		}
+		o.last = o.idAt(from - 1)
+		o.runs = slices.Clip(o.runs.truncate(from))
+	}
+	for i := range w.Entries {
+		e := &w.Entries[i]
+		if e.Index != o.last.Index+1 || e.Index == 0 || e.Term < o.last.Term || e.Term > o.term {
+			return fmt.Sprintf("entry %v follows entry %v, the term is %d", e.ID(), o.last, o.term)
+		}
+		if e.Kind < raft.EntryCommand || e.Kind > raft.EntrySession || len(e.Data) > raft.MaxFrameData {
+			return fmt.Sprintf("entry %v has kind %d and %d bytes", e.ID(), e.Kind, len(e.Data))
+		}
+		o.runs, o.last = o.runs.extend(e.Index, e.Term), e.ID()
+	}
+	if o.last.Index-o.base.Index > maxEntries {
+		return fmt.Sprintf("more than %d entries without a compaction", maxEntries)
+	}
+	if w.Compact > o.last.Index {
+		return fmt.Sprintf("compaction up to %d, the last entry is %v", w.Compact, o.last)
+	}
+	o.base = o.idAt(max(w.Compact, o.base.Index))
+	return ""
+}
+
+func (o *outcome) idAt(i raft.Index) raft.LogID {
+	l := groupLog{state: state{base: o.base}, runs: o.runs}
+	return l.idAt(i)
+}

@@ -1,0 +1,78 @@
+package logmanager
+
+import (
+	"encoding/binary"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// sharedVersion is the version of a shared log's segments, see docs/FORMAT.md. Their heads, their
+// batches and most records are those of version 1.
+const sharedVersion = 2
+
+// The records that version 2 adds, and their bodies:
+//
+//	cut        term, index uint64: the entries after this one are removed; replaces truncate
+//	remove     length of the group id uint8, group id, note (the rest)
+//	move       term, index uint64: a copy of the group's log begins, with the entry after this one
+//	move more  term, index uint64: the copy continues after this entry
+//	lost       number uint32, group id (the rest): in place of the state of a damaged group
+//
+// The entries after a move record in the same batch belong to the copy. A state record after them
+// closes the move: only then does the copy replace the group's log.
+const (
+	recordCut      = 22
+	recordRemove   = 23
+	recordMove     = 24
+	recordMoveMore = 25
+	recordLost     = 26
+
+	idRecordBytes = recordHead + 16
+)
+
+// appendID appends a record whose body is the id of an entry.
+func appendID(b []byte, kind byte, id raft.LogID) []byte {
+	at := len(b)
+	b = binary.LittleEndian.AppendUint64(beginRecord(b, kind), uint64(id.Term))
+	return endRecord(binary.LittleEndian.AppendUint64(b, uint64(id.Index)), at)
+}
+
+func decodeID(body []byte) (id raft.LogID, ok bool) {
+	if len(body) != 16 {
+		return id, false
+	}
+	id.Term = raft.Term(binary.LittleEndian.Uint64(body))
+	id.Index = raft.Index(binary.LittleEndian.Uint64(body[8:]))
+	return id, true
+}
+
+func appendLost(b []byte, number uint32, id raft.GroupID) []byte {
+	at := len(b)
+	b = binary.LittleEndian.AppendUint32(beginRecord(b, recordLost), number)
+	return endRecord(append(b, id...), at)
+}
+
+// decodeGroup decodes the body of a group record or a lost record.
+func decodeGroup(body []byte) (number uint32, id raft.GroupID, ok bool) {
+	if len(body) < 4 {
+		return 0, "", false
+	}
+	return binary.LittleEndian.Uint32(body), raft.GroupID(body[4:]), true
+}
+
+func removeBytes(id raft.GroupID, note string) int { return recordHead + 1 + len(id) + len(note) }
+
+func appendRemove(b []byte, id raft.GroupID, note string) []byte {
+	at := len(b)
+	b = append(append(beginRecord(b, recordRemove), byte(len(id))), id...)
+	return endRecord(append(b, note...), at)
+}
+
+func decodeRemove(body []byte) (id raft.GroupID, note string, ok bool) {
+	if len(body) == 0 || len(body) <= int(body[0]) {
+		return "", "", false
+	}
+	end := 1 + int(body[0])
+	id, note = raft.GroupID(body[1:end]), string(body[end:])
+	return id, note, id.Validate() == nil && len(note) <= maxNoteBytes
+}

@@ -1,0 +1,110 @@
+package logmanager
+
+import (
+	"errors"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// move is the copy of a group's log that is being written, or replayed. There is one at a time. It
+// may take many steps and span segments, while the group goes on appending. Until the record that
+// closes it, the copy means nothing, so a move can be given up at any point, also by a crash.
+type move struct {
+	group *sharedGroup // nil: none
+	copy  groupLog
+}
+
+// A step of [Shared.Reclaim] delays the writes of all groups. These bound it.
+const (
+	stepBytes   = 1 << 20
+	stepExtents = 256 // each may be a read from the disk
+)
+
+// budget is what is left of a step.
+type budget struct{ bytes, extents int }
+
+// moveSome adds one step of the planned moves to the buffer, which is empty.
+func (s *Shared) moveSome() error {
+	left := budget{int(min(stepBytes, s.spares.maker.most/4)), stepExtents}
+	for p := &s.plan; len(p.moves) > 0 && left.bytes > 0 && left.extents > 0; {
+		if s.move.group == nil {
+			g := p.moves[0]
+			if g.unreadable || s.needs(g) > 0 {
+				p.moves = p.moves[1:]
+				continue
+			}
+			s.move.begin(g, g.base)
+		}
+		entries, err := s.readForMove(&left)
+		switch {
+		case err == nil:
+			err = s.addCopy(entries)
+		case vfs.IsTransient(err):
+			err = errors.Join(ErrAgain, err)
+		default:
+			s.log.Error("log store: a group's entries can't be read, so the log grows until the group "+
+				"takes a snapshot or is removed; check the disk", "group", s.move.group.id, "error", err)
+			s.move.group.unreadable = true
+			s.move, p.valid, err = move{}, false, nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *move) begin(g *sharedGroup, after raft.LogID) {
+	*m = move{group: g}
+	m.copy.reset(after)
+}
+
+// readForMove returns the entries for the next batch of the copy.
+func (s *Shared) readForMove(left *budget) ([]raft.Entry, error) {
+	g, next := s.move.group, s.move.copy.last.Index+1
+	n := g.extentOf(next)
+	r := reader{maxBytes: min(left.bytes, batchBytes), next: next, hi: g.firstOf(n+left.extents) - 1}
+	if err := s.collect(&r, &g.groupLog, s.segments); err != nil {
+		return nil, err
+	}
+	left.bytes -= r.bytes
+	left.extents -= g.extentOf(r.next-1) - n + 1
+	return r.entries, nil
+}
+
+// addCopy adds one batch of the copy. It closes the move if that has caught up with the group.
+func (s *Shared) addCopy(entries []raft.Entry) error {
+	m, g := &s.move, s.move.group
+	size := idRecordBytes + stateBytes(g.id, &g.state)
+	for i := range entries {
+		size += entries[i].FrameBytes()
+	}
+	if err := s.reserve(g.number, size); err != nil {
+		return err
+	}
+	kind := byte(recordMoveMore)
+	if m.copy.last == g.base {
+		kind = recordMove
+	}
+	s.buf = appendID(s.buf, kind, m.copy.last)
+	for i := range entries {
+		s.addFrame(&m.copy, &entries[i])
+	}
+	s.open.records += uint32(1 + len(entries))
+	if m.copy.last == g.last {
+		s.buf = appendState(s.buf, g.id, &g.state)
+		s.open.records++
+		s.finishMove()
+	}
+	s.endBatch()
+	return nil
+}
+
+// finishMove replaces the group's entries with the copy.
+func (s *Shared) finishMove() {
+	g, l := s.move.group, s.move.copy
+	l.number, l.hard, l.damage = g.number, g.hard, g.damage
+	g.groupLog, s.move, s.mayRetire = l, move{}, true
+	s.touch(g)
+}

@@ -1,0 +1,152 @@
+package logmanager
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Reclaim does one step towards freeing the oldest segment, if the log has grown to more than twice
+// its live entries plus two segments. A step copies up to 1 MiB of entries to the end of the log,
+// whether their groups run or not. Call it after each Write and Remove, now and then while idle,
+// and again while more is true. It costs next to nothing if there is nothing to do.
+//
+// The groups in snapshot, largest first, should take a snapshot and drop their trailing entries:
+// they hold the oldest segment, and they are too large to be worth moving, or the disk is nearly
+// full, or the live entries fill 64 segments. Those that don't are moved once the log has three
+// times its live entries plus four segments. The caller must not change the slice.
+//
+// After an error the store has failed. A lack of space is no error: the step is put off.
+func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
+	s.updatePlan()
+	if s.done != (step{}) { // a Write waits for space
+		return s.plan.snapshot, false, s.failed
+	}
+	if err := s.change(s.moveSome); errors.Is(err, ErrAgain) {
+		return s.plan.snapshot, false, nil
+	} else if err != nil {
+		return nil, false, err
+	}
+	s.updatePlan()
+	return s.plan.snapshot, len(s.plan.moves) > 0, nil
+}
+
+// plan is what it takes to free the oldest segment. Making it visits all groups, so it is kept
+// until a segment begins or is retired, a group shrinks, or the room changes much.
+type plan struct {
+	valid    bool
+	room     int64 // for moves, at that time
+	moves    []*sharedGroup
+	snapshot []raft.GroupID
+
+	// horizon is the last segment that the store's user has written to. Only older ones are freed, so
+	// moves never chase their own copies. held: the plan has left out moves for that reason.
+	horizon uint64
+	held    bool
+}
+
+const (
+	// moveOverhead is what a move writes besides the entries, at most.
+	moveOverhead = 300
+	// crowdedSegments is how many segments of live entries make groups take snapshots early. Each
+	// group's own threshold, times thousands, would allow a log that takes an hour to open.
+	crowdedSegments = 64
+)
+
+// smallBytes is the size up to which a move is taken to be cheaper than a snapshot.
+func (s *Shared) smallBytes() int64 { return s.spares.maker.most / 16 }
+
+func (s *Shared) updatePlan() {
+	p, room := &s.plan, max(s.roomForMoves(), 0)
+	held := s.segments[0].number >= p.horizon
+	if p.valid && p.held == held && room >= p.room/2 && room/2 <= p.room {
+		return
+	}
+	*p = plan{valid: true, room: room, horizon: p.horizon, held: held}
+	if len(s.segments) > 1 {
+		s.makePlan()
+	}
+	if !slices.Contains(p.moves, s.move.group) {
+		s.move = move{}
+	}
+}
+
+func (s *Shared) makePlan() {
+	p, unit := &s.plan, max(s.spares.maker.most, 2*s.opening)
+	live, holders := s.survey()
+	size, slack := totalSize(s.segments)-s.last().size, 2*unit
+	tight, crowded := p.room < slack, live > crowdedSegments*unit
+	if tight {
+		slack = 0
+	}
+	wasteful, overdue := size > 2*live+slack, size > 3*live+2*slack
+	var asked []*sharedGroup
+	cost := -s.move.copy.extentBytes
+	for _, g := range holders {
+		large := g.bytes() > s.smallBytes()
+		if tight || wasteful && (large || g.unreadable) ||
+			crowded && 2*g.bytes() >= live/int64(len(s.groups)) {
+			asked = append(asked, g)
+		}
+		if !g.unreadable && (overdue || wasteful && !large) {
+			p.moves = append(p.moves, g)
+			cost += g.bytes() + moveOverhead
+		}
+	}
+	if p.held || cost > p.room { // a part of the moves would free nothing
+		p.moves = nil
+	}
+	slices.SortFunc(asked, func(a, b *sharedGroup) int {
+		return cmp.Or(cmp.Compare(b.bytes(), a.bytes()), cmp.Compare(a.slot, b.slot))
+	})
+	for _, g := range asked {
+		p.snapshot = append(p.snapshot, g.id)
+	}
+}
+
+// survey returns how much moving all groups would write, and those with entries in the oldest
+// segment.
+func (s *Shared) survey() (live int64, holders []*sharedGroup) {
+	for _, g := range s.groups {
+		if len(g.extents) == 0 {
+			continue
+		}
+		live += g.bytes() + moveOverhead
+		if s.needs(g) == 0 {
+			holders = append(holders, g)
+		}
+	}
+	return live, holders
+}
+
+// needs returns the position of the oldest segment that a group needs.
+func (s *Shared) needs(g *sharedGroup) int {
+	switch {
+	case g.damagedIn > 0: // without it, the group would look sound after a restart
+		return int(g.damagedIn - s.segments[0].number)
+	case len(g.extents) > 0:
+		return g.extents[0].in(s.segments)
+	}
+	return len(s.segments) - 1
+}
+
+func (s *Shared) retireFront() {
+	s.mayRetire = false
+	n := len(s.segments) - 1
+	for i := 0; i < len(s.groups) && n > 0; i++ {
+		n = min(n, s.needs(s.groups[i]))
+	}
+	for n > 0 && !s.segments[n].opened {
+		n-- // the log must begin with an opening
+	}
+	if n == 0 {
+		return
+	}
+	superfluous := s.segments[:n]
+	s.segments, s.plan.valid = slices.Clone(s.segments[n:]), false
+	s.publish()
+	s.retired.add(superfluous)
+	s.preparer.notify()
+}

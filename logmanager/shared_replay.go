@@ -1,0 +1,261 @@
+package logmanager
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func (s *Shared) replayAll(numbers []uint64) (ending, error) {
+	last, _, err := s.replayFrom(numbers)
+	if err != nil {
+		return last, err
+	}
+	s.move = move{} // it was not closed
+	return last, s.settleDamage()
+}
+
+// sharedBatch is a batch of a shared log that is being replayed.
+type sharedBatch struct {
+	*Shared
+	number  uint32
+	g       *sharedGroup // nil: not declared yet, or the batch is the store's own
+	at      int64        // offset of the record
+	opens   bool         // the batch is the first of its segment
+	listed  int          // groups in that opening
+	copying bool         // entries belong to Shared.move
+	seen    Record       // what the record has done; no Kind: nothing for Scan
+}
+
+var errBadRecord = errors.New("it is malformed, or does not fit the log before it")
+
+// replay carries out the records of a batch whose checksum is right.
+func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
+	b := sharedBatch{
+		Shared: s, number: h.group, g: s.byNumber[h.group], at: s.end + batchHead,
+		opens: s.end == segmentHead,
+	}
+	s.clean, seg.opened = false, true
+	for i := range h.records {
+		b.seen = Record{File: seg.name, Offset: s.end}
+		n, err := b.next(payload)
+		if errors.Is(err, raft.ErrFormat) {
+			return fmt.Errorf("log store: %s at offset %d: %w", seg.name, s.end, err)
+		}
+		if err != nil {
+			return corrupt(seg.name, s.end, fmt.Sprintf("batch %d: record %d: %v", h.sequence, i, err))
+		}
+		if s.visit != nil && b.seen.Kind != "" {
+			if err := s.visit(new(b.seen)); err != nil {
+				return err
+			}
+		}
+		payload, b.at = payload[n:], b.at+int64(n)
+	}
+	if len(payload) != 0 {
+		return corrupt(seg.name, s.end, fmt.Sprintf("batch %d: bytes after the last record", h.sequence))
+	}
+	if b.opens && (h.group != 0 || b.listed != len(s.groups)) {
+		return corrupt(seg.name, s.end, "the segment does not begin with the state of all groups")
+	}
+	return nil
+}
+
+// next carries out the record at the start of rest, and returns its size.
+func (b *sharedBatch) next(rest []byte) (int, error) {
+	n, kind, ok := recordSize(rest)
+	if !ok {
+		return 0, errBadRecord
+	}
+	if isEntry(kind) {
+		return n, b.entry(rest[:n])
+	}
+	body, ok := recordBody(rest[:n])
+	switch {
+	case !ok:
+	case kind > recordLost:
+		return 0, format.Unknown("the kind of a record", kind)
+	case b.number == 0:
+		ok = b.ofStore(kind, body)
+	case b.g == nil:
+		if b.g = b.declared(b.number, rest); b.g == nil {
+			return 0, fmt.Errorf("group %d is not declared", b.number)
+		}
+		b.seen.Kind, b.seen.Group = RecordGroup, b.g.id
+	default:
+		b.seen.Group = b.g.id
+		ok = b.ofGroup(kind, body)
+	}
+	if !ok {
+		return 0, fmt.Errorf("kind %d: %w", kind, errBadRecord)
+	}
+	return n, nil
+}
+
+// declared adds the group that the first record of a payload declares; nil: there is no such
+// record.
+func (s *Shared) declared(number uint32, payload []byte) *sharedGroup {
+	n, kind, ok := recordSize(payload)
+	if !ok || kind != recordGroup {
+		return nil
+	}
+	body, _ := recordBody(payload[:n])
+	found, id, ok := decodeGroup(body)
+	if !ok || found != number {
+		return nil
+	}
+	return s.addIfNew(number, id)
+}
+
+func (s *Shared) addIfNew(number uint32, id raft.GroupID) *sharedGroup {
+	if number == 0 || id.Validate() != nil || s.byNumber[number] != nil || s.byID[id] != nil {
+		return nil
+	}
+	return s.addGroup(number, id)
+}
+
+func (b *sharedBatch) ofStore(kind byte, body []byte) bool {
+	switch {
+	case kind == recordClose && !b.opens:
+		b.clean, b.seen.Kind = true, RecordClose
+		return len(body) == 7
+	case kind == recordRemove:
+		id, note, ok := decodeRemove(body)
+		if ok {
+			b.remove(id, note)
+		}
+		b.seen.Kind, b.seen.Group = RecordRemove, id
+		return ok
+	case kind == recordState && b.opens:
+		said, ok := decodeState(body)
+		if !ok {
+			return false
+		}
+		g := b.listedGroup(said.number, said.id)
+		b.seen.Kind, b.seen.HardState, b.seen.At = RecordState, said.hard, said.last
+		return g != nil && g.resume(&said.state) && g.rebase(said.base)
+	case kind == recordLost && b.opens:
+		number, id, _ := decodeGroup(body)
+		g := b.listedGroup(number, id)
+		if g != nil {
+			b.lose(g, "its log was found damaged before this segment began")
+			g.damagedIn = 0
+		}
+		return g != nil
+	}
+	return false
+}
+
+// listedGroup returns a group that an opening names; nil: it can't be. Only the first opening of
+// the stream brings new groups.
+func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
+	b.listed++
+	b.seen.Group = id
+	if len(b.segments) == 1 {
+		g := b.addIfNew(number, id)
+		if g != nil {
+			g.skipping = true // all that was in the segments before
+		}
+		return g
+	}
+	if g := b.byNumber[number]; g != nil && g.id == id {
+		return g
+	}
+	return nil
+}
+
+// resume reports whether a recorded state is the group's. If records were missed it takes the state
+// over, without entries.
+func (g *sharedGroup) resume(said *state) bool {
+	if g.skipping {
+		g.skipping, g.hard = false, said.hard
+		g.reset(said.last)
+	}
+	return g.hard == said.hard && g.last == said.last && g.last.Term <= g.hard.Term
+}
+
+// rebase carries out a recorded compaction, and reports whether it fits the log. Damage before it
+// no longer matters.
+func (g *sharedGroup) rebase(base raft.LogID) bool {
+	if base.Index < g.base.Index {
+		return true
+	}
+	if base.Index > g.base.Index {
+		g.compact(base.Index)
+	}
+	g.heal()
+	return g.base == base
+}
+
+func (b *sharedBatch) ofGroup(kind byte, body []byte) bool {
+	g := b.g
+	id, isID := decodeID(body)
+	switch {
+	case b.copying:
+		return kind == recordState && b.closeMove(body)
+	case kind == recordMove || kind == recordMoveMore:
+		// A copy may lack its beginning, if that was compacted later and its segment is gone.
+		if b.copying = true; kind == recordMove || b.move.group != g {
+			b.move.begin(g, id)
+		}
+		return isID && b.move.copy.last == id
+	case g.skipping:
+	case kind == recordHardState && len(body) >= 8 && len(body) <= 8+raft.MaxVoteBytes:
+		before := g.hard.Term
+		g.hard = raft.HardState{Term: raft.Term(binary.LittleEndian.Uint64(body))}
+		g.hard.SetVote(body[8:])
+		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
+		return g.hard.Term >= before
+	case !isID || id.Term > g.hard.Term:
+		return false
+	case kind == recordReset && id.Index > 0:
+		g.reset(id)
+		g.heal()
+		b.seen.Kind, b.seen.At = RecordReset, id
+	case kind == recordCut && id.Index < g.last.Index &&
+		(id.Index < g.base.Index || g.idAt(id.Index) == id):
+		g.cut(id)
+		b.seen.Kind, b.seen.At.Index = RecordTruncate, id.Index+1
+	default:
+		return false
+	}
+	return true
+}
+
+func (b *sharedBatch) closeMove(body []byte) bool {
+	said, ok := decodeState(body)
+	if !ok || said.id != b.g.id || said.last != b.move.copy.last || !b.g.resume(&said.state) {
+		return false
+	}
+	b.finishMove()
+	b.copying, b.seen.Kind, b.seen.At = false, RecordMove, said.last
+	return b.g.rebase(said.base)
+}
+
+func (b *sharedBatch) entry(frame []byte) error {
+	e, _, err := raft.DecodeFrame(frame)
+	if err != nil {
+		return err
+	}
+	if b.g == nil {
+		return fmt.Errorf("group %d is not declared", b.number)
+	}
+	b.seen.Kind, b.seen.Group, b.seen.Entry = RecordEntry, b.g.id, e
+	l := &b.g.groupLog
+	switch {
+	case b.copying:
+		l = &b.move.copy
+	case b.g.skipping:
+		return nil
+	case e.Term > l.hard.Term:
+		return fmt.Errorf("entry %v in term %d", e.ID(), l.hard.Term)
+	}
+	if e.Index != l.last.Index+1 || e.Term < l.last.Term {
+		return fmt.Errorf("entry %v follows entry %v", e.ID(), l.last)
+	}
+	l.extend(&e, b.last(), b.at)
+	return nil
+}

@@ -1,0 +1,178 @@
+package logmanager
+
+import "github.com/jraft-go/jraft/raft"
+
+// Write appends the writes to the stream, with one sync for all of them; see [Store]. A write that
+// [Shared.Admit] would refuse is an error, after which the store has failed.
+func (s *Shared) Write(batch []Write) error {
+	err := s.write(batch)
+	s.plan.horizon = s.last().number
+	return err
+}
+
+func (s *Shared) add(w *Write) error {
+	if w.empty() {
+		return nil
+	}
+	if s.done.part == 0 {
+		o := s.outcomeOf(w.Group)
+		if err := o.apply(w); err != nil {
+			return err
+		}
+	}
+	g, err := s.group(w.Group)
+	if err != nil {
+		return err
+	}
+	for ; s.done.part < truncateAdded; s.done.part++ {
+		if err := s.addPart(g, w, s.done.part+1); err != nil {
+			return err
+		}
+	}
+	for ; s.done.entries < len(w.Entries); s.done.entries++ {
+		e := &w.Entries[s.done.entries]
+		if err := s.reserveRecord(g, e.FrameBytes()); err != nil {
+			return err
+		}
+		s.addFrame(&g.groupLog, e)
+	}
+	s.compact(g, w.Compact)
+	return nil
+}
+
+// group returns a group. If it is new, it is declared first.
+func (s *Shared) group(id raft.GroupID) (*sharedGroup, error) {
+	if g := s.byID[id]; g != nil {
+		return g, nil
+	}
+	number := s.lastNumber + 1
+	for number == 0 || s.byNumber[number] != nil { // the numbers have wrapped around
+		number++
+	}
+	if err := s.reserve(number, recordHead+4+len(id)); err != nil {
+		return nil, err
+	}
+	s.buf = appendGroup(s.buf, number, id)
+	s.open.records++
+	return s.addGroup(number, id), nil
+}
+
+// reserveRecord makes room for a record of up to n bytes that changes g. The caller appends it.
+func (s *Shared) reserveRecord(g *sharedGroup, n int) error {
+	if err := s.reserve(g.number, n); err != nil {
+		return err
+	}
+	s.open.records++
+	s.touch(g)
+	return nil
+}
+
+// addPart adds one of the parts before the entries, if the write has it.
+func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
+	switch {
+	case p == hardStateAdded && w.HardState != nil:
+		if err := s.reserveRecord(g, recordHead+8+raft.MaxVoteBytes); err != nil {
+			return err
+		}
+		s.buf, g.hard = appendHardState(s.buf, *w.HardState), *w.HardState
+	case p == resetAdded && w.Reset != (raft.LogID{}):
+		if err := s.reserveRecord(g, idRecordBytes); err != nil {
+			return err
+		}
+		s.buf = appendReset(s.buf, w.Reset)
+		s.noteShrinking(g)
+		g.reset(w.Reset)
+	case p == truncateAdded && w.Truncate != 0 && w.Truncate <= g.last.Index:
+		if err := s.reserveRecord(g, idRecordBytes); err != nil {
+			return err
+		}
+		last := g.idAt(w.Truncate - 1)
+		s.buf = appendID(s.buf, recordCut, last)
+		s.noteShrinking(g)
+		g.cut(last)
+	}
+	return nil
+}
+
+func (s *Shared) addFrame(l *groupLog, e *raft.Entry) {
+	l.extend(e, s.last(), s.end+int64(len(s.buf)))
+	s.buf = e.AppendFrame(s.buf)
+}
+
+// Compact is like [Segments.Compact]. It ignores an index that the group's log does not have.
+func (s *Shared) Compact(id raft.GroupID, to raft.Index) {
+	g := s.byID[id]
+	if s.failed != nil || len(s.buf) > 0 || g == nil || to > g.last.Index {
+		return
+	}
+	s.compact(g, to)
+	s.publish()
+	if s.mayRetire {
+		s.retireFront()
+	}
+}
+
+// compact writes nothing, so it works on a full disk. The next opening records it.
+func (s *Shared) compact(g *sharedGroup, to raft.Index) {
+	if to > g.base.Index {
+		s.noteShrinking(g)
+		g.compact(to)
+	}
+}
+
+// noteShrinking is called before a group loses entries. That ends its move: the copy may have them.
+func (s *Shared) noteShrinking(g *sharedGroup) {
+	if s.move.group == g {
+		s.move = move{}
+	}
+	s.mayRetire = s.mayRetire || s.needs(g) == 0
+	s.plan.valid, g.unreadable = false, false
+	s.touch(g)
+}
+
+func (s *Shared) openingBytes() int64 {
+	n := int64(batchHead + alignment + s.tombstones.bytes)
+	for _, g := range s.groups {
+		n += int64(stateBytes(g.id, &g.state))
+	}
+	return n
+}
+
+// addOpening adds the state of every group, and the tombstones. So only entries keep an older
+// segment alive.
+func (s *Shared) addOpening() {
+	s.beginBatch(0)
+	for _, g := range s.groups {
+		if g.damage != nil {
+			s.buf, g.damagedIn = appendLost(s.buf, g.number, g.id), 0
+		} else {
+			s.buf = appendState(s.buf, g.id, &g.state)
+		}
+	}
+	for _, id := range s.tombstones.order {
+		s.buf = appendRemove(s.buf, id, s.tombstones.notes[id])
+	}
+	s.open.records = uint32(len(s.groups) + len(s.tombstones.order))
+	s.endBatch()
+	s.last().opened, s.mayRetire, s.plan.valid = true, true, false
+}
+
+// change makes records durable that belong to no [Write]. After [ErrAgain], what add has put into
+// the buffer stays there for the next flush.
+func (s *Shared) change(add func() error) error {
+	if s.failed != nil {
+		return s.failed
+	}
+	s.failed = errUnfinished // stays after a panic
+	err := s.flush()
+	if err == nil {
+		err = add()
+	}
+	if err == nil {
+		err = s.flush()
+	}
+	if err == nil && s.mayRetire {
+		s.retireFront()
+	}
+	return s.interrupt(err)
+}

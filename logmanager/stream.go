@@ -1,0 +1,149 @@
+package logmanager
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// stream is a sequence of batches in segment files: what [Segments] and [Shared] have in common. It
+// makes batches durable and finds their end after a crash. Their meaning is up to its content.
+type stream struct {
+	content  content
+	version  uint32
+	log      *slog.Logger
+	files    vfs.FS
+	dir      string
+	who      identity
+	covered  func(raft.GroupID) raft.Index
+	visit    func(*Record) error
+	lock     vfs.Lock
+	names    vfs.Dir // dir, open
+	mark     markFile
+	preparer preparer
+	spares   spares
+	retired  retired
+
+	// The fields below belong to the goroutine that writes.
+
+	segments  []*segment // oldest first; the last one is written to
+	end       int64      // where the next append goes in the last segment
+	opening   int64      // size of the last segment's head and first batch
+	sequence  uint64     // of the last batch
+	clean     bool       // the last batch says that the store was closed
+	failed    error      // why no write is possible
+	done      step       // how far an interrupted Write has come
+	mayRetire bool       // the first segment may no longer be needed
+
+	buf  []byte // the append being made
+	head int    // where the open batch begins in buf; -1: none is open
+	open batch  // the open batch
+	back uint32 // completed batches in buf
+}
+
+// content is the groups in a stream, and the records of one version of the format.
+type content interface {
+	// add encodes a write into the buffer, from where stream.done says.
+	add(w *Write) error
+	// addOpening adds the batch that begins a segment. It has at most openingBytes.
+	addOpening()
+	openingBytes() int64
+	// publish shows readers what was added, which is durable now.
+	publish()
+	// retireFront retires the segments that no group needs. All that was added is durable.
+	retireFront()
+
+	// replayAll reads the segments with stream.replayFrom, which calls the other two.
+	replayAll(numbers []uint64) (ending, error)
+	replay(seg *segment, h *batch, payload []byte) error
+	// isolate is given a batch whose payload was damaged after it had been durable. It reports whether
+	// the replay can go on without it.
+	isolate(seg *segment, h *batch, payload []byte) bool
+}
+
+// init locks dir, and recovers the stream in it.
+func (s *stream) init(files FS, dir string, o SegmentOptions, version uint32, c content) error {
+	err := o.complete()
+	if err != nil {
+		return err
+	}
+	s.content, s.version, s.files, s.dir, s.head = c, version, files, dir, -1
+	s.log, s.who, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
+	if err := files.MkdirAll(dir); err != nil {
+		return storageError("create "+dir, err)
+	}
+	if s.lock, err = files.Lock(path.Join(dir, lockName), o.Holder); err != nil {
+		return storageError("lock", err)
+	}
+	if s.names, err = files.OpenDir(dir); err != nil {
+		return errors.Join(storageError("open "+dir, err), s.lock.Close())
+	}
+	s.spares.init(segmentMaker{
+		files: files, dir: dir, names: s.names, who: s.who, salt: o.Salt, version: version,
+		first: o.FirstSegmentBytes, most: o.MaxSegmentBytes,
+		next: 1, size: o.FirstSegmentBytes,
+	})
+	if err := s.recover(); err != nil {
+		return errors.Join(err, s.release())
+	}
+	return nil
+}
+
+// openSegments is how many segments of a shared log stay open. An older one is open while it is
+// being read.
+const openSegments = 32
+
+// push makes seg the last segment.
+func (s *stream) push(seg *segment) {
+	s.segments = append(s.segments, seg)
+	if n := len(s.segments) - 1 - openSegments; n >= 0 && s.version == sharedVersion {
+		s.retired.park(s.segments[n])
+	}
+}
+
+func (s *stream) prepare() error {
+	removal := s.retired.remove(s.files, s.dir, s.names)
+	for {
+		if more, err := s.spares.prepare(); !more || err != nil {
+			return errors.Join(removal, err)
+		}
+	}
+}
+
+func (s *stream) close() error {
+	if s.lock == nil {
+		return nil
+	}
+	var err error
+	if s.failed == nil && !s.clean && s.sequence > 0 {
+		err = s.writeClose()
+	}
+	s.failed = fmt.Errorf("log store: %w", raft.ErrStopped)
+	return errors.Join(err, s.release())
+}
+
+func (s *stream) check() error {
+	if err := s.lock.Check(); err != nil {
+		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use: %w",
+			raft.ErrLostLog, s.dir, err)
+	}
+	return nil
+}
+
+func (s *stream) release() error {
+	err := errors.Join(s.spares.close(), s.retired.close())
+	s.preparer.close()
+	for _, seg := range s.segments {
+		err = errors.Join(err, s.retired.closeLive(seg))
+	}
+	if s.mark.file != nil {
+		err = errors.Join(err, s.mark.file.Close())
+	}
+	err = errors.Join(err, s.names.Close(), s.lock.Close())
+	s.lock = nil
+	return err
+}
