@@ -15,9 +15,9 @@ const (
 	// latenessDecay: each beat takes one part in so many from the worst lateness. By default that
 	// halves it in about a minute.
 	latenessDecay = 1024
-	// pingsLostAfter is after how many election timeouts without a ping the groups are told. By then
-	// each of them has waited for longer than the verdict on its health tolerates.
-	pingsLostAfter = 7
+	// The groups are told after pingStep election timeouts without a ping, and after twice that: once
+	// before the verdict on their health loses patience, and once after.
+	pingStep = 4
 	// clockStep is by how much a peer's wall clock must move until the groups are told.
 	clockStep = time.Second
 )
@@ -35,7 +35,8 @@ type Link struct {
 	Stalled  bool          // and it is still heard
 	DiskFull bool
 
-	// When the streams for entries and commands last carried a ping: to the peer, and from it.
+	// When the streams for entries and commands last carried a ping, after Since:
+	// to the peer, and from it.
 	PingedAt, PingAt time.Duration
 
 	// The last events of its streams, whether or not it is a Host.
@@ -81,8 +82,17 @@ type peer struct {
 type news struct {
 	run                   uint32
 	up, stalled, diskFull bool
-	pinged, pings         bool
+	to, from              pingNews
 	streamEndedAt         time.Duration
+}
+
+type pingNews struct {
+	worked bool
+	steps  time.Duration // of silence, see pingStep
+}
+
+func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
+	return pingNews{at != 0, min((t.now-max(at, k.Since))/(pingStep*t.o.ElectionTimeout), 2)}
 }
 
 // Receive handles a message for [Group]. It is called on arrival, not when a shard has time.
@@ -114,7 +124,7 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
 		return // it was overtaken
 	case b.Run != k.Run:
-		p.formerRun, p.heard, p.pingAt, p.last = k.Run, false, 0, message.Beat{}
+		p.formerRun, p.heard, p.last = k.Run, false, message.Beat{}
 	default:
 		t.learnLateness(p, t.now-k.HeardAt-interval)
 	}
@@ -185,15 +195,14 @@ func (t *Table) publish(p *peer) {
 	k := &p.link
 	k.Stalled = p.heard && p.last.Stalled
 	k.Up = p.heard && p.last.Hears == t.o.Run && !k.Stalled
-	recent := func(at time.Duration) bool {
-		return at != 0 && t.now-at < pingsLostAfter*t.o.ElectionTimeout
+	if k.Run != p.told.run || k.Up != p.told.up {
+		k.Since, k.PingedAt, k.PingAt, p.pingAt = t.now, 0, 0, 0
 	}
-	is := news{k.Run, k.Up, k.Stalled, k.DiskFull, recent(k.PingedAt), recent(k.PingAt), 0}
-	if !k.Up {
+	is := news{run: k.Run, up: k.Up, stalled: k.Stalled, diskFull: k.DiskFull}
+	if k.Up {
+		is.to, is.from = t.pingNews(k, k.PingedAt), t.pingNews(k, k.PingAt)
+	} else {
 		is.streamEndedAt = max(k.BrokenAt, k.ResetAt)
-	}
-	if is.run != p.told.run || is.up != p.told.up {
-		k.Since = t.now
 	}
 	p.published.Store(new(*k))
 	wall, _ := raft.DecodeTime(k.Wall)

@@ -220,8 +220,10 @@ func (t *Table) beat(p *peer, wall time.Time, out *Output) {
 		b.Addr = t.o.Addr
 	}
 	send(b)
-	if p.heard && t.now >= p.pingAt {
-		p.pingAt = t.now + t.o.ElectionTimeout
+	if p.link.Up && t.now >= p.pingAt {
+		if t.now-p.link.Since >= t.o.ElectionTimeout { // the first ones may come too early to count
+			p.pingAt = t.now + t.o.ElectionTimeout
+		}
 		send(&message.Propose{})
 	}
 }

@@ -284,6 +284,9 @@ func (c *Core) probeAbsent() time.Duration {
 				c.sendHeartbeat(p)
 			}
 			next = min(next, c.probeAt(b))
+			if at := p.LastReply + SilentAfter*c.o.ElectionTimeout + 1; at > c.now {
+				next = min(next, at) // the status changes
+			}
 		}
 	}
 	return next
