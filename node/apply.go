@@ -179,8 +179,9 @@ func (n *Node) admit(bytes int) error {
 			raft.ErrTooLarge, bytes, n.opts.MaxCommandBytes)
 	}
 	size := int64(raft.FrameHead + bytes)
-	if !n.fits(n.pendingCommands.Add(1), n.pendingBytes.Add(size)) {
-		n.release(size)
+	held := n.pendingBytes.Add(size)
+	if !n.fits(n.pendingCommands.Add(1), held) || !n.host.pending.Take(held-size, size) {
+		n.uncount(size)
 		return raft.ErrBusy
 	}
 	return nil
@@ -215,8 +216,13 @@ type busyError struct {
 // release undoes admit for a command of that size; 0: it was not admitted.
 func (n *Node) release(size int64) {
 	if size > 0 {
-		n.pendingCommands.Add(-1)
-		n.pendingBytes.Add(-size)
-		n.line.notify()
+		n.host.pending.Release(size)
+		n.uncount(size)
 	}
+}
+
+func (n *Node) uncount(size int64) {
+	n.pendingCommands.Add(-1)
+	n.pendingBytes.Add(-size)
+	n.line.notify()
 }

@@ -16,7 +16,7 @@ type BootstrapMode uint8
 
 // The modes. None affects a member that has a log, or was made by [Import].
 const (
-	// BootstrapDefault is [BootstrapIfEmpty] for [Start].
+	// BootstrapDefault is [BootstrapIfEmpty] for [Start], and [BootstrapNever] for [Host.Start].
 	BootstrapDefault BootstrapMode = iota
 	// BootstrapIfEmpty founds the group if the member has no log, and is one of Options.Peers or
 	// Options.Learners. It is enough that one voter has this mode.

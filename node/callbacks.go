@@ -1,6 +1,10 @@
 package node
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/engine"
+)
 
 // callbacks calls the functions given to Submit whose commands were refused. Its goroutine exists
 // only while there is something to call. An overloaded member refuses far more than it applies, so
@@ -54,7 +58,7 @@ func (c *callbacks) run(n *Node) {
 		}
 		// A function has called runtime.Goexit, as t.FailNow does. The others must be called
 		// nevertheless.
-		n.end(errGoexit)
+		n.end(engine.ErrGoexit)
 		c.mu.Lock()
 		c.queue = append(queue[next:], c.queue...)
 		c.mu.Unlock()

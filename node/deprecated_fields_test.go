@@ -11,7 +11,7 @@ import (
 )
 
 func TestDeprecatedStatusFields(t *testing.T) {
-	n := newNode(Options{}.withDefaults())
+	n := newPrivate(Options{})
 	n.applied, n.readables = &member.Applied{}, &member.Readable{}
 	n.snapshotter = snapshotter.New(t.Context(),
 		snapshotter.Options{Policy: n.opts.Snapshot, Now: n.now}, raft.SnapshotMeta{})

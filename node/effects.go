@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
@@ -9,27 +10,33 @@ import (
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // effects passes what the member wants done to the goroutine that does it.
 type effects struct{ *loop }
 
 // Write implements member.Host.
-func (e effects) Write(w logmanager.Write) { e.node.writer.add(w) }
+func (e effects) Write(w logmanager.Write) {
+	e.noteConfigurations(w.Entries)
+	e.slot.Write(w)
+}
 
 // Send implements member.Host.
-func (e effects) Send(msgs []raft.Message) { e.outbox.send(msgs, e.core, e.node.opts.Transport) }
+func (e effects) Send(msgs []raft.Message) { e.slot.Send(msgs, e.core) }
 
 // Fetch implements member.Host.
-func (e effects) Fetch(f core.Fetch) { e.node.reader.add(f) }
+func (e effects) Fetch(f core.Fetch) { e.slot.Fetch(f) }
 
 // Apply implements member.Host.
 func (e effects) Apply(now time.Duration, w *apply.Work) {
 	if w.Restore != nil {
+		e.notable = true
 		meta := w.Restore.Reader.Meta()
 		e.node.log.Info("raft: restoring the state from a snapshot", "last", meta.Last.String(),
 			"bytes", meta.Bytes)
 	}
+	e.noteConfigurations(w.Entries)
 	e.node.metrics.noteCommitted(now, w)
 	e.node.applier.Enqueue(w)
 }
@@ -44,13 +51,20 @@ func (e effects) Restored(r snapshot.Reader) {
 	if last := r.Meta().Last; e.node.applied.Load() >= last.Index {
 		e.node.log.Info("raft: installed a snapshot", "last", last.String())
 	}
-	e.Discard(r)
+	e.node.closeSnapshot(r)
 }
 
-// Discard implements member.Host.
+// Discard implements member.Host. Closing a snapshot may remove its files.
 func (e effects) Discard(r snapshot.Reader) {
+	e.node.discarding.Go(func() {
+		defer e.node.catch("store of snapshots")
+		e.node.closeSnapshot(r)
+	})
+}
+
+func (n *Node) closeSnapshot(r snapshot.Reader) {
 	if err := r.Close(); err != nil {
-		e.node.log.Warn("raft: closing a snapshot failed; nothing needs to be done",
+		n.log.Warn("raft: closing a snapshot failed; nothing needs to be done",
 			"last", r.Meta().Last.String(), "error", err)
 	}
 }
@@ -58,10 +72,41 @@ func (e effects) Discard(r snapshot.Reader) {
 // Offer implements member.Host.
 func (e effects) Offer() { e.node.snapshotter.Offer() }
 
-// MakeRoom implements member.Host.
-func (e effects) MakeRoom() { e.node.snapshotter.Save() }
+// MakeRoom implements member.Host. On a shared log all members want that at once, so the Host
+// chooses: see [Host.shed].
+func (e effects) MakeRoom() {
+	if e.node.host.private {
+		e.node.snapshotter.Save()
+	}
+}
 
 // SetTenure implements member.Host.
 func (e effects) SetTenure(t member.Tenure) {
 	e.node.tenure.set(e.node, t.Term, t.End, errTenureEnded)
+}
+
+// connectVoters asks the transport of a voter to stay connected to the other voters.
+func (l *loop) connectVoters(c *raft.Configuration) {
+	o := &l.node.opts
+	t, ok := o.Transport.(transport.Connector)
+	if !ok {
+		return
+	}
+	var others []raft.Peer
+	for _, p := range slices.Concat(c.Voters, c.Outgoing) {
+		if p.ID != o.ID && c.IsVoter(o.ID) {
+			others = append(others, l.peer(c, p.ID))
+		}
+	}
+	if !slices.Equal(others, l.connected) {
+		l.connected = others
+		t.KeepConnected(o.Group, others)
+	}
+}
+
+// noteConfigurations keeps the status prompt where others act on it: in who the members are.
+func (l *loop) noteConfigurations(entries []raft.Entry) {
+	for i := range entries {
+		l.notable = l.notable || entries[i].Kind == raft.EntryConfiguration
+	}
 }

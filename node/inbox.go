@@ -3,31 +3,41 @@ package node
 import (
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// inbox is how all other goroutines reach the loop. They append under a lock that is never held for
-// long. The loop takes everything at once and returns the emptied slices of the last time.
+// inbox is how all other goroutines reach the member. They append under a lock that is never held
+// for long, and a turn takes everything at once.
 type inbox struct {
-	wake chan struct{} // capacity 1
+	budget *engine.Budget // for the messages of all members
 
 	mu     sync.Mutex
-	awake  bool  // the loop was woken and has not taken yet
-	closed error // why nothing is accepted any longer
-	work   work
+	slot   *engine.Slot // nil: the member gets no turns yet
+	closed error        // why nothing is accepted any longer
+	work   *work        // nil: there is none
 }
 
-// work is what the loop takes from the inbox.
+// work is what a turn takes from the inbox.
 type work struct {
 	member.Inputs[*waiter]
 	bulkBytes int // see bulkBytes, of all messages
 	resets    []*resetCall
 	tunes     []*tuneCall
+	shed      bool // see Host.shed
 }
+
+// spareWork has emptied work, so that only members with inputs hold buffers.
+var spareWork = sync.Pool{New: func() any { return new(work) }}
+
+// messageBytes is about what a message takes in memory, without its bulkBytes.
+const messageBytes = 256
+
+// charged returns what the messages count in the budget.
+func (w *work) charged() int64 { return int64(w.bulkBytes + messageBytes*len(w.Messages)) }
 
 const (
 	maxInboxMessages = 8192
@@ -37,55 +47,78 @@ const (
 	maxInboxBulkBytes = 64 << 20
 )
 
-// accept appends to one of the lists of in.work, or returns why nothing is accepted any longer.
-func accept[T any](in *inbox, list *[]T, one T) error {
+// open lets the inbox wake the member, and does so.
+func (in *inbox) open(slot *engine.Slot) {
 	in.mu.Lock()
-	if in.closed != nil {
+	in.slot = slot
+	in.unlockAndWake()
+}
+
+// accept lets add change the work, or returns why nothing is accepted any longer.
+func (in *inbox) accept(add func(*work)) error {
+	in.mu.Lock()
+	if err := in.closed; err != nil {
 		in.mu.Unlock()
-		return in.closed
+		return err
 	}
-	*list = append(*list, one)
+	if in.work == nil {
+		in.work = spareWork.Get().(*work)
+	}
+	add(in.work)
 	in.unlockAndWake()
 	return nil
 }
 
-func (in *inbox) propose(w *waiter) error { return accept(in, &in.work.Commands, w) }
+// note is accept for news that means nothing to a member that has ended.
+func (in *inbox) note(add func(*work)) { _ = in.accept(add) }
 
-func (in *inbox) read(r *readCall) error { return accept(in, &in.work.Reads, &r.Read) }
+func (in *inbox) propose(c *waiter) error {
+	return in.accept(func(w *work) { w.Commands = append(w.Commands, c) })
+}
 
-func (in *inbox) reset(r *resetCall) error { return accept(in, &in.work.resets, r) }
+func (in *inbox) read(r *readCall) error {
+	return in.accept(func(w *work) { w.Reads = append(w.Reads, &r.Read) })
+}
+
+func (in *inbox) admin(a member.AdminInput) error {
+	return in.accept(func(w *work) { w.Admin = append(w.Admin, a) })
+}
+
+func (in *inbox) reset(r *resetCall) error {
+	return in.accept(func(w *work) { w.resets = append(w.resets, r) })
+}
+
+func (in *inbox) tune(t *tuneCall) error {
+	return in.accept(func(w *work) { w.tunes = append(w.tunes, t) })
+}
 
 // receive accepts as many messages as there is room for, and returns how many it dropped. Raft
 // tolerates lost messages.
 func (in *inbox) receive(msgs []raft.Message) (dropped int) {
-	in.mu.Lock()
-	if in.closed != nil {
-		in.mu.Unlock()
-		return len(msgs)
-	}
-	for i := range msgs {
-		bytes := bulkBytes(&msgs[i])
-		full := len(in.work.Messages) >= maxInboxMessages ||
-			bytes > 0 && in.work.bulkBytes > 0 && in.work.bulkBytes+bytes > maxInboxBulkBytes
-		if full {
-			dropped++
-			continue
+	dropped = len(msgs)
+	in.note(func(w *work) {
+		for i := range msgs {
+			bytes := bulkBytes(&msgs[i])
+			full := len(w.Messages) >= maxInboxMessages ||
+				bytes > 0 && w.bulkBytes > 0 && w.bulkBytes+bytes > maxInboxBulkBytes
+			if !full && in.budget.Take(w.charged(), int64(bytes+messageBytes)) {
+				w.Messages = append(w.Messages, msgs[i])
+				w.bulkBytes += bytes
+				dropped--
+			}
 		}
-		in.work.Messages = append(in.work.Messages, msgs[i])
-		in.work.bulkBytes += bytes
-	}
-	in.unlockAndWake()
+	})
 	return dropped
 }
 
 // addStreamEvent notes an event after the messages that came before it. If there is no room for
 // it, the core goes by its timeouts.
 func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
-	in.mu.Lock()
-	if w := &in.work; in.closed == nil && len(w.Streams) < maxInboxStreams {
-		w.AddStreamEvent(input, peer)
-	}
-	in.unlockAndWake()
+	in.note(func(w *work) {
+		if len(w.Streams) < maxInboxStreams {
+			w.AddStreamEvent(input, peer)
+		}
+	})
 }
 
 // bulkBytes returns the size of the entries or commands in a message. Other messages are small.
@@ -103,63 +136,52 @@ func bulkBytes(m *raft.Message) (bytes int) {
 	return bytes
 }
 
-func (in *inbox) addFetched(f core.Fetch, entries []raft.Entry, err error) {
-	in.mu.Lock()
-	in.work.Fetched = append(in.work.Fetched, member.Fetched{Fetch: f, Entries: entries, Err: err})
-	in.unlockAndWake()
-}
-
-func (in *inbox) setWritten(seq uint64) {
-	in.mu.Lock()
-	in.work.Written = seq
-	in.unlockAndWake()
+func (in *inbox) addFetched(f member.Fetched) {
+	in.note(func(w *work) { w.Fetched = append(w.Fetched, f) })
 }
 
 // SnapshotSaved implements snapshotter.Listener.
 func (in *inbox) SnapshotSaved(meta raft.SnapshotMeta) {
-	in.mu.Lock()
-	in.work.AddSaved(meta)
-	in.unlockAndWake()
+	in.note(func(w *work) { w.AddSaved(meta) })
 }
 
 // InstallProgress implements snapshotter.Listener.
 func (in *inbox) InstallProgress(last raft.LogID, bytes int64) {
-	in.mu.Lock()
-	in.work.Installing = member.InstallProgress{Last: last, Bytes: bytes}
-	in.unlockAndWake()
+	in.note(func(w *work) { w.Installing = member.InstallProgress{Last: last, Bytes: bytes} })
 }
 
 // InstallEnded implements snapshotter.Listener.
 func (in *inbox) InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (taken bool) {
-	return accept(in, &in.work.Installed, member.InstallEnd{Meta: meta, Reader: reader}) == nil
+	end := member.InstallEnd{Meta: meta, Reader: reader}
+	return in.accept(func(w *work) { w.Installed = append(w.Installed, end) }) == nil
 }
 
-// poke wakes the loop, because a number outside the inbox has changed that the loop reads.
+// poke gets the member a turn, because something outside the inbox has changed that it reads.
 func (in *inbox) poke() {
 	in.mu.Lock()
 	in.unlockAndWake()
 }
 
 func (in *inbox) unlockAndWake() {
-	wake := !in.awake
-	in.awake = true
+	slot := in.slot
 	in.mu.Unlock()
-	if !wake {
-		return
-	}
-	select {
-	case in.wake <- struct{}{}:
-	default: // the loop took the work, but not yet the last wake-up
+	if slot != nil {
+		slot.Wake()
 	}
 }
 
-// take moves everything into w, which must be empty, and leaves its memory to the inbox.
-func (in *inbox) take(w *work) {
-	w.bulkBytes = 0
+// take returns all the work. The caller gives it to spareWork once it is empty.
+func (in *inbox) take() *work {
 	in.mu.Lock()
-	in.work, *w = *w, in.work
-	in.awake = false
+	w := in.work
+	in.work = nil
 	in.mu.Unlock()
+	if w == nil {
+		return spareWork.Get().(*work)
+	}
+	in.budget.Release(w.charged())
+	w.bulkBytes = 0
+	return w
 }
 
 // close makes the inbox refuse everything from now on.

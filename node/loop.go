@@ -1,32 +1,37 @@
 package node
 
 import (
-	"math"
-	"runtime"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loop is the goroutine that gives the member its turns, with everything that only this goroutine
-// may touch. It waits for work only: never for a disk, the network or user code.
+// loop is a member as the engine runs it, with everything that only its turns may touch. A turn
+// shares its goroutine with other groups, so it never waits for a disk, the network or user code.
 //
-// All methods of loop run in this goroutine. What other goroutines may use as well is in Node.
+// What other goroutines may use as well is in Node.
 type loop struct {
 	node   *Node
+	slot   *engine.Slot
 	member *member.Member[*waiter]
 	core   *core.Core // that of member
-	out    core.Output
-	work   work // taken from the inbox, and not yet given to the member
+	work   *work      // taken from the inbox, and not yet given to the member; nil between turns
 
-	resets   []*resetCall // done by the core, and not durable yet
-	outbox   outbox
-	diskFull bool // as last logged
+	initial   *logmanager.Write // see beginLog; nil: it is durable
+	resets    []*resetCall      // done by the core, and not durable yet
+	connected []raft.Peer       // what the transport was last asked to stay connected to
+	diskFull  bool              // as last logged
+	shedding  bool              // feedShed waits for a snapshot
 
 	published time.Duration // when the status was published last
 	stale     bool          // the status may have changed since then
+	notable   bool          // in more than its indexes, so it does not wait for booked
+	booked    time.Duration // see Host.bookPublication
 	logged    logged
 
 	clockCheckAt time.Duration // see reportClocks
@@ -38,57 +43,62 @@ type loop struct {
 // publishInterval is how old a published status may be while the member is busy.
 const publishInterval = 10 * time.Millisecond
 
-// now is the time that the core uses: monotonic, since the start of the member.
+// now is the time that the core uses: monotonic, since the start of the Host.
 func (n *Node) now() time.Duration { return time.Since(n.epoch) }
 
-func (l *loop) run() {
-	defer l.shutdown()
-	defer l.node.catch("loop")
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	armed := time.Duration(0) // when the timer fires
-	for {
-		select {
-		case <-l.node.inbox.wake:
-		case <-timer.C:
-			armed = math.MaxInt64
-		case <-l.node.ending:
-			return
-		}
-		// Let callers that are about to call do so first: results wake many of them at once, and what is
-		// taken together costs one write, and one message to each peer.
-		runtime.Gosched()
-		l.node.inbox.take(&l.work)
-		wall := time.Now()
-		now := wall.Sub(l.node.epoch)
-		if err := l.turn(now, wall); err != nil {
-			l.node.end(err)
-			return
-		}
-		l.finishResets(now)
-		l.reportLeaderless(now)
-		if l.stale && now >= l.published+publishInterval {
-			l.publish(now)
-		}
-		// A timer that fires too early costs one idle turn. Setting it in each turn would cost more.
-		if next := l.nextDeadline(); next < armed {
-			timer.Reset(max(next-now, 0))
-			armed = next
-		}
+// Turn implements engine.Member.
+func (l *loop) Turn(out *core.Output) (time.Duration, error) {
+	n := l.node
+	if l.initial != nil && !l.beginLog() {
+		return shard.Never, n.ended()
 	}
+	written := l.slot.Written() // first: the log may have refused an earlier write, and ended n
+	if err := n.ended(); err != nil {
+		return 0, err
+	}
+	l.work = n.inbox.take()
+	l.work.Written = written
+	wall := time.Now()
+	now := wall.Sub(n.epoch)
+	if err := l.turn(now, wall, out); err != nil {
+		return 0, err
+	}
+	spareWork.Put(l.work)
+	l.work = nil
+	l.finishResets(now)
+	l.reportLeaderless(now)
+	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now)), nil
 }
 
-// nextDeadline returns when the loop must run again even if nothing happens.
-func (l *loop) nextDeadline() time.Duration {
-	next := min(l.member.Deadline(), l.leaderlessDeadline())
-	if l.stale {
-		next = min(next, l.published+publishInterval)
+// Fetched implements engine.Member.
+func (l *loop) Fetched(f core.Fetch, entries []raft.Entry, err error) {
+	l.node.inbox.addFetched(member.Fetched{Fetch: f, Entries: entries, Err: err})
+}
+
+// Fail implements engine.Member.
+func (l *loop) Fail(err error) { l.node.end(err) }
+
+// refreshStatus publishes a stale status, or returns when it will.
+func (l *loop) refreshStatus(now time.Duration) time.Duration {
+	if !l.stale {
+		return shard.Never
 	}
-	return next
+	if at := l.published + publishInterval; now < at {
+		return at
+	}
+	if l.booked <= l.published {
+		l.booked = l.node.host.bookPublication(now)
+	}
+	if now < l.booked && !l.notable {
+		return l.booked
+	}
+	l.notable = false
+	l.publish(now)
+	return shard.Never
 }
 
 // turn gives the member what was taken from the inbox, and starts what it wants done.
-func (l *loop) turn(now time.Duration, wall time.Time) error {
+func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.noteHeard(now)
 	saved := l.work.Saved.Last.Index > 0
 	if err := l.member.Feed(now, wall, &l.work.Inputs, l.node.levels()); err != nil {
@@ -97,10 +107,12 @@ func (l *loop) turn(now time.Duration, wall time.Time) error {
 	l.reportDiskFull()
 	l.feedResets(now)
 	l.feedTunes(now)
+	l.feedShed(now, saved)
 	if l.member.Tick(now) || saved {
 		l.stale = true // a stall or a snapshot shows in the status, even if there is no output
 	}
-	for l.member.Dispatch(now, &l.out) {
+	l.notable = l.notable || saved
+	for l.member.Dispatch(now, out) {
 		l.stale = true
 	}
 	return nil
@@ -110,7 +122,7 @@ func (l *loop) turn(now time.Duration, wall time.Time) error {
 func (n *Node) levels() member.Levels {
 	seen, _ := raft.DecodeTime(n.appliedTime.Load())
 	return member.Levels{
-		Room: n.writer.loadRoom(), AppliedTime: seen, Saving: n.snapshotter.SavingState(),
+		Room: n.host.engine.Room(), AppliedTime: seen, Saving: n.snapshotter.SavingState(),
 		WantsTenure: n.tenure.wanted.Load() > 0, Working: n.tenure.working.Load() > 0,
 		Verifying: n.verifier.load(),
 	}
@@ -138,7 +150,7 @@ func (l *loop) reportDiskFull() {
 	if full == l.diskFull {
 		return
 	}
-	l.diskFull, l.stale = full, true
+	l.diskFull, l.stale, l.notable = full, true, true
 	if !full {
 		l.node.log.Info("raft: the disk has room again; this member accepts commands")
 		return

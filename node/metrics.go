@@ -15,7 +15,7 @@ import (
 // Metrics is what a member has done since it was started: how long it took, and how often it
 // happened. [Status] says how the member is at the moment. contrib/prometheus exports both.
 type Metrics struct {
-	// Sync is for writes to the log on disk, each with its sync.
+	// Sync is for writes to the log on disk, each with its sync. The members of a [Host] share them.
 	Sync Histogram
 	// Commit is for commands that were given to this member: from then until it knew that they are
 	// committed. Commands that failed don't count.
@@ -63,12 +63,12 @@ type Bucket struct {
 func (n *Node) Metrics() Metrics {
 	m := &n.metrics
 	out := Metrics{
-		Sync: m.sync.load(), Commit: m.commit.load(), Apply: m.apply.load(), Read: m.read.load(),
+		Sync: n.host.syncs.load(), Commit: m.commit.load(), Apply: m.apply.load(), Read: m.read.load(),
 		Snapshot:  m.snapshot.load(),
 		Elections: m.elections.Load(), LeaderChanges: m.leaderChanges.Load(),
 		AppliedBytes:   m.appliedBytes.Load(),
 		FailedCommands: make(map[string]uint64, len(m.failed)),
-		SinceSnapshot:  n.snapshotter.Uncovered(), LogRoom: n.writer.loadRoom(),
+		SinceSnapshot:  n.snapshotter.Uncovered(), LogRoom: n.host.engine.Room(),
 	}
 	for i := range m.failed {
 		out.FailedCommands[failureCauses[i].name] = m.failed[i].Load()
@@ -81,7 +81,7 @@ func (n *Node) Metrics() Metrics {
 
 // metrics is what [Node.Metrics] reads. Each field is written by one goroutine, except failed.
 type metrics struct {
-	sync, commit, apply, read, snapshot histogram
+	commit, apply, read, snapshot histogram
 
 	elections     atomic.Uint64
 	leaderChanges atomic.Uint64

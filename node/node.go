@@ -17,17 +17,19 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Node is a running member of a group, see [Start]. Its methods may be called concurrently.
+// Node is a running member of a group, see [Start] and [Host.Start]. Its methods may be called
+// concurrently.
 //
 // It corresponds to com.alipay.sofa.jraft.core.NodeImpl.
 type Node struct {
-	opts                     Options
-	log                      *slog.Logger
-	store                    logmanager.Store
-	closeLog, closeSnapshots func() error // nil: Start did not open it
-	snapshots                snapshot.Store
-	epoch                    time.Time // what now counts from
-	maxPending               int64     // bytes, see Options.maxPendingFrames
+	host           *Host
+	opts           Options
+	log            *slog.Logger
+	store          logmanager.Store
+	closeSnapshots func() error // nil: Start did not open it
+	snapshots      snapshot.Store
+	epoch          time.Time // what now counts from
+	maxPending     int64     // bytes, see Options.maxPendingFrames
 
 	tuned      atomic.Pointer[tuned] // replaces the same fields of opts
 	tuning     sync.Mutex            // held during Tune
@@ -35,12 +37,11 @@ type Node struct {
 	storeInUse sync.RWMutex // keeps the store open for ReadLog
 
 	inbox       inbox
-	writer      logWriter
-	reader      logReader
 	applier     *apply.Runner
 	snapshotter *snapshotter.Snapshotter
 	callbacks   callbacks
 	verifier    verifier
+	discarding  sync.WaitGroup // of snapshots
 
 	waiters         sync.Pool    // of *waiter
 	pendingCommands atomic.Int64 // accepted and not completed

@@ -22,7 +22,8 @@ import (
 )
 
 // Options configure one member. ID, Dir, StateMachine and Transport are required; a zero value of
-// any other field means its default. [Node.Tune] changes some of them later.
+// any other field means its default. [Node.Tune] changes some of them later. In a [Host], some
+// belong to the process instead: see [Host.Start].
 //
 // It corresponds to com.alipay.sofa.jraft.option.NodeOptions and RaftOptions.
 type Options struct {
@@ -120,8 +121,9 @@ type Options struct {
 }
 
 const (
-	minElectionTimeout = 10 * time.Millisecond
-	defaultGroup       = raft.GroupID("default")
+	minElectionTimeout  = 10 * time.Millisecond
+	defaultGroup        = raft.GroupID("default")
+	defaultCommandBytes = 4 << 20
 	// usualPause is how long schedulers and garbage collectors may stop a healthy process. It does
 	// not shrink with the heartbeat interval.
 	usualPause = 300 * time.Millisecond
@@ -146,7 +148,7 @@ func (o Options) withDefaults() Options {
 		o.ClockDrift = 0.1
 	}
 	if o.MaxCommandBytes == 0 {
-		o.MaxCommandBytes = 4 << 20
+		o.MaxCommandBytes = defaultCommandBytes
 	}
 	if o.MaxPendingBytes == 0 {
 		o.MaxPendingBytes = max(16<<20, int64(o.MaxCommandBytes))

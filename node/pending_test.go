@@ -17,18 +17,12 @@ func TestInboxIsBounded(t *testing.T) {
 		return raft.Message{Body: &message.AppendEntries{Entries: []raft.Entry{{Data: make([]byte,
 			bytes)}}}}
 	}
-	in := inbox{wake: make(chan struct{}, 1)}
+	var in inbox
 	dropped := in.receive([]raft.Message{bulk(maxInboxBulkBytes * 2), heartbeat, bulk(1), heartbeat})
 	require.Equal(t, 1, dropped, "one large message is accepted, and all that carry no entries")
-	require.Len(t, in.wake, 1)
-	<-in.wake
-	require.Zero(t, in.receive([]raft.Message{heartbeat}))
-	require.Empty(t, in.wake, "the loop is not woken twice")
-	var w work
-	in.take(&w)
-	require.Len(t, w.Messages, 4)
+	require.Len(t, in.take().Messages, 3)
 	require.Zero(t, in.receive([]raft.Message{bulk(1)}), "there is room again")
-	in.take(&work{})
+	in.take()
 
 	many := make([]raft.Message, maxInboxMessages+5)
 	for i := range many {
@@ -47,7 +41,7 @@ func TestInboxIsBounded(t *testing.T) {
 // TestWaiterIsNotified: a result or an error reaches the caller, and the command is no longer
 // pending.
 func TestWaiterIsNotified(t *testing.T) {
-	n := newNode(Options{Group: "g"}.withDefaults())
+	n := newPrivate(Options{Group: "g"})
 	waits := func() *waiter {
 		require.NoError(t, n.admit(1))
 		return n.newWaiter([]byte("x"), applyOptions{})
@@ -66,7 +60,7 @@ func TestWaiterIsNotified(t *testing.T) {
 }
 
 func TestCallbacksAreBounded(t *testing.T) {
-	n := newNode(Options{}.withDefaults())
+	n := newPrivate(Options{})
 	gate, entered := make(chan struct{}), make(chan struct{})
 	called := 0
 	refused := func(done func(Result, error)) { n.callbacks.add(n, refusal{done: done}) }
@@ -94,7 +88,7 @@ func TestRolesAreThoseOfTheCore(t *testing.T) {
 
 // BenchmarkRefuse measures what a command costs that a busy member refuses.
 func BenchmarkRefuse(b *testing.B) {
-	n := newNode(Options{}.withDefaults())
+	n := newPrivate(Options{})
 	n.setStatus(&Status{})
 	n.pendingCommands.Store(maxPendingCommands)
 	cmd, refused := make([]byte, 128), 0

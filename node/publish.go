@@ -12,7 +12,7 @@ import (
 func (l *loop) publish(now time.Duration) {
 	facts := l.member.Facts()
 	c := facts.Status
-	s := l.statusOf(evidence{now, &facts, l.outbox.connected})
+	s := l.statusOf(evidence{now, &facts, l.connected})
 	l.reportIdentity(c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.node.reportNotes(l.node.status.Load(), &s.Configuration)

@@ -32,7 +32,7 @@ func (c *adminCall) AdminReplied(r member.AdminReply) {
 func (n *Node) serveLocal(r member.AdminRequest) *adminCall {
 	c := &adminCall{AdminRequest: r, reply: make(chan member.AdminReply, 1)}
 	input := member.AdminInput{Request: r, Caller: c}
-	if err := accept(&n.inbox, &n.inbox.work.Admin, input); err != nil {
+	if err := n.inbox.admin(input); err != nil {
 		c.AdminReplied(member.AdminReply{Err: err})
 	}
 	return c
@@ -42,7 +42,7 @@ func (n *Node) serveLocal(r member.AdminRequest) *adminCall {
 // request.
 func (n *Node) withdraw(c *adminCall, cause error) {
 	w := member.AdminInput{Request: c.AdminRequest, Withdrawn: cause}
-	_ = accept(&n.inbox, &n.inbox.work.Admin, w) // after an error the member ends, and replies to all
+	_ = n.inbox.admin(w) // after an error the member ends, and replies to all
 }
 
 // serveAdmin answers a request from another member.

@@ -36,43 +36,66 @@ func Start(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	n := newNode(o.withDefaults())
-	n.tuned.Store(newTuned(o.tuning()))
-	err := n.openStores()
-	if err == nil {
-		err = n.start()
-	}
-	if err != nil {
-		n.cancel(err)
-		return nil, errors.Join(err, n.closeStores())
+	n := newPrivate(o)
+	if err := n.start(); err != nil {
+		if closeLog := n.host.closeLog; closeLog != nil {
+			err = errors.Join(err, closeLog())
+		}
+		return nil, err
 	}
 	return n, nil
 }
 
-func newNode(o Options) *Node {
+// newPrivate returns a member with a Host of its own. Neither runs yet.
+func newPrivate(o Options) *Node {
+	h := newHost(HostOptions{Transport: o.Transport, SnapshotBytesPerSecond: -1})
+	n := h.newNode(o)
+	h.private, h.log, h.groups[n.opts.Group] = true, n.log, &hosted{}
+	return n
+}
+
+func (h *Host) newNode(given Options) *Node {
+	o := given.withDefaults()
 	n := &Node{
-		epoch: time.Now().Add(-1), // even a coarse clock must not show 0, the core's "never"
-		opts:  o, store: o.Store, maxPending: o.maxPendingFrames(),
+		host: h, opts: o, epoch: h.epoch, store: o.Store, maxPending: o.maxPendingFrames(),
 		snapshots: o.Snapshots,
 		log:       o.Logger.With("group", string(o.Group), "peer", string(o.ID)),
-		inbox:     inbox{wake: make(chan struct{}, 1)},
-		writer:    newLogWriter(), reader: newLogReader(), line: newLine(),
+		inbox:     inbox{budget: h.inboxes}, line: newLine(),
 		ending: make(chan struct{}), done: make(chan struct{}), closed: make(chan struct{}),
 	}
 	n.life, n.cancel = context.WithCancelCause(context.Background())
+	n.tuned.Store(newTuned(given.tuning()))
 	n.leader.start()
 	return n
 }
 
+// start opens the stores and runs the member.
+func (n *Node) start() error {
+	err := n.openStores()
+	if err == nil {
+		err = n.boot()
+	}
+	if err != nil {
+		n.cancel(err)
+		return errors.Join(err, n.closeStores())
+	}
+	return nil
+}
+
 func (n *Node) openStores() error {
 	dir := n.opts.dataDir(n.log)
+	if n.host.private && dir.Path != "" && datadir.IsHost(dir.Path) {
+		return fmt.Errorf("raft: %w: %s is the directory of a Host; open it with NewHost",
+			raft.ErrFormat, dir.Path)
+	}
+	dir.Files, dir.Hosted = n.host.files, !n.host.private
 	dir.Covered = func(id raft.GroupID) raft.Index { return n.covered(dir, id) }
 	if n.store == nil {
 		s, err := dir.OpenLog()
 		if err != nil {
 			return fmt.Errorf("raft: %w", err)
 		}
-		n.store, n.closeLog = s, s.Close
+		n.store, n.host.closeLog = s, s.Close
 	}
 	return n.openSnapshots(dir)
 }
@@ -99,22 +122,20 @@ func (n *Node) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	return datadir.Covered(n.snapshots)
 }
 
-// closeStores closes the stores that Start has opened.
-func (n *Node) closeStores() (err error) {
+// closeStores waits for readers of the log, which the Host closes, and closes the snapshots unless
+// they came with the options.
+func (n *Node) closeStores() error {
 	n.storeInUse.Lock()
 	defer n.storeInUse.Unlock()
-	if n.closeLog != nil {
-		err = n.closeLog()
+	if n.closeSnapshots == nil {
+		return nil
 	}
-	if n.closeSnapshots != nil {
-		err = errors.Join(err, n.closeSnapshots())
-	}
-	return err
+	return n.closeSnapshots()
 }
 
-// start restores the state, makes the member, and starts the goroutines.
-func (n *Node) start() error {
-	stored, err := n.loadLog()
+// boot restores the state, makes the member, and hands it to the Host.
+func (n *Node) boot() error {
+	stored, initial, err := n.loadLog()
 	if err != nil {
 		return err
 	}
@@ -136,20 +157,27 @@ func (n *Node) start() error {
 	if err != nil {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
+	l.initial = initial
 	n.reportStrangers(l.core.Status().Configuration)
 	n.applied, n.readables = &l.member.Applied, &l.member.Readable
 	n.snapshotter = snapshotter.New(n.life, snapshotter.Options{
 		Member: n.opts.member(), Store: n.snapshots, Transport: n.opts.Transport,
 		Policy: n.opts.Snapshot, Marks: n.durable(), Seed: random(), Logger: n.log,
 		Listener: &n.inbox, Now: n.now, Applied: n.applied.Load, Fail: n.end, Recover: n.catch,
-		ReadGrace: n.opts.HeartbeatInterval,
-		Propose:   n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
+		ReadGrace: n.opts.HeartbeatInterval, Shared: n.host.snapshots,
+		Propose: n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { n.metrics.snapshot.add(d, 1) },
 	}, meta)
 	if err := n.opts.Transport.Register(n.opts.member(), handler{n}); err != nil {
 		return fmt.Errorf("raft: register with the transport: %w", err)
 	}
-	n.run(l, a)
+	l.publish(n.now())
+	applied := a.Applied()
+	if err := n.host.adopt(n, func() { n.run(l, a) }); err != nil {
+		n.opts.Transport.Unregister(n.opts.Group)
+		return fmt.Errorf("raft: the host has ended: %w", err)
+	}
+	n.log.Info("raft: member has started", "applied", uint64(applied))
 	return nil
 }
 
@@ -210,63 +238,24 @@ func (n *Node) checkStateExists(s core.Status) error {
 		"gets the state from them", raft.ErrCorrupt, s.First-1)
 }
 
-// run starts the goroutines.
+// run starts the applier and the snapshotter, and gets the member its first turn.
 func (n *Node) run(l *loop, a *apply.Applier) {
-	applied := a.Applied()
-	l.publish(n.now())
+	startApplier := n.host.appliers.Start
+	if n.host.private {
+		n.host.run(n.store, 1, 1)
+		startApplier = apply.Start // the state machine is promised one goroutine
+	}
 	a.Stage, a.Try = n.snapshotter.Stage, n.snapshotter.Try
 	a.Took = func(d time.Duration) { n.metrics.apply.add(d, 1) }
-	n.applier = apply.Start(a, func() {
+	n.applier = startApplier(a, func() {
 		n.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
 		n.appliedTime.Store(raft.EncodeTime(a.Time()))
 		n.snapshotter.Applied(a.Applied(), a.AppliedBytes())
 		n.inbox.poke()
 	}, n.end)
-	go n.writer.run(n)
-	go n.reader.run(n)
 	n.snapshotter.Run(n.applier)
-	go l.run()
-	n.log.Info("raft: member has started", "applied", uint64(applied))
-}
-
-// loadLog returns what the log holds. An empty log is begun first, see [logmanager.InitialWrite].
-func (n *Node) loadLog() (logmanager.Stored, error) {
-	stored, err := n.store.Load(n.opts.Group)
-	if err != nil {
-		return stored, fmt.Errorf("raft: load the log: %w", err)
-	}
-	newest, snapshotted := n.snapshots.Newest()
-	if snapshotted && stored.Empty() && stored.HardState.Incarnation == 0 {
-		// Continuing from the snapshot would forget whom this member voted for, and what it acknowledged
-		// since.
-		return stored, fmt.Errorf("raft: %w: there is a snapshot up to %v, but no log. Mount or restore "+
-			"the missing directory. If it is gone, empty the whole data directory and start this member "+
-			"again: the others bring it up to date, and until then its vote does not count",
-			raft.ErrLostLog, newest.Last)
-	}
-	var first raft.Configuration
-	if stored.Last.Index == 0 {
-		n.reportEmptyStart()
-	}
-	if n.opts.bootstraps() && !snapshotted {
-		first = n.opts.firstConfiguration()
-	}
-	w, needed := logmanager.InitialWrite(n.opts.Group, &stored, first, n.opts.newIncarnation())
-	if !needed {
-		return stored, n.opts.checkIncarnation(stored.HardState.Incarnation)
-	}
-	if len(first.Voters) > 0 && stored.Last.Index == 0 {
-		if err := n.opts.checkFirstPeers(); err != nil {
-			return stored, err
-		}
-	}
-	if err = n.store.Write([]logmanager.Write{w}); err == nil {
-		stored, err = n.store.Load(n.opts.Group)
-	}
-	if err != nil {
-		return stored, fmt.Errorf("raft: begin the log: %w", err)
-	}
-	return stored, nil
+	l.slot = n.host.engine.Add(n.opts.Group, l)
+	n.inbox.open(l.slot)
 }
 
 // passOver reports a snapshot that can't be used.

@@ -12,7 +12,8 @@ import (
 )
 
 // Stop ends the member. It completes every pending call, ends the goroutines, closes the stores
-// that Start opened, and leaves Options.Transport open. It may be called more than once.
+// that Start opened, and leaves Options.Transport open. It may be called more than once. The other
+// members of a [Host] continue.
 //
 // A leader first hands leadership to another voter, which takes at most one election timeout.
 // Pending calls then fail with [raft.ErrStopped]; use [raft.OutcomeOf] to see what is known about a
@@ -24,8 +25,12 @@ import (
 func (n *Node) Stop(ctx context.Context) error {
 	n.handOver(ctx)
 	n.end(nil)
+	closed := n.closed
+	if n.host.private {
+		closed = n.host.closed
+	}
 	select {
-	case <-n.closed:
+	case <-closed:
 		return nil
 	case <-ctx.Done():
 		return n.wrap("stop", raft.NotAppended, ctx.Err())
@@ -47,15 +52,13 @@ func (n *Node) Err() error {
 	}
 }
 
-// errGoexit is the fault if user code or a store ends a goroutine of the member.
-var errGoexit = errors.New("code that the member called has ended its goroutine (runtime.Goexit)")
-
 // end makes the member end. With a fault it has failed. Only the first call counts.
 func (n *Node) end(fault error) {
 	n.endOnce.Do(func() {
 		n.fault = fault
 		close(n.ending)
 		n.cancel(n.ended())
+		n.inbox.poke()
 	})
 }
 
@@ -66,10 +69,14 @@ func (n *Node) ended() error {
 	default:
 		return nil
 	}
-	if n.fault == nil {
+	return endedBy(n.fault)
+}
+
+func endedBy(fault error) error {
+	if fault == nil {
 		return raft.ErrStopped
 	}
-	return fmt.Errorf("%w: %w", raft.ErrFailed, n.fault)
+	return fmt.Errorf("%w: %w", raft.ErrFailed, fault)
 }
 
 // removed returns the error of calls that need a group: [raft.ErrRemoved] if this member was
@@ -90,11 +97,11 @@ func (n *Node) catch(where string) {
 	n.end(apply.Recovered("the "+where, r))
 }
 
-// shutdown is the last thing that the loop does. It completes all pending calls before it waits for
-// any goroutine, because a disk or a state machine that hangs must not keep the callers.
-func (l *loop) shutdown() {
+// Left implements engine.Member. It completes all pending calls before it waits for any goroutine,
+// because a disk or a state machine that hangs must not keep the callers.
+func (l *loop) Left(err error) {
 	n := l.node
-	n.end(errGoexit)
+	n.end(err)
 	n.readables.Publish(&core.Readable{})
 	cause := n.ended()
 	n.tenure.set(n, 0, 0, cause)
@@ -114,24 +121,35 @@ func (l *loop) shutdown() {
 		n.log.Info("raft: member has stopped")
 	}
 	close(n.done)
-	<-n.writer.ended
-	<-n.reader.ended
+	n.finish()
+}
+
+const closeFailed = "raft: closing the log or the snapshots failed; check the disk before the " +
+	"next start"
+
+// finish waits until nothing works for the member any longer. Then its group may get another one.
+func (n *Node) finish() {
+	if n.host.private {
+		n.host.end(n.fault)
+	}
+	_ = n.host.engine.AfterWrites(func() error { return nil }) // or there will be no more writes
 	<-n.applier.Ended()
 	n.snapshotter.Wait()
 	n.verifier.running.Wait()
+	n.discarding.Wait()
 	<-n.callbacks.drained()
 	if err := n.closeStores(); err != nil {
-		n.log.Error("raft: closing the log or the snapshots failed; check the disk before the next start",
-			"error", err)
+		n.log.Error(closeFailed, "error", err)
 	}
-	close(n.closed)
+	n.host.release(n)
 }
 
 // drain refuses the calls that the member has not taken. The inbox must be closed.
 func (l *loop) drain(cause error) {
-	for range 2 { // first what the loop has taken, then what is in the inbox
-		l.member.Refuse(cause, &l.work.Inputs)
-		l.drainResets(cause)
-		l.node.inbox.take(&l.work)
+	for _, w := range []*work{l.work, l.node.inbox.take()} { // the first is of a turn that failed
+		if l.work = w; w != nil {
+			l.member.Refuse(cause, &w.Inputs)
+			l.drainResets(cause)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -55,18 +56,35 @@ func (l *line) notify() {
 
 // awaitRoom is admit for the head of the line.
 func (n *Node) awaitRoom(ctx context.Context, bytes int) error {
+	size := int64(raft.FrameHead + bytes)
 	err := n.admit(bytes)
 	for err == raft.ErrBusy {
-		if err := n.receive(ctx, n.line.freed); err != nil {
-			return err
-		}
 		// Look first: an attempt that fails releases what it took, and would wake this loop again.
-		if n.fits(n.pendingCommands.Load()+1, n.pendingBytes.Load()+int64(raft.FrameHead+bytes)) {
+		held := n.pendingBytes.Load()
+		var again <-chan time.Time
+		switch {
+		case !n.fits(n.pendingCommands.Load()+1, held+size):
+		case !n.host.pending.Fits(held, size):
+			again = time.After(hostRoomPause)
+		default:
 			err = n.admit(bytes)
+			continue
+		}
+		select {
+		case <-n.line.freed:
+		case <-again:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-n.life.Done():
+			return context.Cause(n.life)
 		}
 	}
 	return err
 }
+
+// hostRoomPause is how often the head of a line looks for room that other groups have freed. If
+// they told it, each of their commands would wake all lines.
+const hostRoomPause = 10 * time.Millisecond
 
 // receive waits for a channel, unless ctx or the member ends.
 func (n *Node) receive(ctx context.Context, c <-chan struct{}) error {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ func (n *Node) Tuning() Tuning { return n.tuned.Load().given }
 
 // Tune replaces this member's timeouts and snapshot policy until it stops. They are in force when
 // it returns, for which it waits neither for a disk nor for a peer. After an error nothing has
-// changed. To change one field, start from [Node.Tuning].
+// changed. To change one field, start from [Node.Tuning]. In a [Host] the timeouts can't change.
 //
 // Members may have different timeouts, but a follower's must cover its leader's heartbeats. So
 // raise them on the leader last, and lower them on the leader first. Leases stay safe in any order:
@@ -34,12 +35,17 @@ func (n *Node) Tuning() Tuning { return n.tuned.Load().given }
 //
 // It corresponds to com.alipay.sofa.jraft.Node.resetElectionTimeoutMs.
 func (n *Node) Tune(t Tuning) error {
+	if h := &n.host.opts; !n.host.private {
+		t.ElectionTimeout = cmp.Or(t.ElectionTimeout, h.ElectionTimeout)
+		t.HeartbeatInterval = cmp.Or(t.HeartbeatInterval, h.HeartbeatInterval)
+		t.SuspicionTimeout = cmp.Or(t.SuspicionTimeout, h.SuspicionTimeout)
+	}
 	call := &tuneCall{tuned: newTuned(t), done: make(chan struct{})}
 	err := n.checkTuning(t)
 	if err == nil {
 		n.tuning.Lock() // bounds the inbox
 		defer n.tuning.Unlock()
-		err = accept(&n.inbox, &n.inbox.work.tunes, call)
+		err = n.inbox.tune(call)
 	}
 	if err == nil {
 		err = n.receive(context.Background(), call.done)
@@ -60,6 +66,14 @@ func (n *Node) checkTuning(t Tuning) error {
 	if keep := n.opts.Snapshot.Keep; o.Snapshot.Keep != keep {
 		bad("Snapshot.Keep", o.Snapshot.Keep, fmt.Sprintf("%d until the member restarts", keep))
 	}
+	shared := func(field string, given, fixed time.Duration) {
+		if !n.host.private && given != fixed {
+			bad(field, given, fmt.Sprintf("%v, which all groups of the Host share", fixed))
+		}
+	}
+	shared("ElectionTimeout", o.ElectionTimeout, n.opts.ElectionTimeout)
+	shared("HeartbeatInterval", o.HeartbeatInterval, n.opts.HeartbeatInterval)
+	shared("SuspicionTimeout", o.SuspicionTimeout, n.opts.SuspicionTimeout)
 	return errors.Join(errs...)
 }
 

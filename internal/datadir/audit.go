@@ -42,6 +42,9 @@ func (d Dir) record(a AuditRecord) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := vfs.OS().MkdirAll(d.Path); err != nil {
+		return err
+	}
 	f, err := os.OpenFile(filepath.Join(d.Path, auditName), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

@@ -35,6 +35,8 @@ type Dir struct {
 	ReadOnly bool
 	// Files is the file system of the log and the snapshots; nil: the operating system's.
 	Files vfs.FS
+	// Hosted means that Path is a [GroupPath]: it is made when it is needed, and has no lock.
+	Hosted bool
 }
 
 func (d Dir) files() vfs.FS {
@@ -80,7 +82,12 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 
 // OpenSnapshots opens the snapshots, and creates their directory if it does not exist.
 func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
-	s, err := snapshot.Open(d.files(), filepath.Join(d.Path, snapshotDir), snapshot.Options{
+	files, dir := d.files(), filepath.Join(d.Path, snapshotDir)
+	if d.Hosted {
+		dir = filepath.ToSlash(dir)
+		files = vfs.Lazy(files, dir)
+	}
+	s, err := snapshot.Open(files, dir, snapshot.Options{
 		Cluster: d.Member.Cluster, Group: d.Member.Group, Peer: d.Member.ID,
 		Keep: d.Keep, Logger: d.Logger,
 	})

@@ -1,4 +1,5 @@
-// Package logs has the logger that is used when the application sets none.
+// Package logs has the logger that is used when the application sets none, and the queue in
+// front of the logger of a Host.
 package logs
 
 import (

@@ -53,13 +53,15 @@ var mayImport = map[string][]string{
 		"internal/address",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
-	"internal/shard": {"raft", "internal/core", "internal/apply", "logmanager"},
+	"internal/shard":  {"raft", "internal/core", "internal/apply", "logmanager"},
+	"internal/engine": {"raft", "internal/core", "internal/apply", "internal/shard", "logmanager"},
 	"internal/snapshotter": {
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
 	"node": {
 		"internal/address", "internal/health",
 		"raft", "internal/core",
+		"internal/engine", "internal/shard", "internal/vfs",
 		"internal/apply", "internal/datadir", "internal/member", "internal/snapshotter",
 		"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "transport", "internal/logs",
 	},

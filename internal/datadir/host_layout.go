@@ -1,0 +1,100 @@
+package datadir
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// groupsDir is beside the log in the directory of a Host. It has a folder for each group that has
+// files of its own: snapshots, or an audit log.
+const groupsDir = "groups"
+
+// IsHost reports whether the directory is that of a Host. Its log decides: an application may have
+// a folder "groups" of its own beside the log of a single member.
+func IsHost(path string) bool {
+	return logmanager.IsShared(filepath.Join(path, logDir))
+}
+
+// GroupPath returns the folder of a group in the directory of a Host. It is named after a hash,
+// because ".." is a valid id, and "a" and "A" are one name on some file systems.
+func GroupPath(path string, group raft.GroupID) string {
+	sum := sha256.Sum256([]byte(group))
+	return filepath.Join(path, groupsDir, hex.EncodeToString(sum[:16]))
+}
+
+// OpenHostLog opens the log of a Host, and creates it if it does not exist. Only the sizes in o
+// are used.
+func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error) {
+	o.Cluster, o.Peer, o.Logger = d.Member.Cluster, d.Member.ID, d.Logger
+	o.Holder, o.Covered = "host "+string(d.Member.ID), d.coveredInHost
+	if !d.has(groupsDir) && d.has(snapshotDir) {
+		return nil, fmt.Errorf("%w: %s is the directory of a single member, which node.Start opens. To "+
+			"move its group to Hosts, replace one member after the other", raft.ErrFormat, d.Path)
+	}
+	s, err := logmanager.StartShared(d.files(), filepath.Join(d.Path, logDir), o)
+	if err != nil {
+		return nil, fmt.Errorf("open the log: %w", err)
+	}
+	// The sync is for a folder that a killed process has removed: it must not come back.
+	groups := filepath.Join(d.Path, groupsDir)
+	if err := cmp.Or(d.files().MkdirAll(groups), d.files().SyncDir(groups)); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// coveredInHost returns the last index of a group's newest sound snapshot.
+func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
+	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
+	d.Keep = math.MaxInt32 // the group's policy is not known yet
+	s, err := d.OpenSnapshots()
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = s.Close() }() // it was only read
+	return Covered(s)
+}
+
+func (d Dir) has(folder string) bool {
+	_, err := d.files().List(filepath.Join(d.Path, folder))
+	return err == nil
+}
+
+// RemoveGroup deletes the folder of a group in the directory of a Host, durably.
+func (d Dir) RemoveGroup(group raft.GroupID) error {
+	path := GroupPath(d.Path, group)
+	err := removeTree(d.files(), path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, d.files().SyncDir(filepath.Dir(path)))
+}
+
+// removeTree removes a file, or a directory with all that is in it. It follows no symbolic link.
+func removeTree(files vfs.FS, path string) error {
+	refusal := files.Remove(path)
+	if refusal == nil || errors.Is(refusal, fs.ErrNotExist) || errors.Is(refusal, fs.ErrPermission) {
+		return refusal
+	}
+	names, err := files.List(path)
+	if err != nil {
+		return refusal
+	}
+	for _, name := range names {
+		err := removeTree(files, filepath.Join(path, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return files.Remove(path)
+}

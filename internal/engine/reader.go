@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reader is the queue of fetches of old entries, and the goroutines that read them. A core has at
+// most one fetch for each peer in flight, which bounds the queue.
+type reader struct {
+	engine *Engine
+	wake   signal
+	mu     sync.Mutex
+	queue  []fetch
+}
+
+type fetch struct {
+	slot *Slot
+	core.Fetch
+}
+
+func (r *reader) start(e *Engine) {
+	r.engine, r.wake = e, newSignal()
+	for range e.o.Readers {
+		e.running.Go(r.run)
+	}
+}
+
+func (r *reader) add(f fetch) {
+	r.mu.Lock()
+	r.queue = append(r.queue, f)
+	r.mu.Unlock()
+	r.wake.send()
+}
+
+// next waits for a fetch. It returns false when the engine stops.
+func (r *reader) next() (f fetch, ok bool) {
+	for !ok {
+		select {
+		case <-r.engine.stopping:
+			return f, false
+		case <-r.wake:
+		}
+		r.mu.Lock()
+		if ok = len(r.queue) > 0; ok {
+			f, r.queue[0] = r.queue[0], fetch{}
+			r.queue = r.queue[1:]
+		}
+		if len(r.queue) > 0 {
+			r.wake.send()
+		}
+		r.mu.Unlock()
+	}
+	return f, true
+}
+
+// run reads what was asked for. A panic costs the member that asked.
+func (r *reader) run() {
+	var f fetch
+	guard("the log reader", func() {
+		for ok := true; ok; {
+			f = fetch{} // an idle reader keeps no member alive
+			if f, ok = r.next(); ok {
+				r.read(f)
+			}
+		}
+	}, func(err error) {
+		f.slot.member.Fail(err)
+		r.engine.running.Go(r.run)
+	})
+}
+
+// read answers a fetch. Entries that were truncated or compacted since are simply missing: the core
+// then decides again. It also decides what an error means.
+func (r *reader) read(f fetch) {
+	entries, err := r.engine.o.Store.Read(f.slot.group, f.Lo, f.Hi, f.MaxBytes, nil)
+	if errors.Is(err, raft.ErrCompacted) {
+		entries, err = nil, nil
+	}
+	if err != nil {
+		entries, err = nil, fmt.Errorf("read entries %d to %d of the log: %w", f.Lo, f.Hi, err)
+	}
+	f.slot.member.Fetched(f.Fetch, entries, err)
+}

@@ -1,0 +1,191 @@
+package logs
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// Of the lines with one message, burst are passed on in a window. When a process dies, thousands
+	// of groups have the same to say.
+	burst  = 20
+	window = 10 * time.Second
+
+	maxQueued = 4096 // lines
+	maxKinds  = 256  // messages that are counted at a time; all others count as one
+)
+
+// Queue passes lines to a handler in another goroutine, which exists while there are any. So a slow
+// handler delays nobody. Lines that repeat a message too often are counted instead.
+type Queue struct {
+	to slog.Handler
+
+	mu      sync.Mutex
+	lines   []line
+	kinds   map[string]*kind
+	drained chan struct{} // closed when the goroutine ends; nil: there is none
+	closed  bool
+}
+
+type line struct {
+	slog.Record
+	from *queued
+}
+
+// kind counts the lines with one message in a window.
+type kind struct {
+	level           slog.Level // the highest
+	passed, omitted int
+	end             *time.Timer
+}
+
+// NewQueue returns a queue in front of the logger.
+func NewQueue(to *slog.Logger) *Queue { return &Queue{to: to.Handler(), kinds: map[string]*kind{}} }
+
+// Logger returns a logger that writes to the queue.
+func (q *Queue) Logger() *slog.Logger { return slog.New(&queued{queue: q}) }
+
+func (q *Queue) add(r slog.Record, from *queued) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return
+	}
+	k := q.kindOf(&r)
+	k.level = max(k.level, r.Level)
+	if k.passed < burst && q.push(line{r.Clone(), from}) {
+		k.passed++
+	} else {
+		k.omitted++
+	}
+}
+
+func (q *Queue) kindOf(r *slog.Record) *kind {
+	message := r.Message
+	if q.kinds[message] == nil && len(q.kinds) >= maxKinds {
+		message = "various"
+	}
+	k := q.kinds[message]
+	if k == nil {
+		k = &kind{level: r.Level, end: time.AfterFunc(window, func() {
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			q.endWindow(message)
+		})}
+		q.kinds[message] = k
+	}
+	return k
+}
+
+// endWindow says how many lines with a message were omitted.
+func (q *Queue) endWindow(message string) {
+	k := q.kinds[message]
+	if k == nil {
+		return
+	}
+	if k.omitted > 0 {
+		r := slog.NewRecord(time.Now(), k.level, "raft: omitted log lines that repeat a message", 0)
+		r.Add("count", k.omitted, "message", message)
+		if !q.push(line{r, &queued{queue: q}}) && !q.closed {
+			k.end.Reset(window)
+			return
+		}
+	}
+	k.end.Stop()
+	delete(q.kinds, message)
+}
+
+// push queues a line if there is room for it.
+func (q *Queue) push(l line) bool {
+	if len(q.lines) >= maxQueued {
+		return false
+	}
+	q.lines = append(q.lines, l)
+	if q.drained == nil {
+		q.drained = make(chan struct{})
+		go q.run()
+	}
+	return true
+}
+
+func (q *Queue) run() {
+	for lines := q.take(); lines != nil; lines = q.take() {
+		for i := range lines {
+			lines[i].write()
+		}
+	}
+}
+
+// take returns the queued lines. If there are none, the goroutine must end.
+func (q *Queue) take() (lines []line) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if lines, q.lines = q.lines, nil; lines == nil {
+		close(q.drained)
+		q.drained = nil
+	}
+	return lines
+}
+
+// write ignores a handler that fails or panics: there is nowhere to report it.
+func (l *line) write() {
+	defer func() { _ = recover() }()
+	_ = l.from.handler().Handle(context.Background(), l.Record)
+}
+
+// Close returns when the handler has had all lines. Later ones are dropped.
+func (q *Queue) Close() {
+	q.mu.Lock()
+	q.closed = true
+	for message := range q.kinds {
+		q.endWindow(message)
+	}
+	drained := q.drained
+	q.mu.Unlock()
+	if drained != nil {
+		<-drained
+	}
+}
+
+// queued is a handler that writes to a queue. It is the queue's own, or adds attributes or a group
+// to its parent.
+type queued struct {
+	queue  *Queue
+	parent *queued
+	attrs  []slog.Attr
+	group  string
+}
+
+func (h *queued) handler() slog.Handler {
+	switch {
+	case h.parent == nil:
+		return h.queue.to
+	case h.group != "":
+		return h.parent.handler().WithGroup(h.group)
+	}
+	return h.parent.handler().WithAttrs(slices.Clone(h.attrs))
+}
+
+// Enabled implements slog.Handler.
+func (h *queued) Enabled(ctx context.Context, l slog.Level) bool {
+	return h.queue.to.Enabled(ctx, l)
+}
+
+// Handle implements slog.Handler.
+func (h *queued) Handle(_ context.Context, r slog.Record) error {
+	h.queue.add(r, h)
+	return nil
+}
+
+// WithAttrs implements slog.Handler.
+func (h *queued) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &queued{queue: h.queue, parent: h, attrs: attrs}
+}
+
+// WithGroup implements slog.Handler.
+func (h *queued) WithGroup(name string) slog.Handler {
+	return &queued{queue: h.queue, parent: h, group: name}
+}

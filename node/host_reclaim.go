@@ -1,0 +1,45 @@
+package node
+
+import (
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// shedding is shared by the log's writer, which asks groups, and the shards, where they finish.
+type shedding struct {
+	mu sync.Mutex
+	shard.Shedding
+}
+
+// shed asks a few of the groups whose entries keep the log from freeing space to drop them.
+func (h *Host) shed(groups []raft.GroupID) {
+	h.shedding.mu.Lock()
+	defer h.shedding.mu.Unlock()
+	h.shedding.Ask(time.Since(h.epoch), groups, func(id raft.GroupID) bool {
+		n, ok := h.Group(id)
+		return ok && n.inbox.accept(func(w *work) { w.shed = true }) == nil
+	})
+}
+
+// feedShed takes a snapshot if the Host has asked for one, and then drops what that covers.
+func (l *loop) feedShed(now time.Duration, saved bool) {
+	n := l.node
+	if l.work.shed {
+		l.work.shed, l.shedding = false, true
+		if l.core.Covered() < n.applied.Load() {
+			n.snapshotter.Save()
+			return
+		}
+	} else if !l.shedding || !saved {
+		return
+	}
+	l.shedding = false
+	l.core.Shed(now)
+	s := &n.host.shedding
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Done(now, n.opts.Group)
+}

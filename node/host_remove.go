@@ -1,0 +1,132 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Remove stops this process's member of a group as [Node.Stop] does, and deletes its log and its
+// snapshots. The member need not run, and a group that is not here is no error. Data that the state
+// machine keeps itself is yours to delete.
+//
+// Remove does not change who the members are. To move a replica, first take it out of the group
+// with [Node.ChangePeers]. To delete a group, call Remove in all its processes.
+//
+// The group may be started here again, and then has no data. If its member had learned that it was
+// taken out, the group lives on elsewhere, so [Host.Start] refuses to found it a second time.
+//
+// After a crash the group is either whole or gone. If ctx ends first, the removal continues in the
+// background, and until it is done the group is [ErrGroupInUse]. After any error, call it again.
+func (h *Host) Remove(ctx context.Context, g raft.GroupID) error {
+	if err := h.remove(ctx, g); err != nil {
+		return fmt.Errorf("raft: remove group %s: %w", g, err)
+	}
+	return nil
+}
+
+func (h *Host) remove(ctx context.Context, id raft.GroupID) error {
+	if err := errors.Join(id.Validate(), ctx.Err()); err != nil {
+		return err
+	}
+	g, err := h.claim(id)
+	if err != nil {
+		return err
+	}
+	result := make(chan error, 1)
+	go func() {
+		if n := g.node; n != nil {
+			n.handOver(ctx)
+			n.end(nil)
+			<-n.closed
+		}
+		err := h.erase(id)
+		h.unclaim(id)
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("still waiting for the state machine or the disk: %w", ctx.Err())
+	}
+}
+
+// erase deletes a claimed group that has no running member. The tombstone comes first: a log whose
+// snapshots are gone would be a damaged member, while leftover snapshots are only garbage.
+func (h *Host) erase(id raft.GroupID) error {
+	h.mu.RLock()
+	g := *h.groups[id]
+	h.mu.RUnlock()
+	if g.stored {
+		var note []byte
+		if g.takenOut || h.loggedAsTakenOut(id) {
+			note = []byte{noteTakenOut}
+		}
+		if err := h.writeTombstone(id, note); err != nil {
+			return err
+		}
+		h.mu.Lock()
+		*h.groups[id] = hosted{claimed: true}
+		h.mu.Unlock()
+		h.log.Info("raft: removed a group from this host", "group", string(id))
+	}
+	return h.dataDir().RemoveGroup(id)
+}
+
+// noteTakenOut is a flag in the first byte of a tombstone's note: the group has continued without
+// this member.
+const noteTakenOut = 1
+
+// loggedAsTakenOut reports whether the last configuration in a group's log lacks this member.
+func (h *Host) loggedAsTakenOut(id raft.GroupID) bool {
+	s, err := h.store.Load(id)
+	if err != nil || len(s.Configurations) == 0 {
+		return false
+	}
+	last := &s.Configurations[len(s.Configurations)-1]
+	c, err := raft.DecodeConfiguration(last.Index, last.Data)
+	_, member := c.Peer(h.opts.ID)
+	return err == nil && !member
+}
+
+// writeTombstone does not give up for lack of space: a tombstone that is in the store's buffer
+// takes effect with the next write, so no member may start on that log again.
+func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
+	for {
+		err := h.engine.AfterWrites(func() error { return h.store.Remove(id, note) })
+		if !errors.Is(err, logmanager.ErrAgain) {
+			return err
+		}
+		time.Sleep(tombstonePause)
+	}
+}
+
+const tombstonePause = 250 * time.Millisecond
+
+// checkTombstone prepares the start of a group that may have been removed.
+func (h *Host) checkTombstone(o *Options) error {
+	note, removed := h.store.Tombstone(o.Group)
+	if !removed {
+		return nil
+	}
+	if len(note) > 0 && note[0]&noteTakenOut != 0 && o.bootstraps() {
+		return fmt.Errorf("%w; the group lives on in other processes, so it is not founded again here. "+
+			"To join it, start without BootstrapIfEmpty", raft.ErrRemoved)
+	}
+	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old one's snapshots
+}
+
+// sweep deletes the files that a crash has left of removed groups.
+func (h *Host) sweep() {
+	for _, id := range h.store.Removed() {
+		if err := h.dataDir().RemoveGroup(id); err != nil {
+			h.log.Warn("raft: can't delete the snapshots of a removed group; they only take space",
+				"group", string(id), "error", err)
+		}
+	}
+}
