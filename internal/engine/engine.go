@@ -56,6 +56,7 @@ func Start(o Options) *Engine {
 	e.reader.start(e)
 	for range o.Shards {
 		l := &loop{engine: e, wake: newSignal()}
+		l.noteDue()
 		e.loops = append(e.loops, l)
 		e.running.Go(l.run)
 	}
@@ -113,6 +114,15 @@ func (e *Engine) Stats() Stats {
 		s.Waited += time.Duration(l.waited.Load())
 	}
 	return s
+}
+
+// Lag returns the age of the oldest work that a shard or the log's writer has not finished.
+func (e *Engine) Lag() time.Duration {
+	now, oldest := e.now(), e.writer.oldest()
+	for _, l := range e.loops {
+		oldest = min(oldest, l.oldest())
+	}
+	return max(now-oldest, 0)
 }
 
 // signal wakes a goroutine. Several that it has not received yet count as one.

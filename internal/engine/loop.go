@@ -21,6 +21,7 @@ type loop struct {
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
+	due           atomic.Int64 // the shard's deadline, as it was before the turn in progress
 
 	// These belong to the goroutine.
 	shard shard.Shard[seated]
@@ -84,6 +85,8 @@ func (l *loop) turn() time.Duration {
 		s.seat.Wake(since)
 	}
 	clear(woken)
+	l.noteDue()
+	defer l.noteDue()
 
 	now := l.engine.now()
 	served, waited := l.shard.Turn(now)
@@ -96,6 +99,19 @@ func (l *loop) turn() time.Duration {
 	l.served.Add(uint64(served))
 	l.waited.Add(int64(waited))
 	return now
+}
+
+func (l *loop) noteDue() { l.due.Store(int64(l.shard.Deadline())) }
+
+// oldest returns since when the shard has had work that is not finished, or a time in the future.
+func (l *loop) oldest() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	due := time.Duration(l.due.Load())
+	if len(l.woken) > 0 {
+		return min(due, l.since)
+	}
+	return due
 }
 
 func (l *loop) queueWrites() {

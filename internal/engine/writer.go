@@ -29,9 +29,11 @@ type writer struct {
 	ended  chan struct{}
 	room   room
 
-	mu     sync.Mutex
-	queued shard.Batch[seated]
-	jobs   []func() // each has a caller that waits
+	mu       sync.Mutex
+	queued   shard.Batch[seated]
+	jobs     []func()      // each has a caller that waits
+	queuedAt time.Duration // of the first write in queued
+	batchAt  atomic.Int64  // likewise for batch; Never: it is empty
 
 	syncs, writes atomic.Uint64
 
@@ -51,6 +53,7 @@ const (
 func (w *writer) start(e *Engine) {
 	w.engine, w.wake, w.ended = e, newSignal(), make(chan struct{})
 	w.shared, w.room.shared = e.o.Store.(SharedStore)
+	w.batchAt.Store(int64(shard.Never))
 	w.room.measured.Store(math.MaxInt64)
 	e.running.Go(func() {
 		defer close(w.ended)
@@ -61,9 +64,23 @@ func (w *writer) start(e *Engine) {
 // add queues the writes of a shard. It does not wait for the disk.
 func (w *writer) add(s *shard.Shard[seated]) {
 	w.mu.Lock()
+	if len(w.queued.Writes) == 0 {
+		w.queuedAt = w.engine.now()
+	}
 	s.TakeWrites(&w.queued)
 	w.mu.Unlock()
 	w.wake.send()
+}
+
+// oldest returns when the oldest write was queued that is not durable, or [shard.Never].
+func (w *writer) oldest() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	at := time.Duration(w.batchAt.Load())
+	if len(w.queued.Writes) > 0 {
+		return min(at, w.queuedAt)
+	}
+	return at
 }
 
 // AfterWrites runs f in the goroutine that writes the log, once all queued writes are durable. It
@@ -124,7 +141,9 @@ func (w *writer) run() {
 // flush does all that is queued.
 func (w *writer) flush() error {
 	w.mu.Lock()
-	w.batch.Take(&w.queued)
+	if w.batch.Take(&w.queued); len(w.batch.Writes) > 0 {
+		w.batchAt.Store(int64(w.queuedAt))
+	}
 	jobs := w.jobs
 	w.jobs = nil
 	w.mu.Unlock()
@@ -133,6 +152,7 @@ func (w *writer) flush() error {
 			return fmt.Errorf("write to the log: %w", err)
 		}
 		w.batch.Reset()
+		w.batchAt.Store(int64(shard.Never))
 	}
 	for _, job := range jobs {
 		job()
