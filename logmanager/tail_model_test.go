@@ -306,6 +306,11 @@ func (w *tailWorld) written(t *rapid.T) {
 
 func (w *tailWorld) release(t *rapid.T) {
 	keep := raft.Index(rapid.Uint64Range(0, uint64(w.log.last().Index)+2).Draw(t, "keep"))
+	if before := w.tail.FirstInMemory(); rapid.Bool().Draw(t, "shrink") {
+		w.tail.Shrink(keep)
+		require.Equal(t, max(before, min(keep, w.tail.Durable())+1), w.tail.FirstInMemory())
+		return
+	}
 	w.tail.Release(keep)
 	first, bytes := w.tail.FirstInMemory(), w.tail.CachedBytes()
 	if bytes > w.cache { // there must be a reason to keep the oldest one

@@ -319,9 +319,13 @@ type waiting chan outcome
 func (w waiting) Applied(at raft.LogID, value any, err error) { w <- outcome{at, value, err, 1} }
 
 func TestRunner(t *testing.T) {
+	bothWays(t, testRunner)
+}
+
+func testRunner(t *testing.T, start starter) {
 	m := &recorder{}
 	reported := make(chan struct{}, 100)
-	r := Start(New(m, 0), func() { reported <- struct{}{} }, func(error) {})
+	r := start(New(m, 0), func() { reported <- struct{}{} }, func(error) {})
 	w := make(waiting, 10)
 	list, _, _ := entries(1, 1, 2)
 	r.Enqueue(&Work{Entries: list, Waiters: []Waiter{w, w}, Leads: 1, Keep: true})
@@ -338,13 +342,17 @@ func TestRunner(t *testing.T) {
 }
 
 func TestRunnerKeepsResultsIfAnyOfTheWorkNeedsThem(t *testing.T) {
+	bothWays(t, testRunnerKeepsResultsIfAnyOfTheWorkNeedsThem)
+}
+
+func testRunnerKeepsResultsIfAnyOfTheWorkNeedsThem(t *testing.T, start starter) {
 	gate := make(chan struct{})
 	m := &recorder{fail: func(e raft.Entry) {
 		if e.Index == 1 {
 			<-gate
 		}
 	}}
-	r := Start(New(m, 0), func() {}, func(error) {})
+	r := start(New(m, 0), func() {}, func(error) {})
 	w := make(waiting, 10)
 	list, _, _ := entries(1, 1, 3)
 	r.Enqueue(&Work{Entries: list[:1], Waiters: []Waiter{nil}})
@@ -368,6 +376,10 @@ func stopAndNotify(r *Runner, cause error) {
 }
 
 func TestRunnerStopsBetweenEntries(t *testing.T) {
+	bothWays(t, testRunnerStopsBetweenEntries)
+}
+
+func testRunnerStopsBetweenEntries(t *testing.T, start starter) {
 	gate, entered := make(chan struct{}), make(chan struct{})
 	m := &recorder{fail: func(e raft.Entry) {
 		if e.Index == 2 {
@@ -375,7 +387,7 @@ func TestRunnerStopsBetweenEntries(t *testing.T) {
 			<-gate
 		}
 	}}
-	r := Start(New(m, 0), func() {}, func(error) {})
+	r := start(New(m, 0), func() {}, func(error) {})
 	w, second, third, fourth := make(waiting, 10), &outcome{}, &outcome{}, &outcome{}
 	list, _, _ := entries(1, 1, 5)
 	first := Late{raft.LogID{Term: 1, Index: 1}, &outcome{}}
@@ -406,6 +418,10 @@ type counted struct{ calls int }
 func (c *counted) Applied(raft.LogID, any, error) { c.calls++ }
 
 func TestEachWaiterIsNotifiedOnceWhileTheRunnerStops(t *testing.T) {
+	bothWays(t, testEachWaiterIsNotifiedOnceWhileTheRunnerStops)
+}
+
+func testEachWaiterIsNotifiedOnceWhileTheRunnerStops(t *testing.T, start starter) {
 	for round := range 300 {
 		const size = 64
 		halfway, applied := make(chan struct{}), 0
@@ -414,7 +430,7 @@ func TestEachWaiterIsNotifiedOnceWhileTheRunnerStops(t *testing.T) {
 				close(halfway)
 			}
 		}}
-		r := Start(New(m, 0), func() {}, func(error) {})
+		r := start(New(m, 0), func() {}, func(error) {})
 		list, _, _ := entries(1, 1, size)
 		var all []*counted
 		for i := range list {
@@ -441,8 +457,12 @@ func (l *leaving) Applied(at raft.LogID, value any, err error) {
 }
 
 func TestWaitersThatEndTheGoroutineCostNobodyTheAnswer(t *testing.T) {
+	bothWays(t, testWaitersThatEndTheGoroutineCostNobodyTheAnswer)
+}
+
+func testWaitersThatEndTheGoroutineCostNobodyTheAnswer(t *testing.T, start starter) {
 	failed := make(chan error, 1)
-	r := Start(New(&recorder{}, 0), func() {}, func(err error) { failed <- err })
+	r := start(New(&recorder{}, 0), func() {}, func(err error) { failed <- err })
 	first, second, third, late := &leaving{}, &leaving{}, &counted{}, &counted{}
 	list, _, _ := entries(1, 1, 3)
 	r.Enqueue(&Work{Entries: list, Waiters: []Waiter{first, second, third},
@@ -454,6 +474,10 @@ func TestWaitersThatEndTheGoroutineCostNobodyTheAnswer(t *testing.T) {
 }
 
 func TestRunnerSurvivesAFailedStateMachine(t *testing.T) {
+	bothWays(t, testRunnerSurvivesAFailedStateMachine)
+}
+
+func testRunnerSurvivesAFailedStateMachine(t *testing.T, start starter) {
 	for name, fail := range map[string]func(){
 		"panic": func() { panic("boom") }, "goexit": runtime.Goexit,
 	} {
@@ -465,7 +489,7 @@ func TestRunnerSurvivesAFailedStateMachine(t *testing.T) {
 			}}
 			var mu sync.Mutex
 			var faults []error
-			r := Start(New(m, 0), func() {}, func(err error) {
+			r := start(New(m, 0), func() {}, func(err error) {
 				mu.Lock()
 				defer mu.Unlock()
 				faults = append(faults, err)

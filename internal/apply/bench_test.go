@@ -54,3 +54,23 @@ func BenchmarkRunner(b *testing.B) {
 	r.Stop(raft.ErrStopped)
 	<-r.Ended()
 }
+
+// BenchmarkWorkers measures what a command costs if each of 1,000 groups applies one at a time.
+func BenchmarkWorkers(b *testing.B) {
+	const groups = 1000
+	workers, room := NewWorkers(), make(batchWaiter, groups)
+	defer workers.Close()
+	var runners [groups]*Runner
+	for i := range runners {
+		runners[i] = workers.Start(New(idle{}, 0), func() {}, func(err error) { b.Error(err) })
+		defer runners[i].Stop(raft.ErrStopped)
+		room <- struct{}{}
+	}
+	w := Work{Entries: []raft.Entry{{Term: 1, Kind: raft.EntryCommand}}, Waiters: []Waiter{room}}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		w.Entries[0].Index = raft.Index(i/groups + 1)
+		<-room
+		runners[i%groups].Enqueue(&w)
+	}
+}

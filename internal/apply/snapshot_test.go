@@ -132,13 +132,17 @@ func TestRestoreFails(t *testing.T) {
 }
 
 func TestRunnerRestoresInTurn(t *testing.T) {
+	bothWays(t, testRunnerRestoresInTurn)
+}
+
+func testRunnerRestoresInTurn(t *testing.T, start starter) {
 	gate := make(chan struct{})
 	m := &photographer{recorder: recorder{fail: func(e raft.Entry) {
 		if e.Index == 1 {
 			<-gate
 		}
 	}}}
-	r := Start(New(m, 0), func() {}, func(error) {})
+	r := start(New(m, 0), func() {}, func(error) {})
 	w := make(waiting, 10)
 	var done []raft.Index
 	give := func(lo, hi, restore raft.Index) {
@@ -177,13 +181,17 @@ func TestRunnerRestoresInTurn(t *testing.T) {
 
 // TestRunnerReleasesReaders ends the runner in several ways, with snapshots and entries left.
 func TestRunnerReleasesReaders(t *testing.T) {
+	bothWays(t, testRunnerReleasesReaders)
+}
+
+func testRunnerReleasesReaders(t *testing.T, start starter) {
 	for name, end := range map[string]func(){
 		"stop": func() {}, "panic": func() { panic("boom") }, "goexit": runtime.Goexit,
 	} {
 		t.Run(name, func(t *testing.T) {
 			gate, entered := make(chan struct{}), make(chan struct{})
 			m := &photographer{restore: func() error { close(entered); <-gate; end(); return nil }}
-			r := Start(New(m, 0), func() {}, func(error) {})
+			r := start(New(m, 0), func() {}, func(error) {})
 			w := make(waiting, 10)
 			closed := make(chan raft.Index, 10)
 			for i := raft.Index(10); i <= 30; i += 10 {
