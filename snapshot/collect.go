@@ -17,11 +17,15 @@ const servedFor = time.Minute
 
 // Collect removes the snapshots that are no longer needed. What it can't remove because of an error
 // is removed by a later call.
-func (f *Files) Collect(now time.Duration) error {
+func (f *Files) Collect(now time.Duration) error { return f.collect(now, func(*published) {}) }
+
+// collect calls before with each snapshot that it is about to remove.
+func (f *Files) collect(now time.Duration, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
 	err := f.removeOld()
 	for _, snap := range f.unlistSurplus(now) { // one that can't be removed must not keep the others
+		before(snap)
 		err = errors.Join(err, f.discard([]*published{snap}, snap.name))
 	}
 	return errors.Join(err, f.collectInstalls())

@@ -1,0 +1,20 @@
+package vfs
+
+import "syscall"
+
+// Orphaned implements Orphanable. The kernel grants a write lease only to a file's sole user.
+func (o osFile) Orphaned() (sole bool) {
+	err := call(o.f, "fstat", func(fd int) error {
+		var stat syscall.Stat_t
+		err := syscall.Fstat(fd, &stat)
+		sole = err == nil && stat.Nlink == 0 &&
+			setLease(fd, syscall.F_WRLCK) && setLease(fd, syscall.F_UNLCK)
+		return err
+	})
+	return err == nil && sole
+}
+
+func setLease(fd int, kind uintptr) bool {
+	_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_SETLEASE, kind)
+	return errno == 0
+}
