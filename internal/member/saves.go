@@ -254,6 +254,14 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
+// Since returns the size of the entries that were applied after a cut, and whether its snapshot is
+// overdue: the log is long enough for the next one, or see [SaveSchedule.Replace].
+func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
+	logged = max(s.bytes-bytes, 0)
+	return logged, s.replace || s.size > 0 && logged >= s.size ||
+		s.entries > 0 && s.applied >= last+s.entries
+}
+
 // Working reports whether a snapshot is being taken.
 func (s *SaveSchedule) Working() bool { return s.working }
 

@@ -18,6 +18,13 @@ type budget struct {
 	urgent, routine list.List
 }
 
+// congested reports whether urgent work waits for a slot.
+func (b *budget) congested() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.urgent.Len() > 0
+}
+
 // claim is the part of one member in a budget, whose lock guards it. One goroutine at a time calls
 // hold and release.
 type claim struct {

@@ -196,7 +196,7 @@ func (i *install) publish() error {
 	if !s.o.Listener.InstallEnded(meta, stoppable{reader, s.life}) {
 		s.close(reader)
 	}
-	s.collect()
+	s.collect(func(int) bool { return s.life.Err() == nil })
 	return nil
 }
 

@@ -26,6 +26,7 @@ type Shared struct {
 	replies  sync.Pool     // of *[]byte
 	received *rate.Limiter // of bytes
 	alarms   alarms
+	pacer    pacer
 }
 
 // NewShared returns the budgets of a Host. All its members together send at most bytesPerSecond of
@@ -35,8 +36,9 @@ func NewShared(bytesPerSecond int64) *Shared {
 	return &Shared{
 		saves: budget{free: maxSaves, reserved: 1}, installs: budget{free: maxInstalls},
 		verifications: budget{free: 1}, server: newServer(p), received: newLimiter(p),
+		pacer: pacer{rate: firstRate},
 	}
 }
 
 // LogSynced reports how long a write to the log took, with its sync.
-func (s *Shared) LogSynced(took time.Duration) {}
+func (s *Shared) LogSynced(took time.Duration) { s.pacer.synced(time.Now(), took) }

@@ -102,8 +102,16 @@ func (s *Snapshotter) Wait() {
 var errGoexit = errors.New("snapshots: the state machine called runtime.Goexit")
 
 // collect removes snapshots that are no longer needed. What can't be removed now is removed later.
-func (s *Snapshotter) collect() {
-	if err := s.o.Store.Collect(s.o.Now()); err != nil {
+// See [snapshot.Files.CollectPaced] for freed.
+func (s *Snapshotter) collect(freed func(bytes int) bool) {
+	var err error
+	// Not an interface: a store that embeds Files may have its own Collect.
+	if files, ok := s.o.Store.(*snapshot.Files); ok {
+		err = files.CollectPaced(s.o.Now(), freed)
+	} else {
+		err = s.o.Store.Collect(s.o.Now())
+	}
+	if err != nil {
 		s.log.Warn("raft: removing old snapshots failed, will retry", "error", err)
 	}
 }

@@ -18,6 +18,7 @@ type trials struct {
 	waiting sync.Map                      // *candidate by [apply.Trial].ID, one for each Restore
 	barrier atomic.Pointer[chan struct{}] // closed when the state may be read again; nil: it may
 	holders atomic.Int64                  // see [Snapshotter.HoldState]
+	saving  atomic.Bool                   // the applier waits for a snapshot
 }
 
 // candidate is the local copy of a backup.
@@ -72,6 +73,8 @@ func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
 	return member.Trial{
 		Store: s.o.Store, Damaged: s.replaceDamaged,
 		Save: func() (meta raft.SnapshotMeta, err error) {
+			s.trials.saving.Store(true)
+			defer s.trials.saving.Store(false)
 			s.applier.PinDuring(func() { meta, err = s.Snapshot(c.ctx, s.o.Applied(), true) })
 			return meta, err
 		},

@@ -35,7 +35,8 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	meta, err := s.write(&cut, withState)
+	p := s.newPace(&cut)
+	meta, err := s.write(&cut, p, withState)
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
@@ -46,12 +47,12 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	}
 	s.saver.covered(meta, cut.Bytes)
 	s.o.Listener.SnapshotSaved(meta)
-	s.collect()
+	s.collect(p.freed)
 	return meta, nil
 }
 
 // write stores a cut as a snapshot, and releases it.
-func (s *Snapshotter) write(cut *apply.Cut, withState bool) (raft.SnapshotMeta, error) {
+func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.SnapshotMeta, error) {
 	release := sync.OnceFunc(cut.Saver.Release)
 	defer release()
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
@@ -66,7 +67,7 @@ func (s *Snapshotter) write(cut *apply.Cut, withState bool) (raft.SnapshotMeta, 
 	if withState {
 		s.log.Info("raft: taking a snapshot", "last", cut.Last.String())
 	}
-	if err := s.fill(w, cut); err != nil {
+	if err := s.fill(w, cut, p); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
 	release() // Commit may take long, and the state machine may hold much memory for the saver
@@ -76,19 +77,13 @@ func (s *Snapshotter) write(cut *apply.Cut, withState bool) (raft.SnapshotMeta, 
 	return w.Commit()
 }
 
-// pacedWriter is a [snapshot.Writer] that calls a function after each piece that it has sent to the
-// disk, also within a large file.
-type pacedWriter interface {
-	Pace(wrote func(bytes int) error)
-}
-
 // fill writes the sessions and the state.
-func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut) error {
+func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	if err := s.saver.slot.hold(s.life, machinePatience); err != nil {
 		return err
 	}
 	if paced, ok := w.(pacedWriter); ok {
-		paced.Pace(func(int) error { return s.saver.slot.hold(s.life, machinePatience) })
+		paced.Pace(p.wrote)
 		defer paced.Pace(nil)
 	}
 	if len(cut.Sessions) > 0 {
