@@ -96,12 +96,13 @@ func (s *Shared) Check() error { return s.check() }
 const electionBytes = 1 << 10
 
 // Room implements [BoundedStore], for all groups together. It leaves out a reserve with which every
-// group can still elect a leader, and small groups can be moved.
+// group can still elect a leader, and one for moves: an eighth of the log, up to a segment.
 func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
 	}
-	return max(s.roomForMoves()-s.smallBytes(), 0)
+	moves := min(totalSize(s.segments)/8, s.spares.maker.most)
+	return max(s.roomForMoves()-moves, 0)
 }
 
 func (s *Shared) roomForMoves() int64 { return s.room() - electionBytes*int64(len(s.groups)) }
