@@ -3,6 +3,7 @@ package snapshot
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -14,10 +15,11 @@ func VerifyExport(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	buf := make([]byte, chunkBytes)
+	var buf []byte // grows as needed: the backup of a Host has thousands of small ones
 	for i := range m.files {
 		info, sum := &m.files[i], newDigest()
 		for c := range info.chunks() {
+			buf = slices.Grow(buf, info.chunkSize(c))
 			chunk := buf[:info.chunkSize(c)]
 			if err := readFull(r, chunk); err != nil {
 				return err

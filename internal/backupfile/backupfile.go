@@ -1,5 +1,5 @@
 // Package backupfile reads a backup as an operator hands it over: perhaps compressed, perhaps the
-// wrong file.
+// wrong file. It also writes and reads the archive that holds the backups of several groups.
 package backupfile
 
 import (
@@ -20,6 +20,7 @@ type Backup struct {
 	io.Reader
 	Cluster string
 	Group   raft.GroupID
+	Size    int64 // as its head says
 }
 
 const gzipMagic = "\x1f\x8b"
@@ -41,6 +42,32 @@ var lookalikes = []struct {
 
 // Open reads and checks the head of a backup, which may be compressed with gzip.
 func Open(r io.Reader) (*Backup, error) {
+	b, a, err := OpenEither(r)
+	if a != nil {
+		err = fmt.Errorf("%w: this is the backup of a Host, and not of one group: unpack it with tar",
+			raft.ErrCorrupt)
+	}
+	return b, err
+}
+
+// OpenEither opens the backup of one group, or an archive.
+func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
+	buffered, err := uncompressed(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	head, err := buffered.Peek(len(archiveMagic))
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+	case string(head) == archiveMagic:
+		a, err = openArchive(buffered)
+	default:
+		b, err = openBackup(buffered)
+	}
+	return b, a, err
+}
+
+func uncompressed(r io.Reader) (*bufio.Reader, error) {
 	buffered := bufio.NewReader(r)
 	magic, err := buffered.Peek(len(gzipMagic))
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -52,10 +79,11 @@ func Open(r io.Reader) (*Backup, error) {
 			return nil, damaged(err)
 		}
 		buffered = bufio.NewReader(unzipped{z})
-		if _, err := buffered.Peek(1); err != nil && !errors.Is(err, io.EOF) {
-			return nil, err
-		}
 	}
+	return buffered, nil
+}
+
+func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	var head bytes.Buffer
 	cluster, group, err := snapshot.OwnerOfExport(io.TeeReader(buffered, &head))
 	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrFormat) {
@@ -67,7 +95,8 @@ func Open(r io.Reader) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Backup{io.MultiReader(&head, buffered), cluster, group}, nil
+	size, err := snapshot.SizeOfExport(bytes.NewReader(head.Bytes()))
+	return &Backup{io.MultiReader(&head, buffered), cluster, group, size}, err
 }
 
 func describe(head []byte) string {
