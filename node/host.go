@@ -53,6 +53,7 @@ type Host struct {
 	claims  sync.WaitGroup           // calls of Start and Remove in progress
 	refusal error                    // why there will be no more of them; nil: the Host runs
 	fault   error
+	ended   metrics // of the members that have ended
 
 	endOnce sync.Once
 	done    chan struct{} // closed when all members have completed their pending calls

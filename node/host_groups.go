@@ -143,6 +143,7 @@ func (h *Host) release(n *Node) {
 	if n.fault == nil {
 		g.node = nil
 	}
+	h.ended.include(&n.metrics)
 	close(n.closed)
 }
 

@@ -61,14 +61,19 @@ type Bucket struct {
 // Metrics returns what this member has done since it was started. It takes some microseconds: call
 // it for each scrape, not for each request. It may be called on a member that has ended.
 func (n *Node) Metrics() Metrics {
-	m := &n.metrics
+	out := n.metrics.load(n.host)
+	out.SinceSnapshot = n.snapshotter.Uncovered()
+	return out
+}
+
+func (m *metrics) load(h *Host) Metrics {
 	out := Metrics{
-		Sync: n.host.syncs.load(), Commit: m.commit.load(), Apply: m.apply.load(), Read: m.read.load(),
+		Sync: h.syncs.load(), Commit: m.commit.load(), Apply: m.apply.load(), Read: m.read.load(),
 		Snapshot:  m.snapshot.load(),
 		Elections: m.elections.Load(), LeaderChanges: m.leaderChanges.Load(),
 		AppliedBytes:   m.appliedBytes.Load(),
 		FailedCommands: make(map[string]uint64, len(m.failed)),
-		SinceSnapshot:  n.snapshotter.Uncovered(), LogRoom: n.host.engine.Room(),
+		LogRoom:        h.engine.Room(),
 	}
 	for i := range m.failed {
 		out.FailedCommands[failureCauses[i].name] = m.failed[i].Load()

@@ -39,6 +39,9 @@ type Status struct {
 	// NoLeaderFor is for how long this member has known no leader. The log says why, and so do the
 	// errors of calls that wait for one.
 	NoLeaderFor time.Duration
+	// Sleeping: the group is idle and all its members run in a [Host], so it sends no heartbeats. Any
+	// command or linearizable read wakes it without delay. Status and Health stay current, and don't.
+	Sleeping bool
 	// LeaderContact is when this member last heard from another one that led; zero: not since it
 	// started. That leader may have been replaced by then: to bound staleness, use [MaxStale].
 	LeaderContact time.Time

@@ -1,0 +1,139 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The states of a group are its verdict in one word. They are documented at node.GroupState, and
+// never change. Unstarted is a kind of finding, too.
+const (
+	OK          = "ok"
+	Unconfirmed = "unconfirmed"
+	Degraded    = "degraded"
+	Unavailable = "unavailable"
+	Unstarted   = "unstarted"
+)
+
+// States lists the states, from the best to the worst.
+var States = []string{OK, Unconfirmed, Removed, Degraded, Unstarted, Unavailable}
+
+// CheckStates returns an error if a name is not that of a state.
+func CheckStates(names []string) error {
+	for _, name := range names {
+		if rank(name) < 0 {
+			return fmt.Errorf("there is no state %q, only %s", name, strings.Join(States, ", "))
+		}
+	}
+	return nil
+}
+
+// StateWith returns the state of a group that has a problem of this kind, and none worse.
+func StateWith(kind string) string {
+	switch kind {
+	case Failed, NoLeader, Blocked, LacksState: // a verdict has these only about its own member
+		return Unavailable
+	case Stopped, Unstarted:
+		return Unstarted
+	case Removed, Unconfirmed:
+		return kind
+	}
+	return Degraded
+}
+
+// Worse returns the worse of two states.
+func Worse(a, b string) string {
+	if rank(b) > rank(a) {
+		return b
+	}
+	return a
+}
+
+func rank(state string) int { return slices.Index(States, state) }
+
+// NotStarted is the problem of a group that a Host has stored, and does not run.
+func NotStarted(id raft.PeerID) Finding {
+	return Finding{id, Unstarted, "the group is stored, but the program has not started it: start " +
+		"it, or delete it with Host.Remove"}
+}
+
+// maxExamples is how many groups a summary names.
+const maxExamples = 5
+
+// Summary is a finding that several groups share. Its text is that of the first example.
+type Summary struct {
+	Finding
+	Groups   int
+	Examples []raft.GroupID // the first by id
+}
+
+// String returns the summary in one line.
+func (s Summary) String() string {
+	text := Some(s.Examples, s.Groups) + ": "
+	if s.Member != "" {
+		text += string(s.Member) + ": "
+	}
+	return text + s.Text
+}
+
+// Some names the first of n groups.
+func Some(first []raft.GroupID, n int) string {
+	var names []string
+	for _, g := range first[:min(len(first), maxExamples)] {
+		names = append(names, string(g))
+	}
+	if n > len(names) {
+		names = append(names, "...")
+	}
+	if n == 1 {
+		return "group " + names[0]
+	}
+	return fmt.Sprintf("%d groups (%s)", n, strings.Join(names, ", "))
+}
+
+// Tally sums up findings by member and kind, so that a dead process is one line however many groups
+// it had. The zero value is empty.
+type Tally struct{ by map[Finding]*tallied }
+
+type tallied struct {
+	Summary
+	last raft.GroupID
+}
+
+// Add counts a finding. Those of one group must be added in a row; it counts once for each kind.
+func (t *Tally) Add(g raft.GroupID, f Finding) {
+	if t.by == nil {
+		t.by = map[Finding]*tallied{}
+	}
+	key := Finding{Member: f.Member, Kind: f.Kind}
+	s := t.by[key]
+	if s == nil {
+		s = &tallied{}
+		t.by[key] = s
+	} else if s.last == g {
+		return
+	}
+	s.last = g
+	s.Groups++
+	at, _ := slices.BinarySearch(s.Examples, g)
+	if at == 0 {
+		s.Finding = f
+	}
+	s.Examples = slices.Insert(s.Examples, at, g)[:min(s.Groups, maxExamples)]
+}
+
+// Summaries returns the worst first, and of equally bad ones the most frequent.
+func (t *Tally) Summaries() (list []Summary) {
+	for _, s := range t.by {
+		list = append(list, s.Summary)
+	}
+	slices.SortFunc(list, func(a, b Summary) int {
+		return cmp.Or(rank(StateWith(b.Kind))-rank(StateWith(a.Kind)), b.Groups-a.Groups,
+			cmp.Compare(a.Member, b.Member), cmp.Compare(a.Kind, b.Kind))
+	})
+	return list
+}

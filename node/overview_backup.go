@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/backupfile"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Backup writes a tar archive with a [Node.Backup] of each group, for [Host.Restore] and raftctl
+// restore. Each has everything that its group acknowledged before the call, so each group needs a
+// leader. They are taken one after the other: the archive is no consistent cut across groups.
+//
+// Members that were removed from their group are left out. If another stored group does not run,
+// the error wraps [raft.ErrStopped]. After an error, what was written to w is useless.
+func (h *Host) Backup(ctx context.Context, w io.Writer) error {
+	if w == nil {
+		return hostError("backup", raft.NotAppended, errNilWriter)
+	}
+	var groups []raft.GroupID
+	for g, n := range h.everyGroup() {
+		if n == nil || !n.Status().Removed {
+			groups = append(groups, g)
+		}
+	}
+	members, err := h.membersOf(groups)
+	if err == nil {
+		err = backupfile.WriteArchive(ctx, w, h.opts.Cluster, groups,
+			func(ctx context.Context, g raft.GroupID, w io.Writer) error {
+				n := members[g]
+				err := n.needLeader(ctx)
+				if err == nil {
+					_, err = n.Read(ctx)
+				}
+				if err == nil {
+					_, err = n.Backup(ctx, w)
+				}
+				return err
+			})
+	}
+	return hostError("backup", raft.NotAppended, err)
+}
+
+// Restore replaces the state of each group in an archive of [Host.Backup], as [Node.Restore] does.
+// The archive may be compressed with gzip. Other groups stay as they are. If a group of the archive
+// does not run on this Host, nothing is changed, and the error wraps [raft.ErrStopped].
+//
+// Groups are verified and restored one by one. After an error some may have the state of the
+// backup, see [raft.OutcomeOf]: keep the writers stopped, and call Restore again.
+func (h *Host) Restore(ctx context.Context, r io.Reader) error {
+	if r == nil {
+		return hostError("restore", raft.NotAppended, errNilReader)
+	}
+	a, err := backupfile.OpenArchive(r)
+	if err != nil {
+		return hostError("restore", raft.NotAppended, err)
+	}
+	members, err := h.membersOf(a.Groups)
+	if err != nil {
+		return hostError("restore", raft.NotAppended, err)
+	}
+	var changed atomic.Bool
+	err = a.Each(func(b *backupfile.Backup) error {
+		n := members[b.Group]
+		if err := n.needLeader(ctx); err != nil {
+			return err
+		}
+		err := n.Restore(ctx, b)
+		if raft.OutcomeOf(err) != raft.NotAppended {
+			changed.Store(true)
+		}
+		return err
+	})
+	if changed.Load() {
+		return hostError("restore", raft.Unknown, err)
+	}
+	return hostError("restore", raft.NotAppended, err)
+}
+
+// membersOf fails unless the Host and all of these groups run.
+func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) {
+	if !h.runs() {
+		return nil, raft.ErrStopped
+	}
+	members := map[raft.GroupID]*Node{}
+	var missing []raft.GroupID
+	for _, g := range groups {
+		n, ok := h.Group(g)
+		if members[g] = n; !ok || n.life.Err() != nil {
+			missing = append(missing, g)
+		}
+	}
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("%w: %s does not run %s", raft.ErrStopped, h.opts.ID,
+			health.Some(missing, len(missing)))
+	}
+	return members, nil
+}
+
+// needLeader waits out an election. A group without a quorum would hold up all that come after it.
+func (n *Node) needLeader(ctx context.Context) error {
+	wait, cancel := context.WithTimeout(ctx, 2*health.Patience*n.electionTimeout())
+	defer cancel()
+	_, err := n.WaitLeader(wait)
+	if raft.IsTimeout(err) && ctx.Err() == nil {
+		return raft.ErrNoLeader
+	}
+	return err
+}
+
+func hostError(op string, o raft.Outcome, cause error) error {
+	if cause == nil {
+		return nil
+	}
+	return &raft.Error{Op: op, Outcome: o, Err: cause}
+}

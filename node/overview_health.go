@@ -1,0 +1,139 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// GroupState is a [Health] in one word. Later releases may add states.
+type GroupState string
+
+// The states of a group, as one of its members sees it.
+const (
+	GroupOK          GroupState = health.OK
+	GroupUnconfirmed GroupState = health.Unconfirmed // a member was not seen to work yet
+	GroupRemoved     GroupState = health.Removed     // this member no longer belongs to it
+	GroupDegraded    GroupState = health.Degraded    // it has a problem, and still commits
+	GroupUnstarted   GroupState = health.Unstarted   // this member is stored, and does not run
+	GroupUnavailable GroupState = health.Unavailable // commands on this member get no result
+)
+
+// State returns the verdict in one word.
+func (h Health) State() GroupState {
+	state := health.OK
+	if len(h.Unconfirmed) > 0 {
+		state = health.Unconfirmed
+	}
+	for _, f := range h.Problems {
+		state = health.Worse(state, health.StateWith(f.Kind))
+	}
+	return GroupState(state)
+}
+
+// HostHealth sums up the [Health] of all members of a [Host]: its verdict on the groups that it
+// leads, and on its own part in the others. Its size does not grow with the number of groups.
+//
+// Any one process may be stopped if the verdicts of all processes are OK, and no Spare is 0.
+type HostHealth struct {
+	// CanCommit: no group is unavailable or unstarted here, and those that this Host leads commit.
+	CanCommit bool
+	// Spare is the least [Health].Spare of the groups that this Host leads; -1: it leads none.
+	Spare int
+	// Ready: the Host runs, and has fresh state in at least half of its groups. It does not ask for
+	// all, or one broken group would take every process away from a load balancer.
+	Ready bool
+	// Groups counts the groups in each state. All keys are always there.
+	Groups map[GroupState]int
+	// Problems and Warnings have one item for each member and kind, the worst first.
+	Problems, Warnings []HostFinding
+}
+
+// OK reports whether there is no problem, and no member of any group is unconfirmed.
+func (h HostHealth) OK() bool {
+	return h.CanCommit && len(h.Problems) == 0 && h.Groups[GroupUnconfirmed] == 0
+}
+
+// HostFinding is a problem or a warning that groups share. Its text is that of the first example.
+type HostFinding struct {
+	Finding
+	Groups   int            // how many have it
+	Examples []raft.GroupID // the first few by id
+}
+
+// String returns the finding in one line, after the groups.
+func (f HostFinding) String() string {
+	return health.Summary{
+		Finding: health.Finding(f.Finding), Groups: f.Groups, Examples: f.Examples,
+	}.String()
+}
+
+// Health returns the Host's verdict. Like [Host.Status] it wakes no group, and takes a time that
+// grows with their number.
+func (h *Host) Health() HostHealth {
+	runs := h.runs()
+	out := HostHealth{CanCommit: runs, Spare: -1, Groups: map[GroupState]int{}}
+	for _, state := range health.States {
+		out.Groups[GroupState(state)] = 0
+	}
+	var problems, warnings health.Tally
+	unstarted := Health{Problems: []Finding{Finding(health.NotStarted(h.opts.ID))}}
+	all, fresh := 0, 0
+	for g, n := range h.everyGroup() {
+		v := unstarted
+		if all++; n != nil {
+			if v = n.Health(); n.isFresh(&v) {
+				fresh++
+			}
+		}
+		out.count(&v)
+		for _, f := range v.Problems {
+			problems.Add(g, health.Finding(f))
+		}
+		for _, f := range v.Warnings {
+			warnings.Add(g, health.Finding(f))
+		}
+	}
+	out.Ready = runs && 2*fresh >= all-out.Groups[GroupRemoved]
+	out.Problems, out.Warnings = hostFindings(&problems), hostFindings(&warnings)
+	return out
+}
+
+func (h *HostHealth) count(v *Health) {
+	state := v.State()
+	h.Groups[state]++
+	if state == GroupUnavailable || state == GroupUnstarted || v.Leads && !v.CanCommit {
+		h.CanCommit = false
+	}
+	if v.Leads && (h.Spare < 0 || v.Spare < h.Spare) {
+		h.Spare = v.Spare
+	}
+}
+
+// staleKinds are the problems with which the state of a member is old or wrong.
+var staleKinds = []string{
+	health.Failed, health.Stopped, health.Removed, health.LacksState, health.Stalled, health.Behind,
+	health.Diverged,
+}
+
+// isFresh reports whether the member keeps up with its group, or did until an election a moment
+// ago. A read would be proof, but would wake the group.
+func (n *Node) isFresh(v *Health) bool {
+	s := n.Status()
+	stale := func(f Finding) bool { return f.Member == s.ID && slices.Contains(staleKinds, f.Kind) }
+	if slices.ContainsFunc(v.Problems, stale) {
+		return false
+	}
+	if s.Leader.ID == "" {
+		return !s.LeaderContact.IsZero() && s.NoLeaderFor < health.Patience*n.electionTimeout()
+	}
+	return s.evidence.facts.Seen.Apply.CaughtUp || s.Applied >= max(s.LeaderCommit, s.Last)
+}
+
+func hostFindings(t *health.Tally) (out []HostFinding) {
+	for _, s := range t.Summaries() {
+		out = append(out, HostFinding{Finding(s.Finding), s.Groups, s.Examples})
+	}
+	return out
+}
