@@ -22,7 +22,7 @@ const (
 	leaderTime = 5 * time.Second // for a leader to be known, before a change begins
 )
 
-// Option configures [Handler].
+// Option configures [Handler] and [HostHandler].
 type Option func(*handler)
 
 // WithAuthorize lets f decide on every request except /healthz and /readyz. An error refuses the
@@ -73,6 +73,16 @@ func WithReady(f func() error) Option {
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
+	h := newHandler(n, opts)
+	mux := http.NewServeMux()
+	for pattern, serve := range h.routes() {
+		mux.Handle(pattern, serve)
+	}
+	h.serveFiles(mux, "page.css", "page.js", "icon.svg")
+	return sameOrigin(mux)
+}
+
+func newHandler(n *node.Node, opts []Option) *handler {
 	h := &handler{node: n}
 	for _, o := range opts {
 		o(h)
@@ -80,23 +90,35 @@ func Handler(n *node.Node, opts ...Option) http.Handler {
 	if h.authorize == nil {
 		h.authorize = readOnly
 	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", h.healthz)
-	mux.HandleFunc("GET /readyz", h.readyz)
-	page := Page()
-	for _, file := range []string{"{$}", "page.css", "page.js", "icon.svg"} {
-		mux.Handle("GET /"+file, h.get(page.ServeHTTP))
-	}
-	mux.Handle("GET /status", h.get(h.status))
-	mux.Handle("GET /members", h.get(h.members))
-	mux.Handle("POST /members", h.post(&operation{do: h.changeMembers, parameters: changeNames}))
-	mux.Handle("POST /transfer", h.post(&operation{do: h.transfer, parameters: []string{"to"}}))
-	mux.Handle("POST /snapshot", h.post(&operation{do: h.snapshot}))
-	mux.Handle("POST /verify", h.post(&operation{do: h.verify}))
-	mux.Handle("POST /backup", h.post(&operation{do: h.backup, parameters: []string{"stale"}}))
-	mux.Handle("POST /restore", h.post(&operation{do: h.restore, upload: true}))
+	return h
+}
 
-	// A web page of any site can send requests from the browser of somebody who reaches this port.
+// routes returns the operations on one group.
+func (h *handler) routes() map[string]http.HandlerFunc {
+	return map[string]http.HandlerFunc{
+		"GET /healthz":   h.healthz,
+		"GET /readyz":    h.readyz,
+		"GET /{$}":       h.get(Page().ServeHTTP),
+		"GET /status":    h.get(h.status),
+		"GET /members":   h.get(h.members),
+		"POST /members":  h.post(&operation{do: h.changeMembers, parameters: changeNames}),
+		"POST /transfer": h.post(&operation{do: h.transfer, parameters: []string{"to"}}),
+		"POST /snapshot": h.post(&operation{do: h.snapshot}),
+		"POST /verify":   h.post(&operation{do: h.verify}),
+		"POST /backup":   h.post(&operation{do: h.backup, parameters: []string{"stale"}}),
+		"POST /restore":  h.post(&operation{do: h.restore, upload: true}),
+	}
+}
+
+func (h *handler) serveFiles(mux *http.ServeMux, files ...string) {
+	for _, file := range files {
+		mux.Handle("GET /"+file, h.get(Page().ServeHTTP))
+	}
+}
+
+// sameOrigin refuses changes from other sites. A web page of any site can send requests from the
+// browser of somebody who reaches this port.
+func sameOrigin(mux *http.ServeMux) http.Handler {
 	pages := http.NewCrossOriginProtection()
 	pages.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fail(w, forbidden(errors.New("web pages of other sites can't change anything")))
@@ -142,7 +164,7 @@ func (h *handler) post(o *operation) http.HandlerFunc {
 			fail(w, forbidden(err))
 			return
 		}
-		limit, err := o.parse(r)
+		limit, err := o.parse(r, h.node)
 		if err != nil {
 			fail(w, badRequest(err))
 			return
@@ -165,7 +187,7 @@ func (h *handler) post(o *operation) http.HandlerFunc {
 
 // parse fills r.Form, and returns how long the request may take. It refuses what it does not know:
 // a transfer whose target is misspelled must not choose another one.
-func (o *operation) parse(r *http.Request) (limit time.Duration, err error) {
+func (o *operation) parse(r *http.Request, n *node.Node) (limit time.Duration, err error) {
 	if o.upload {
 		r.Form, err = url.ParseQuery(r.URL.RawQuery)
 	} else if err = r.ParseForm(); err == nil && len(r.PostForm) == 0 && r.ContentLength != 0 {
@@ -173,6 +195,15 @@ func (o *operation) parse(r *http.Request) (limit time.Duration, err error) {
 	}
 	if err != nil {
 		return 0, err
+	}
+	if n != nil { // a request may name the group, so that it suits a member of a Host as well
+		own := n.Status().Group
+		for _, g := range r.Form["group"] {
+			if g != string(own) {
+				return 0, fmt.Errorf("this is a member of group %q, not of %q", own, g)
+			}
+		}
+		r.Form.Del("group")
 	}
 	for name := range r.Form {
 		if name != "timeout" && !slices.Contains(o.parameters, name) {
@@ -205,12 +236,14 @@ func (h *handler) awaitLeader(ctx context.Context) error {
 	return err
 }
 
-func reply(w http.ResponseWriter, code int, body any) {
+func reply(w http.ResponseWriter, code int, body any) { encode(w, code, body, "  ") }
+
+func encode(w http.ResponseWriter, code int, body any, indent string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)
 	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
+	e.SetIndent("", indent)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(body) // an error means that the client has gone
 }

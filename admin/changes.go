@@ -121,13 +121,8 @@ func (h *handler) backup(
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	out := &body{w: w}
-	if _, err := h.node.Backup(ctx, out); err != nil && out.begun {
-		// The status 200 is sent already. Only a broken connection tells the client.
-		panic(http.ErrAbortHandler)
-	} else if err != nil {
-		return nil, err
-	}
-	return nil, nil
+	_, err := h.node.Backup(ctx, out)
+	return nil, out.end(err)
 }
 
 // body is the body of a response.
@@ -140,6 +135,15 @@ type body struct {
 func (b *body) Write(p []byte) (int, error) {
 	b.begun = true
 	return b.w.Write(p)
+}
+
+// end returns the error of whoever wrote the body, if it can still be reported.
+func (b *body) end(err error) error {
+	if err != nil && b.begun {
+		// The status 200 is sent already. Only a broken connection tells the client.
+		panic(http.ErrAbortHandler)
+	}
+	return err
 }
 
 func (h *handler) restore(

@@ -43,11 +43,18 @@ func (h *handler) readyz(w http.ResponseWriter, r *http.Request) {
 	h.judge(w, h.isReady(r.Context()))
 }
 
-func (h *handler) isReady(ctx context.Context) error {
+func (h *handler) serviceReady() error {
 	if h.ready != nil {
 		if err := h.ready(); err != nil {
 			return fmt.Errorf("the service is not ready: %w", err)
 		}
+	}
+	return nil
+}
+
+func (h *handler) isReady(ctx context.Context) error {
+	if err := h.serviceReady(); err != nil {
+		return err
 	}
 	s := h.node.Status()
 	if s.Removed { // its state is still fresh for a while
@@ -74,6 +81,7 @@ type status struct {
 	Role     string       `json:"role"`
 	Leader   raft.PeerID  `json:"leader,omitempty"`
 	Term     raft.Term    `json:"term"`
+	Sleeping   bool         `json:"sleeping,omitempty"`
 	Problems []string     `json:"problems"`
 	Log      struct {
 		First     raft.Index `json:"first"`
@@ -140,8 +148,8 @@ func statusOf(s *node.Status, h node.Health) status {
 	out := status{
 		ID: s.ID, Group: s.Group, Role: s.Role.String(), Leader: s.Leader.ID, Term: s.Term,
 		Problems: problemsOf(s.ID, h), Snapshot: snapshotOf(&s.Snapshot), group: groupOf(s, h),
-		Health: healthOf(h),
-		Life:   hex(s.Configuration.Life), Origin: hex(uint64(s.Configuration.Origin)),
+		Health: healthOf(h), Sleeping: s.Sleeping,
+		Life: hex(s.Configuration.Life), Origin: hex(uint64(s.Configuration.Origin)),
 	}
 	out.Log.First, out.Log.Last, out.Log.Durable = s.First, s.Last, s.Durable
 	out.Log.Committed, out.Log.Applied = s.Commit, s.Applied

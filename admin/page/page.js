@@ -6,6 +6,13 @@ const $ = id => document.getElementById(id);
 const number = n => Math.round(n).toLocaleString("en");
 const minute = 60_000;
 
+// One of the groups of a Host is named in the URL. The page does not time reads then: they would
+// wake the group, and keep it awake.
+const hosted = new URLSearchParams(location.search).get("group");
+const query = hosted ? `?${new URLSearchParams({ group: hosted })}` : "";
+$("all").hidden = !hosted;
+$("delays").parentElement.hidden = Boolean(hosted);
+
 function show(element, text) {
   if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
 }
@@ -73,7 +80,7 @@ function understand(body) {
     committed: Math.max(0, ...reports.map(r => r.log.committed)),
     newest: Math.max(1, ...members.map(m => m.durable ?? 0)),
     delay: (body.load ? body.load.median_ms : millis(best.read_time)) || NaN, // NaN: no answer
-    slowest: body.load?.slowest_ms,
+    slowest: body.load?.slowest_ms, sleeping: best.sleeping,
   };
 }
 
@@ -83,7 +90,7 @@ async function send(button, path, parameters) {
   button.ariaBusy = "true";
   $("failure").hidden = true;
   try {
-    const r = await fetch(path, { method: "POST", body: new URLSearchParams(parameters) });
+    const r = await fetch(path + query, { method: "POST", body: new URLSearchParams(parameters) });
     if (!r.ok) {
       const text = await r.text();
       let said = { error: text };
@@ -373,7 +380,7 @@ function update(view) {
   while (view.time - history[0].time > minute + 1000) history.shift();
 
   const title = view.load ? "A replicated counter" : `Raft group ${view.group ?? ""}`;
-  show($("title"), title);
+  show($("title"), title + (view.sleeping ? ", sleeping" : ""));
   document.title = `${view.leader || "no leader"} · ${title}`;
   show($("summary"), summary(view));
   show($("findings"), sentences(about(undefined, view.health)));
@@ -397,7 +404,8 @@ let lost = false;
 
 async function poll() {
   try {
-    const r = await fetch("status?read=true", { cache: "no-store", signal: AbortSignal.timeout(5000) });
+    const r = await fetch(`status${query || "?read=true"}`,
+      { cache: "no-store", signal: AbortSignal.timeout(5000) });
     const body = await r.json();
     if (!r.ok) throw new Error(body.error);
     if (lost) $("failure").hidden = true;

@@ -12,7 +12,8 @@ var mayPanic = allowance{
 	"contrib/hashicorp/raft/raft.go:Raft.crashOn":     "its programs expect a failure to end them",
 	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
 	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
-	"admin/changes.go:handler.backup":                 "how net/http is told to break a connection",
+	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
+	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",
 }
 

@@ -58,7 +58,9 @@ var mayImport = map[string][]string{
 	"internal/snapshotter": {
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
+	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"node": {
+		"internal/backupfile",
 		"internal/address", "internal/health",
 		"raft", "internal/core",
 		"internal/engine", "internal/shard", "internal/vfs",
@@ -66,7 +68,10 @@ var mayImport = map[string][]string{
 		"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "transport", "internal/logs",
 	},
 	// fsm, rafttest and transport: only in tests
-	"admin":            {"internal/backupfile", "raft", "node", "fsm", "rafttest", "transport"},
+	"admin": {
+		"internal/backupfile", "internal/health", "internal/hosttest",
+		"raft", "node", "fsm", "rafttest", "transport",
+	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {

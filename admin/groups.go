@@ -1,0 +1,168 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// How many groups a page has.
+const (
+	defaultLimit = 1000
+	maxLimit     = 100_000
+)
+
+// groupList is a page of the groups of a Host.
+type groupList struct {
+	ID     raft.PeerID            `json:"id"`
+	Total  int                    `json:"total"`          // that pass the filters, on all pages
+	Next   raft.GroupID           `json:"next,omitempty"` // empty on the last page
+	Groups []groupRow             `json:"groups"`
+	Addrs  map[raft.PeerID]string `json:"addrs,omitempty"` // of the members on this page
+}
+
+type groupRow struct {
+	Group  raft.GroupID    `json:"group"`
+	State  node.GroupState `json:"state"`
+	Leader raft.PeerID     `json:"leader,omitempty"`
+	Sleeping bool            `json:"sleeping,omitempty"`
+
+	Role        string        `json:"role,omitempty"`
+	Life        string        `json:"life,omitempty"`
+	Term        raft.Term     `json:"term,omitempty"`
+	Applied     raft.Index    `json:"applied,omitempty"`
+	Spare       *int          `json:"spare,omitempty"` // only the leader knows
+	Index       raft.Index    `json:"configuration_index,omitempty"`
+	Voters      []raft.PeerID `json:"voters,omitempty"`
+	Learners    []raft.PeerID `json:"learners,omitempty"`
+	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
+	Problems    []finding     `json:"problems,omitempty"`
+	Warnings    []finding     `json:"warnings,omitempty"`
+}
+
+// groupQuery holds the parameters of /groups.
+type groupQuery struct {
+	prefix, leader, member, after string
+	states                        []string
+	limit                         int
+	brief                         bool
+}
+
+// parseGroupQuery refuses what it does not know: a misspelled filter must not select all groups.
+func parseGroupQuery(raw string) (q groupQuery, err error) {
+	form, err := url.ParseQuery(raw)
+	if err != nil {
+		return q, err
+	}
+	limit, brief := strconv.Itoa(defaultLimit), "false"
+	single := map[string]*string{
+		"prefix": &q.prefix, "leader": &q.leader, "member": &q.member, "after": &q.after,
+		"limit": &limit, "brief": &brief,
+	}
+	for name, values := range form {
+		switch into := single[name]; {
+		case name == "state":
+			q.states = strings.Split(strings.Join(values, ","), ",")
+		case into == nil:
+			return q, fmt.Errorf("there is no parameter %q, only prefix, state, leader, member, after, "+
+				"limit, brief", name)
+		case len(values) > 1 || values[0] == "" && name != "prefix" && name != "after":
+			return q, fmt.Errorf("the parameter %s needs one value", name)
+		default:
+			*into = values[0]
+		}
+	}
+	if q.limit, err = strconv.Atoi(limit); err != nil || q.limit < 1 || q.limit > maxLimit {
+		return q, fmt.Errorf("limit=%s is not a number from 1 to %d", limit, maxLimit)
+	}
+	if q.brief, err = strconv.ParseBool(brief); err != nil {
+		return q, fmt.Errorf("brief=%s is neither true nor false", brief)
+	}
+	return q, verdicts.CheckStates(q.states)
+}
+
+// passes looks at a group only as far as the filters need it. The member is nil if not started.
+func (q *groupQuery) passes(g raft.GroupID, n *node.Node) bool {
+	if !strings.HasPrefix(string(g), q.prefix) {
+		return false
+	}
+	if q.leader != "" || q.member != "" {
+		if n == nil {
+			return false
+		}
+		s := n.Status()
+		_, isMember := s.Configuration.Peer(raft.PeerID(q.member))
+		if q.leader != "" && string(s.Leader.ID) != q.leader || q.member != "" && !isMember {
+			return false
+		}
+	}
+	return q.states == nil || slices.Contains(q.states, string(verdictOf("", n).State()))
+}
+
+func verdictOf(id raft.PeerID, n *node.Node) node.Health {
+	if n == nil {
+		return node.Health{Problems: []node.Finding{node.Finding(verdicts.NotStarted(id))}}
+	}
+	return n.Health()
+}
+
+func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
+	q, err := parseGroupQuery(r.URL.RawQuery)
+	if err != nil {
+		fail(w, badRequest(err))
+		return
+	}
+	out := groupList{ID: h.host.ID(), Groups: []groupRow{}, Addrs: map[raft.PeerID]string{}}
+	for g := range h.host.Stored() {
+		n, _ := h.host.Group(g)
+		if !q.passes(g, n) {
+			continue
+		}
+		switch out.Total++; {
+		case string(g) <= q.after:
+		case len(out.Groups) < q.limit:
+			out.Groups = append(out.Groups, out.describe(g, n, q.brief))
+		default:
+			out.Next = out.Groups[q.limit-1].Group
+		}
+	}
+	encode(w, http.StatusOK, out, "") // indented, it would be twice as large
+}
+
+// describe returns the row of a group, and notes the addresses of its members.
+func (l *groupList) describe(g raft.GroupID, n *node.Node, brief bool) groupRow {
+	var s node.Status
+	if n != nil {
+		s = n.Status()
+	}
+	v := verdictOf(l.ID, n)
+	row := groupRow{Group: g, State: v.State(), Leader: s.Leader.ID, Sleeping: s.Sleeping}
+	if brief {
+		return row
+	}
+	row.Problems, row.Warnings = findingsOf(v.Problems), findingsOf(v.Warnings)
+	if n == nil {
+		return row
+	}
+	c := &s.Configuration
+	row.Role, row.Term, row.Applied = s.Role.String(), s.Term, s.Applied
+	row.Life, row.Index = hex(c.Life), c.Index
+	if v.Leads {
+		row.Spare, row.Unconfirmed = new(v.Spare), v.Unconfirmed
+	}
+	for _, p := range c.Members() {
+		if l.Addrs[p.ID] = p.Addr; c.IsLearner(p.ID) {
+			row.Learners = append(row.Learners, p.ID)
+		} else {
+			row.Voters = append(row.Voters, p.ID)
+		}
+	}
+	return row
+}

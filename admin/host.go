@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// HostHandler returns the operations of a [node.Host]. With group=ID in the URL, every route of
+// [Handler] works on that group, with the same options. The status is 404 if the Host does not have
+// the group, and 503 if it has not started it. Without a group the routes are about the process:
+//
+//	GET  /         a web page that shows all groups, and opens one
+//	GET  /healthz  200 unless the whole Host has failed
+//	GET  /readyz   200 while the Host is ready, see [node.HostHealth]; otherwise 503
+//	GET  /status   how many groups run, lead and sleep, and the Host's verdict
+//	GET  /groups   the groups by id, each with its state, leader, members and problems. Filters:
+//	               prefix=TEXT, state=STATE (may be repeated), leader=ID, member=ID. A page has
+//	               limit=N groups, 1000 by default; pass its "next" as after=ID to get the next.
+//	               brief=true leaves out all but the state and the leader
+//	POST /backup   the response is a backup of all groups, see [node.Host.Backup]
+//	POST /restore  restores all groups of the backup in the body, see [node.Host.Restore]
+//
+// No GET wakes a sleeping group, except its own /readyz and /status with read=true. The function of
+// [WithAuthorize] finds the group in r.URL.Query().Get("group"); it is never taken from elsewhere.
+func HostHandler(host *node.Host, opts ...Option) http.Handler {
+	h := &hostHandler{*newHandler(nil, opts), host}
+	own := map[string]http.HandlerFunc{
+		"GET /healthz": h.hostHealthz, "GET /readyz": h.hostReadyz,
+		"GET /{$}": h.get(serveHostPage), "GET /status": h.get(h.hostStatus),
+		"POST /backup":  h.post(&operation{do: h.backupAll}),
+		"POST /restore": h.post(&operation{do: h.restoreAll, upload: true}),
+	}
+	mux := http.NewServeMux()
+	for pattern := range h.routes() {
+		mux.Handle(pattern, h.byGroup(pattern, own[pattern]))
+	}
+	mux.Handle("GET /groups", h.get(h.listGroups))
+	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js")
+	return sameOrigin(mux)
+}
+
+type hostHandler struct {
+	handler // without a member
+	host    *node.Host
+}
+
+// byGroup passes a request to the group that it names, or else to own, which may be nil. The id is
+// not in the path, because browsers and proxies would resolve the group "..".
+func (h *hostHandler) byGroup(pattern string, own http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		query, err := url.ParseQuery(r.URL.RawQuery)
+		if err == nil && !query.Has("group") && own != nil {
+			own(w, r)
+			return
+		}
+		one := h.handler
+		if err != nil {
+			err = badRequest(err)
+		} else if one.node, err = h.find(query["group"]); err == nil {
+			one.routes()[pattern](w, r)
+			return
+		}
+		if pattern != "GET /healthz" && pattern != "GET /readyz" {
+			if refused := h.admit(r); refused != nil {
+				err = forbidden(refused)
+			}
+		}
+		fail(w, err)
+	}
+}
+
+var (
+	errNoGroup   = errors.New("this process has no group")
+	errUnstarted = errors.New("this process has stored, but not started group")
+)
+
+func (h *hostHandler) find(names []string) (*node.Node, error) {
+	if len(names) != 1 {
+		return nil, badRequest(errors.New("this process runs many groups: name one with ?group=ID " +
+			"in the URL. /groups lists them"))
+	}
+	g := raft.GroupID(names[0])
+	if err := g.Validate(); err != nil {
+		return nil, badRequest(err)
+	}
+	if n, ok := h.host.Group(g); ok {
+		return n, nil
+	}
+	for stored := range h.host.Stored() {
+		if stored == g {
+			return nil, &refusal{fmt.Errorf("%w %q", errUnstarted, g), http.StatusServiceUnavailable}
+		}
+	}
+	return nil, &refusal{fmt.Errorf("%w %q", errNoGroup, g), http.StatusNotFound}
+}
+
+func serveHostPage(w http.ResponseWriter, r *http.Request) {
+	r = r.Clone(r.Context())
+	r.URL.Path = "/host.html"
+	Page().ServeHTTP(w, r)
+}
+
+func (h *hostHandler) backupAll(
+	ctx context.Context, w http.ResponseWriter, _ *http.Request,
+) (any, error) {
+	w.Header().Set("Content-Type", "application/x-tar")
+	out := &body{w: w}
+	return nil, out.end(h.host.Backup(ctx, out))
+}
+
+func (h *hostHandler) restoreAll(
+	ctx context.Context, _ http.ResponseWriter, r *http.Request,
+) (any, error) {
+	if err := h.host.Restore(ctx, r.Body); err != nil {
+		return nil, err
+	}
+	return map[string]bool{"restored": true}, nil
+}
