@@ -36,7 +36,8 @@ func refusalOf(addr string, response *http.Response) *failure {
 		f.Text = fmt.Sprintf("%s redirects to %s, and raftctl follows no redirect", addr, target)
 	case err == nil && told.Text != "" && told.Changed != "":
 		f.Text, f.Changed, f.Next = told.Text, told.Changed, told.Next
-		f.local = code == http.StatusServiceUnavailable || code == http.StatusForbidden
+		f.absent = code == http.StatusNotFound
+		f.local = f.absent || code == http.StatusServiceUnavailable || code == http.StatusForbidden
 	case code/100 != 4: // a proxy may have passed the request on, and given up
 		f.Changed = "maybe"
 	}

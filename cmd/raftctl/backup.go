@@ -22,27 +22,39 @@ const standardStream = "-"
 
 func (t *tool) backupCommand() *cobra.Command {
 	var stale bool
+	var except []string
 	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
 		Long: `The file gets its name when all checksums of the backup are verified. - is the standard output:
-then only the exit code tells whether the backup is complete.`,
+then only the exit code tells whether the backup is complete.
+
+For processes that run many groups, FILE is a tar archive with a backup of every group that any of
+them has. The groups are backed up one after the other: it is no consistent cut across groups.`,
 		Args: cobra.ExactArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
-			return t.writeBackup(args[0], func(w io.Writer) error { return t.download(ctx, stale, w) })
+			return t.writeBackup(args[0], func(w io.Writer) error {
+				var received meter
+				stop := t.showProgress(ctx, received.line("received"))
+				err := t.download(ctx, stale, io.MultiWriter(w, &received))
+				stop()
+				if errors.Is(err, errHost) {
+					return t.downloadAll(ctx, stale, items(except...), w)
+				}
+				return err
+			})
 		})}
 	c.Flags().BoolVar(&stale, "stale", false,
 		"accept what the first member that answers has applied: this needs no leader")
+	exceptFlag(c, &except)
 	return t.limited(c)
 }
 
 // download copies a backup to w, and verifies it on the way.
-func (t *tool) download(ctx context.Context, stale bool, w io.Writer) error {
+func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	r := request{path: "/backup", parameters: url.Values{}, harmless: true}
 	if stale {
 		r.parameters.Set("stale", "true")
 	}
-	var received meter
-	defer t.showProgress(ctx, received.line("received"))()
-	body, err := t.post(ctx, r)
+	body, err := c.post(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -52,7 +64,7 @@ func (t *tool) download(ctx context.Context, stale bool, w io.Writer) error {
 		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
 	}
 	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
-	err = store.VerifyExport(io.TeeReader(b, io.MultiWriter(out, &received)))
+	err = store.VerifyExport(io.TeeReader(b, out))
 	if err := out.Flush(); err != nil {
 		return err
 	}
@@ -89,7 +101,8 @@ func (t *tool) wrote(file, subject string, bytes int64) error {
 
 // backupInput is a backup that is being read.
 type backupInput struct {
-	*backupfile.Backup
+	*backupfile.Backup                     // of one group, or nil
+	archive            *backupfile.Archive // of many, or nil
 	io.Closer
 	name string
 	file os.FileInfo // nil: a stream that can't be opened again
@@ -112,12 +125,22 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 		b.file = info
 	}
 	r := interruptible(ctx, f)
-	if b.Backup, err = backupfile.Open(r); err != nil {
+	if b.Backup, b.archive, err = backupfile.OpenEither(r); err != nil {
 		r.Close()
 		return nil, badBackup(name, err)
 	}
 	b.Closer = r
 	return b, nil
+}
+
+// reopen returns a file from its first byte again.
+func (b *backupInput) reopen(ctx context.Context) (*backupInput, error) {
+	again, err := openBackup(ctx, b.name)
+	if err == nil && (again.archive == nil) != (b.archive == nil) {
+		again.Close()
+		return nil, fmt.Errorf("%s was replaced while it was read", b.name)
+	}
+	return again, err
 }
 
 // interruptible returns a reader of f that fails when ctx ends, even if f is a stalled pipe. It

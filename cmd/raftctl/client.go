@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/raft"
 )
 
 const (
@@ -26,17 +28,23 @@ const (
 	// answerTime is how long a member may need to refuse an upload before it is sent: longer than it
 	// waits for a leader.
 	answerTime = 10 * time.Second
+
+	idleConnections = 16 // to one process: a backup of many groups asks for several at once
 )
 
 // client sends requests to the members of one group.
 type client struct {
 	addrs    []string                 // without users and passwords, so that no message has them
 	users    map[string]*url.Userinfo // by address
+	group    string                   // empty: the only group of each address, or a whole Host
 	header   string
 	timeout  time.Duration
 	deadline time.Time // when the timeout ends
 	http     *http.Client
 }
+
+// allGroups is the annotation of a command that has no use for --group.
+const allGroups = "all-groups"
 
 func (c *client) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
@@ -45,6 +53,9 @@ func (c *client) flags(cmd *cobra.Command) {
 		"(default $"+addrVariable+")")
 	f.StringVar(&c.header, "header", "", `a header for each request, as in "Authorization: Bearer `+
 		`SECRET" (default $`+headerVariable+", which other users can't see)")
+	if f.Lookup("group") == nil && cmd.Annotations[allGroups] == "" {
+		f.StringVarP(&c.group, "group", "g", "", "the `id` of the group, if the processes run many")
+	}
 }
 
 var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
@@ -53,6 +64,9 @@ var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
 func (c *client) connect() error {
 	if err := c.parseAddrs(); err != nil {
 		return err
+	}
+	if err := raft.GroupID(c.group).Validate(); c.group != "" && err != nil {
+		return failed(err, "correct --group")
 	}
 	// GNU base64 breaks its output into lines.
 	c.header = strings.NewReplacer("\r", "", "\n", "").Replace(
@@ -63,6 +77,7 @@ func (c *client) connect() error {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
+	transport.MaxIdleConnsPerHost = idleConnections
 	transport.ExpectContinueTimeout = answerTime
 	// Package http would follow a redirect with a GET, which succeeds and changes nothing.
 	c.http = &http.Client{Transport: transport,
@@ -98,6 +113,9 @@ func (c *client) parseAddrs() error {
 }
 
 func noAnswer(err error) error {
+	if errors.Is(err, errHost) {
+		return errHost
+	}
 	next := "see that the members run, and that the addresses have the path at which the service " +
 		"has mounted admin.Handler, as in http://HOST:PORT/raft"
 	var refused *failure
@@ -114,6 +132,9 @@ func (c *client) newRequest(
 	if err != nil {
 		return nil, failed(err, "correct the address")
 	}
+	if c.group != "" {
+		q.URL.RawQuery = url.Values{"group": {c.group}}.Encode()
+	}
 	if user := c.users[addr]; user != nil {
 		password, _ := user.Password()
 		q.SetBasicAuth(user.Username(), password)
@@ -124,9 +145,9 @@ func (c *client) newRequest(
 	return q, nil
 }
 
-// status asks one member for its status.
-func (c *client) status(ctx context.Context, addr string) (*status, error) {
-	q, err := c.newRequest(ctx, http.MethodGet, addr, "/status", nil)
+// get returns the body of a successful response.
+func (c *client) get(ctx context.Context, addr, path string) (io.ReadCloser, error) {
+	q, err := c.newRequest(ctx, http.MethodGet, addr, path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -137,10 +158,26 @@ func (c *client) status(ctx context.Context, addr string) (*status, error) {
 	if f := refusalOf(addr, response); f != nil {
 		return nil, f
 	}
-	defer response.Body.Close()
+	return response.Body, nil
+}
+
+// status asks one member for its status.
+func (c *client) status(ctx context.Context, addr string) (*status, error) {
+	body, err := c.get(ctx, addr, "/status")
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
 	s := &status{}
-	if s.raw, err = readJSON(response.Body, s); err == nil && (s.ID == "" || s.Role == "") {
+	switch s.raw, err = readJSON(body, s); {
+	case isHost(s.raw):
+		return nil, errHost
+	case err != nil:
+	case s.ID == "" || s.Role == "":
 		err = errors.New("it has no id or no role")
+	case c.group != "" && s.Group != c.group:
+		return nil, failed(fmt.Errorf("%s is a member of group %s, not of %s", addr, s.Group, c.group),
+			"correct --group or the address")
 	}
 	if err != nil {
 		return nil, failed(fmt.Errorf("the answer of %s is not a member's status: %w", addr, err),

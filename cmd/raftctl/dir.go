@@ -24,11 +24,18 @@ func (t *tool) dirCommand() *cobra.Command {
 	c := &cobra.Command{Use: "dir", GroupID: offline,
 		Short: "Look at, check, export or recover the data directory of a member that does not run",
 		Long: `DIR is Options.Dir of a member that does not run. Only import, and recover with --yes,
-change anything there. Run these commands as the user that runs the member.`}
+change anything there. Run these commands as the user that runs the member.
+
+DIR may also be HostOptions.Dir of a process that runs many groups. Then status, verify, log and
+recover work on all groups, or on that of --group; export needs --group.`}
 	c.AddCommand(
 		t.inspectCommand("status DIR...", "Show whose directory it is, and how far its log goes", false),
 		t.inspectCommand("verify DIR...", "Read everything, and explain damage", true),
-		t.logCommand(), t.exportCommand(), t.importCommand(), t.recoverCommand())
+		t.logCommand(), t.exportCommand(), t.recoverCommand())
+	for _, sub := range c.Commands() {
+		sub.Flags().StringVarP(&t.group, "group", "g", "", "the `id` of one group, if DIR has many")
+	}
+	c.AddCommand(t.importCommand())
 	return c
 }
 
@@ -71,11 +78,18 @@ type damage struct {
 
 // inspect reads a directory. With all it verifies every snapshot.
 func inspect(dir string, all bool) (*directory, error) {
-	d := &directory{Dir: dir, Snapshots: []saved{}, Damage: []damage{}}
-	r, err := datadir.Inspect(dir, all, slog.New(&notes{list: &d.Notes}))
+	var logged []string
+	r, err := datadir.Inspect(dir, all, slog.New(&notes{list: &logged}))
 	if err != nil {
 		return nil, dirFailure(dir, err)
 	}
+	d := newDirectory(dir, r)
+	d.Notes = logged
+	return d, nil
+}
+
+func newDirectory(dir string, r *datadir.Report) *directory {
+	d := &directory{Dir: dir, Snapshots: []saved{}, Damage: []damage{}}
 	d.report, d.Cluster, d.Group, d.ID = r, r.Member.Cluster, r.Member.Group, r.Member.ID
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members = position(r.Last), r.Configuration.String()
@@ -83,7 +97,7 @@ func inspect(dir string, all bool) (*directory, error) {
 		d.Snapshots = append(d.Snapshots, saved{position(s.Last), s.Bytes, s.Files})
 	}
 	d.explainDamage(r)
-	return d, nil
+	return d
 }
 
 // dirFailure explains why a directory can't be used.
@@ -137,9 +151,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 // String describes the directory.
 func (d *directory) String() string {
 	var b strings.Builder
-	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "  %-10s%s\n", name, fmt.Sprintf(format, args...))
-	}
+	line := fields(&b)
 	fmt.Fprintf(&b, "%s\n", d.Dir)
 	line("member", "%s of group %s%s", or(d.ID, "unknown"), or(d.Group, "unknown"),
 		ofCluster(d.Cluster))
@@ -156,18 +168,30 @@ func (d *directory) String() string {
 	for _, s := range d.Snapshots {
 		line("snapshot", "up to %v, %d bytes", raft.LogID(s.Last), s.Bytes)
 	}
-	for _, n := range d.Notes {
+	describeDamage(&b, d.Notes, d.Damage)
+	return strings.TrimRight(b.String(), "\n")
+}
+
+// fields returns a function that writes a line with a name and a value.
+func fields(w io.Writer) func(name, format string, args ...any) {
+	return func(name, format string, args ...any) {
+		fmt.Fprintf(w, "  %-10s%s\n", name, fmt.Sprintf(format, args...))
+	}
+}
+
+func describeDamage(w io.Writer, logged []string, found []damage) {
+	line := fields(w)
+	for _, n := range logged {
 		line("at start", "%s", n)
 	}
-	for _, f := range d.Damage {
+	for _, f := range found {
 		line("DAMAGE", "%s", f.What)
 		line("", "costs: %s", f.Costs)
 		line("", "what to do: %s", f.Next)
 	}
-	if len(d.Damage) == 0 {
+	if len(found) == 0 {
 		line("damage", "none found")
 	}
-	return strings.TrimRight(b.String(), "\n")
 }
 
 func or[T ~string](s, without T) T {
@@ -184,30 +208,24 @@ func ofCluster(name string) string {
 	return " of cluster " + name
 }
 
-// errDamage makes the exit code tell scripts about damage, which is explained in the output.
-func errDamage(list []*directory) error {
-	for _, d := range list {
-		if len(d.Damage) > 0 {
-			return &failure{Text: "data is damaged or missing in " + d.Dir, Changed: "no",
-				Next: "see above", code: exitDamage}
-		}
-	}
-	return nil
-}
-
 func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
 		RunE: action(func(_ context.Context, dirs []string) error {
-			var list []*directory
+			var list []fmt.Stringer
+			var damaged error // makes the exit code tell scripts what the output explains
 			var text []string
 			for _, dir := range dirs {
-				d, err := inspect(dir, all)
+				d, found, err := t.inspectAny(dir, all)
 				if err != nil {
 					return err
 				}
+				if len(found) > 0 && damaged == nil {
+					damaged = &failure{Text: "data is damaged or missing in " + dir, Changed: "no",
+						Next: "see above", code: exitDamage}
+				}
 				list, text = append(list, d), append(text, d.String())
 			}
-			return errors.Join(t.print(list, strings.Join(text, "\n\n")), errDamage(list))
+			return errors.Join(t.print(list, strings.Join(text, "\n\n")), damaged)
 		})}
 }
 
@@ -217,7 +235,7 @@ func (t *tool) exportCommand() *cobra.Command {
 		Long: `What was applied after that snapshot is missing in the backup. If the member can be started,
 use raftctl backup. - as FILE is the standard output.`,
 		RunE: action(func(_ context.Context, args []string) error {
-			d, err := inspect(args[0], false)
+			d, err := t.inspectGroup(args[0], false)
 			if err != nil {
 				return err
 			}
@@ -225,8 +243,12 @@ use raftctl backup. - as FILE is the standard output.`,
 				return &failure{Text: args[0] + " has no sound snapshot", Changed: "no", code: exitDamage,
 					Next: "start the member and use raftctl backup, or export from another member"}
 			}
+			from := args[0]
+			if datadir.IsHost(from) {
+				from = datadir.GroupPath(from, d.Group)
+			}
 			return t.writeBackup(args[1], func(w io.Writer) error {
-				_, err := node.Export(node.Options{Dir: args[0], ID: or(d.ID, "unknown"), Group: d.Group,
+				_, err := node.Export(node.Options{Dir: from, ID: or(d.ID, "unknown"), Group: d.Group,
 					Cluster: d.Cluster}, w)
 				if err != nil {
 					return dirFailure(args[0], err)
@@ -259,6 +281,10 @@ each other by those in --voter and --learner. If the two groups meet, they refus
 				return err
 			}
 			defer b.Close()
+			if b.archive != nil {
+				return failed(fmt.Errorf("%s is the backup of many groups", args[1]), "start the groups "+
+					"empty and use raftctl restore, or unpack it with tar and import one group")
+			}
 			ofCluster, ofGroup := b.Cluster, b.Group
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -19,14 +20,15 @@ import (
 
 // line is the JSON of a record: one object a line.
 type line struct {
-	File   string     `json:"file"`
-	Offset int64      `json:"offset"`
-	Kind   string     `json:"kind"`
-	Term   raft.Term  `json:"term,omitempty"`
-	Index  raft.Index `json:"index,omitempty"`
-	Time   time.Time  `json:"time,omitzero"`
-	Data   []byte     `json:"data,omitempty"`
-	Text   string     `json:"text"`
+	File   string       `json:"file"`
+	Offset int64        `json:"offset"`
+	Group  raft.GroupID `json:"group,omitempty"` // in the log of a Host
+	Kind   string       `json:"kind"`
+	Term   raft.Term    `json:"term,omitempty"`
+	Index  raft.Index   `json:"index,omitempty"`
+	Time   time.Time    `json:"time,omitzero"`
+	Data   []byte       `json:"data,omitempty"`
+	Text   string       `json:"text"`
 }
 
 func (t *tool) logCommand() *cobra.Command {
@@ -37,12 +39,17 @@ func (t *tool) logCommand() *cobra.Command {
 removed later. Each line begins with the file and the offset of the write. With --json there is one
 object a line, with the data of entries in base64.`,
 		RunE: action(func(_ context.Context, args []string) error {
+			shared, found := datadir.IsHost(args[0]), t.group == ""
 			err := logmanager.Scan(filepath.Join(args[0], "log"), func(r *logmanager.Record) error {
+				if t.group != "" && string(r.Group) != t.group {
+					return nil
+				}
+				found = true
 				i := uint64(indexOf(r))
 				if i < from || to > 0 && i > to {
 					return nil
 				}
-				return t.printRecord(r)
+				return t.printRecord(r, shared)
 			})
 			if errors.Is(err, raft.ErrCorrupt) {
 				return &failure{Text: err.Error(), Changed: "no", code: exitDamage,
@@ -50,6 +57,9 @@ object a line, with the data of entries in base64.`,
 			}
 			if err != nil {
 				return dirFailure(args[0], err)
+			}
+			if !found {
+				return t.noSuchGroup(args[0])
 			}
 			return nil
 		})}
@@ -66,17 +76,21 @@ func indexOf(r *logmanager.Record) raft.Index {
 	return r.At.Index
 }
 
-func (t *tool) printRecord(r *logmanager.Record) error {
+func (t *tool) printRecord(r *logmanager.Record, shared bool) error {
 	l := line{File: filepath.Base(r.File), Offset: r.Offset, Kind: string(r.Kind), Text: explain(r)}
 	l.Term, l.Index = r.At.Term, r.At.Index
 	if r.Kind == logmanager.RecordEntry {
 		e := &r.Entry
 		l.Term, l.Index, l.Time, l.Data = e.Term, e.Index, e.Time, e.Data
 	}
+	text := l.Text
+	if shared {
+		l.Group, text = r.Group, fmt.Sprintf("%-12s %s", or(r.Group, "-"), text)
+	}
 	if t.json {
 		return json.NewEncoder(t.out).Encode(l)
 	}
-	_, err := fmt.Fprintf(t.out, "%s %8d  %s\n", l.File, l.Offset, printable(l.Text))
+	_, err := fmt.Fprintf(t.out, "%s %8d  %s\n", l.File, l.Offset, printable(text))
 	return err
 }
 
@@ -98,6 +112,12 @@ func explain(r *logmanager.Record) string {
 		return fmt.Sprintf("reset: all entries are removed; a snapshot covers everything up to %v", r.At)
 	case logmanager.RecordGroup:
 		return fmt.Sprintf("the log of group %s begins", r.Group)
+	case logmanager.RecordRemove:
+		return "the group was removed from this process"
+	case logmanager.RecordMove:
+		return fmt.Sprintf("a copy of the log up to %v is complete, so older files can go", r.At)
+	case logmanager.RecordLost:
+		return "the log of the group is damaged: see raftctl dir verify"
 	case logmanager.RecordState:
 		return fmt.Sprintf("a file begins: the last entry of group %s is %v, %s", r.Group, r.At,
 			explainHardState(&r.HardState))

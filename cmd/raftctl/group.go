@@ -24,6 +24,7 @@ type status struct {
 	Role     string   `json:"role"`
 	Leader   string   `json:"leader"`
 	Term     uint64   `json:"term"`
+	Sleeping   bool     `json:"sleeping"`
 	Problems []string `json:"problems"`
 	Log      struct {
 		Last, Durable, Committed, Applied uint64
@@ -116,14 +117,17 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	}
 	asked.Wait()
 	for i, err := range errs {
-		if err != nil {
+		switch {
+		case isAbsent(err): // if it should have the group, the leader misses it
+			errs[i] = nil
+		case err != nil:
 			v.Silent[c.addrs[i]] = err.Error()
-		} else {
+		default:
 			v.Answers = append(v.Answers, answers[i])
 		}
 	}
 	if len(v.Answers) == 0 {
-		return v, noAnswer(errors.Join(errs...))
+		return v, c.unanswered(errors.Join(errs...))
 	}
 	best := v.best()
 	if best.Health != nil && best.Health.Leads {
@@ -193,6 +197,9 @@ func (v *view) String() string {
 	if best.Version > 0 {
 		fmt.Fprintf(&b, ", version %d", best.Version)
 	}
+	if best.Sleeping {
+		b.WriteString(", sleeping")
+	}
 	b.WriteString("\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	head := "MEMBER\tADDRESS\tROLE\tTERM\tDURABLE\tCOMMITTED\tAPPLIED\tLAG\tHEARD"
@@ -244,10 +251,13 @@ func (t *tool) membersCommand() *cobra.Command {
 and every member is reachable, caught up and applying. Name the addresses of all members.
 
 A group of one or two voters never has a voter to spare, so waiting would not help. It passes
-when all is well, unless you add --spare 1.`,
+when all is well, unless you add --spare 1.
+
+For processes that run many groups it shows the processes, and --check says whether one of them may
+be stopped: all of the above holds for every group. Name the addresses of all processes.`,
 		Args: cobra.NoArgs,
 		RunE: action(func(ctx context.Context, _ []string) error {
-			v, err := t.lookUntilConfirmed(ctx)
+			v, err := t.survey(ctx)
 			if err != nil {
 				return err
 			}
@@ -286,7 +296,7 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		v, err := t.lookUntilConfirmed(ctx)
+		v, err := t.survey(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -296,7 +306,7 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 		} else {
 			text = v.String()
 		}
-		text = v.At.Format(time.TimeOnly) + "  " + text + "\n"
+		text = time.Now().Format(time.TimeOnly) + "  " + text + "\n"
 		if isTerminal(t.out) && !t.json {
 			fmt.Fprint(t.out, home)
 		}

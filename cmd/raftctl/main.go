@@ -24,6 +24,9 @@ The commands below "dir" work on the data directory of a member that does not ru
 "cert" make certificates. All others talk to running members, at the addresses where their services
 have mounted admin.Handler.
 
+Processes that run many groups mount admin.HostHandler. There, --group names one group. Without it,
+members, top, groups, backup, restore and the commands below "dir" work on all groups.
+
 Environment, for running members:
   RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas
   RAFTCTL_HEADER  the header with the password or token, if the service wants one, as in
@@ -113,6 +116,7 @@ type failure struct {
 	Next    string `json:"next,omitempty"`
 	code    int
 	local   bool // the cause is at one address, so another one may succeed
+	absent  bool // the process at that address does not have the group
 }
 
 // Error implements error.

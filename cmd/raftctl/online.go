@@ -16,7 +16,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.changeCommand("demote ID...", "Make voters learners", "demote"),
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
-		t.verifyCommand(),
+		t.verifyCommand(), t.groupsCommand(),
 	}
 	for _, c := range all {
 		c.GroupID = online

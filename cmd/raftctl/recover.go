@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -28,7 +28,11 @@ command that is not in the log of the chosen survivor is lost.
    the log to DIR/recover-TIME, and it writes to DIR/audit.log what it does.
 5. Put that directory back, and start the members that the command names.
 
-If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.`
+If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.
+
+For processes that run many groups, name the directories of ALL that survive: any other counts as
+lost. Each group without a majority gets its own longest log, so every directory may change. Groups
+that have a majority are left alone. --voter needs --group.`
 
 func (t *tool) recoverCommand() *cobra.Command {
 	var yes bool
@@ -40,9 +44,13 @@ func (t *tool) recoverCommand() *cobra.Command {
 			if err != nil {
 				return failed(err, "correct --voter")
 			}
+			single := func(dir string) bool { return !datadir.IsHost(dir) }
+			if t.group == "" && len(peers) == 0 && !slices.ContainsFunc(dirs, single) {
+				return t.recoverHosts(ctx, dirs, yes)
+			}
 			r := &recovery{Changed: yes}
 			for _, dir := range dirs {
-				d, err := inspect(dir, false)
+				d, err := t.inspectGroup(dir, false)
 				if err != nil {
 					return err
 				}
@@ -57,7 +65,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 			if err := t.refuseIfLed(ctx, r.survivor); err != nil {
 				return err
 			}
-			next, err := node.Recover(r.survivor.Dir, r.voters, node.DryRun())
+			next, err := r.apply(true)
 			if errors.Is(err, raft.ErrBadConfiguration) {
 				return failed(err, "correct --voter")
 			}
@@ -65,7 +73,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 				return dirFailure(r.survivor.Dir, err)
 			}
 			if yes {
-				if _, err := node.Recover(r.survivor.Dir, r.voters); err != nil {
+				if _, err := r.apply(false); err != nil {
 					return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
 						Next: "look at the last lines of " + r.survivor.Dir + "/audit.log, and repeat the command"}
 				}
@@ -94,7 +102,7 @@ func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
 	if conf.Origin != 0 {
 		own.Origin = fmt.Sprintf("%x", conf.Origin)
 	}
-	v, _ := c.look(ctx)
+	v, _ := c.forGroup(d.Group, c.addrs).look(ctx)
 	for _, s := range v.Answers {
 		if s.Leader != "" && !s.inOtherGroup(own) {
 			return failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",
@@ -133,6 +141,7 @@ type recovery struct {
 
 	survivor *directory
 	voters   []raft.Peer
+	intact   bool // a majority has its data
 }
 
 // decide chooses the survivor and the voters, unless there is no need to lose anything.
@@ -153,6 +162,7 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
 	before := &r.survivor.report.Configuration
 	if here := r.majorityOf(before); here != "" {
+		r.intact = true
 		return failed(fmt.Errorf("there is no need to recover: %s are a majority, and have their data",
 			here), "start them: the group continues, and nothing is lost. If their addresses have "+
 			"changed, give all of them the new ones in Options.Peers")
@@ -282,7 +292,9 @@ func (r *recovery) String() string {
 	}
 	add("2. Write something, and check your data: what was acknowledged last may be missing.")
 	add("3. Add new members with raftctl add, with empty directories and new ids.")
-	if lost != "" {
+	if lost != "" && datadir.IsHost(r.Dir) {
+		add("4. Never start this group on %s again with its old data.", lost)
+	} else if lost != "" {
 		add("4. Remove the old directories of %s. Never start a member with one of them.", lost)
 	}
 	return strings.Join(lines, "\n")

@@ -29,6 +29,7 @@ type request struct {
 	parameters url.Values
 	upload     *upload // nil: the parameters are the body
 	harmless   bool    // it changes nothing, even if the response is lost
+	host       bool    // it is for a whole Host, and not for a group
 	// before may refuse the request, given the status of the member that is about to get it.
 	before func(*status) error
 }
@@ -78,7 +79,14 @@ func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
 	var silent error
 	for i, addr := range c.addrs {
 		s, err := c.probe(ctx, addr, len(c.addrs)-i)
-		if err != nil {
+		switch {
+		case errors.Is(err, errHost):
+			if !r.host {
+				return nil, err
+			}
+		case isAbsent(err):
+			continue
+		case err != nil:
 			silent = errors.Join(silent, err)
 			continue
 		}
@@ -112,12 +120,13 @@ func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
 	if refused != nil {
 		return nil, refused
 	}
-	return nil, noAnswer(silent)
+	return nil, c.unanswered(silent)
 }
 
 // probe fails if an address is frozen. That has to be known beforehand: a frozen process accepts a
 // request and may carry it out later, so no other member could be asked. The addresses that are
 // left share the time that is left. The status is nil if the address answered with something else.
+// It fails as well if the address is a Host, and --group names none of its groups.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {
@@ -128,7 +137,8 @@ func (c *client) probe(ctx context.Context, addr string, left int) (*status, err
 		fmt.Errorf("no answer within %v", wait.Round(time.Millisecond)))
 	defer cancel()
 	s, err := c.status(ctx, addr)
-	if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
+	frozen := err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded))
+	if frozen || isAbsent(err) || errors.Is(err, errHost) {
 		return nil, err
 	}
 	return s, nil
@@ -153,6 +163,7 @@ func (c *client) send(
 		if q.Body, err = r.upload.body(ctx); err != nil {
 			return nil, false, err
 		}
+		maps.Copy(form, q.URL.Query())
 		q.URL.RawQuery, q.ContentLength, q.GetBody = form.Encode(), r.upload.size, nil
 		q.Header.Set("Content-Type", "application/octet-stream")
 		q.Header.Set("Expect", "100-continue") // a member may refuse before anything is sent

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,11 +17,15 @@ import (
 
 func (t *tool) restoreCommand() *cobra.Command {
 	var yes bool
+	var except []string
 	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
 		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
 state. To be able to go back, take a backup before.
 
-FILE may be compressed with gzip. - is the standard input.`,
+FILE may be compressed with gzip. - is the standard input.
+
+If FILE is the backup of many groups, each of them is restored, or only that of --group. They must
+run already: after the loss of all disks, let the program found them again.`,
 		Args: cobra.ExactArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
 			b, err := openBackup(ctx, args[0])
@@ -28,11 +33,15 @@ FILE may be compressed with gzip. - is the standard input.`,
 				return err
 			}
 			defer b.Close()
+			if b.archive != nil {
+				return t.restoreAll(ctx, b, items(except...), yes)
+			}
 			if yes {
 				return t.restore(ctx, b)
 			}
 			return t.planRestore(ctx, b)
 		})}
+	exceptFlag(c, &except)
 	return yesFlag(t.limited(c), &yes)
 }
 
@@ -71,17 +80,22 @@ func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 			return err
 		}
 	}
-	type answer struct {
-		Restored bool `json:"restored"`
-	}
 	stop := t.showProgress(ctx, u.progress)
-	_, raw, err := call(ctx, &t.client, request{path: "/restore", upload: u},
-		func(a answer) bool { return a.Restored })
+	raw, err := t.sendBackup(ctx, u)
 	stop()
 	if err != nil {
 		return err
 	}
 	return t.print(raw, "done. The group has the state of the backup")
+}
+
+func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, error) {
+	type answer struct {
+		Restored bool `json:"restored"`
+	}
+	_, raw, err := call(ctx, c, request{path: "/restore", upload: u},
+		func(a answer) bool { return a.Restored })
+	return raw, err
 }
 
 // upload offers a backup to one member after the other.
@@ -102,7 +116,7 @@ func (u *upload) body(ctx context.Context) (io.ReadCloser, error) {
 		u.offer = &offer{r: io.TeeReader(u.backup, &u.sent)}
 		return io.NopCloser(u.offer), nil
 	}
-	again, err := openBackup(ctx, u.backup.name)
+	again, err := u.backup.reopen(ctx)
 	if err != nil {
 		return nil, err
 	}

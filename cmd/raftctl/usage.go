@@ -33,7 +33,7 @@ func refuseEmpty(c *cobra.Command, args []string) error {
 	if i := slices.IndexFunc(args, func(a string) bool { return strings.TrimSpace(a) == "" }); i >= 0 {
 		return fmt.Errorf("argument %d is empty", i+1)
 	}
-	for _, name := range []string{"addr", "remove", "voter", "group"} {
+	for _, name := range []string{"addr", "remove", "voter", "group", "state", "leader", "member"} {
 		f := c.Flags().Lookup(name)
 		if f != nil && f.Changed && strings.Trim(f.Value.String(), "[]\", \r\n") == "" {
 			return fmt.Errorf("--%s is empty", name)

@@ -30,17 +30,21 @@ type AuditRecord struct {
 
 const auditName = "audit.log"
 
-// record appends a line to the audit log, and returns when it is durable. Lines are never changed
+// record appends lines to the audit log, and returns when they are durable. Lines are never changed
 // or removed.
-func (d Dir) record(a AuditRecord) (err error) {
+func (d Dir) record(all []AuditRecord, stage, failure string) (err error) {
 	if d.Path == "" {
 		return nil // the member's stores are elsewhere, so only the program's own log has a record
 	}
-	a.Cluster, a.Group, a.Peer = d.Member.Cluster, d.Member.Group, d.Member.ID
-	a.Time = time.Now().UTC()
-	line, err := json.Marshal(a)
-	if err != nil {
-		return err
+	var lines []byte
+	for _, a := range all {
+		a.Cluster, a.Peer, a.Time = d.Member.Cluster, d.Member.ID, time.Now().UTC()
+		a.Stage, a.Error = stage, failure
+		line, err := json.Marshal(a)
+		if err != nil {
+			return err
+		}
+		lines = append(append(lines, line...), '\n')
 	}
 	if err := vfs.OS().MkdirAll(d.Path); err != nil {
 		return err
@@ -50,7 +54,7 @@ func (d Dir) record(a AuditRecord) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.Write(append(line, '\n')); err != nil {
+	if _, err := f.Write(lines); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
@@ -61,14 +65,17 @@ func (d Dir) record(a AuditRecord) (err error) {
 
 // Audit runs an operation, and records before that it begins and afterwards how it ended.
 func (d Dir) Audit(a AuditRecord, do func() error) error {
-	a.Stage = "begin"
-	if err := d.record(a); err != nil {
+	a.Group = d.Member.Group
+	return d.audit([]AuditRecord{a}, do)
+}
+
+// audit is Audit for an operation on several groups.
+func (d Dir) audit(all []AuditRecord, do func() error) error {
+	if err := d.record(all, "begin", ""); err != nil {
 		return err
 	}
-	err := do()
-	a.Stage = "done"
-	if err != nil {
-		a.Stage, a.Error = "failed", err.Error()
+	if err := do(); err != nil {
+		return errors.Join(err, d.record(all, "failed", err.Error()))
 	}
-	return errors.Join(err, d.record(a))
+	return d.record(all, "done", "")
 }

@@ -22,7 +22,12 @@ const groupsDir = "groups"
 // IsHost reports whether the directory is that of a Host. Its log decides: an application may have
 // a folder "groups" of its own beside the log of a single member.
 func IsHost(path string) bool {
-	return logmanager.IsShared(filepath.Join(path, logDir))
+	d, log := Dir{Path: path}, filepath.Join(path, logDir)
+	if _, _, err := logmanager.OwnerOf(log); err != nil { // the log is lost
+		groups, _ := d.groupsWithSnapshots()
+		return len(groups) > 0
+	}
+	return logmanager.IsShared(log)
 }
 
 // GroupPath returns the folder of a group in the directory of a Host. It is named after a hash,

@@ -110,12 +110,15 @@ func (r *Report) readSnapshots(d Dir, all bool) (err error) {
 	return nil
 }
 
-func (r *Report) readLog(d Dir) (err error) {
-	var newest raft.SnapshotMeta
-	if len(r.Snapshots) > 0 {
-		newest = r.Snapshots[0]
+func (r *Report) newest() raft.SnapshotMeta {
+	if len(r.Snapshots) == 0 {
+		return raft.SnapshotMeta{}
 	}
-	d.Covered = func(raft.GroupID) raft.Index { return newest.Last.Index }
+	return r.Snapshots[0]
+}
+
+func (r *Report) readLog(d Dir) (err error) {
+	d.Covered = func(raft.GroupID) raft.Index { return r.newest().Last.Index }
 	store, err := d.OpenLog()
 	if errors.Is(err, raft.ErrCorrupt) {
 		r.LogError = err
@@ -131,10 +134,20 @@ func (r *Report) readLog(d Dir) (err error) {
 	}
 	d.Member.Group = store.Groups()[0]
 	r.Member = d.Member
-	stored, err := store.Load(d.Member.Group)
+	return r.load(store)
+}
+
+// load adds what the log has of the group.
+func (r *Report) load(store logmanager.Store) error {
+	stored, err := store.Load(r.Member.Group)
+	if errors.Is(err, raft.ErrCorrupt) {
+		r.LogError = err
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+	newest := r.newest()
 	if stored.Base.Index > newest.Last.Index {
 		r.LacksState = true
 		newest = raft.SnapshotMeta{Last: stored.Base} // as if it were sound: what else is in the log?

@@ -27,6 +27,10 @@ import (
 // leader of a later term would have, and returns it. Before that it copies the log to another
 // directory. With dryRun it only returns the configuration.
 func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
+	if IsHost(dir) {
+		return next, fmt.Errorf("%w: %s is the directory of a Host: use raftctl dir recover",
+			raft.ErrFormat, dir)
+	}
 	cluster, id, err := logmanager.OwnerOf(filepath.Join(dir, "log"))
 	if err != nil {
 		return next, err
@@ -44,6 +48,23 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configurati
 		return next, fmt.Errorf("the log in %s has %d groups, expected one", dir, len(groups))
 	}
 	d.Member.Group = groups[0]
+	var plan recovery
+	if next, err = plan.add(d, store, voters); err != nil || dryRun {
+		return next, err
+	}
+	return next, plan.carryOut(d, store)
+}
+
+// recovery is what will be written to one directory, for each group that is recovered.
+type recovery struct {
+	writes  []logmanager.Write
+	records []AuditRecord
+}
+
+// add plans the recovery of the group of d, and returns its new configuration.
+func (r *recovery) add(
+	d Dir, store logmanager.Store, voters []raft.Peer,
+) (next raft.Configuration, err error) {
 	tail, err := d.tail(store)
 	if err != nil {
 		return next, err
@@ -58,23 +79,28 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (next raft.Configurati
 	if err := message.CheckNewPeers(&before, voters, address.Check); err != nil {
 		return next, err
 	}
-	if p, _ := next.Peer(id); p.ID == "" || p.Priority == raft.NeverLeader {
+	if p, _ := next.Peer(d.Member.ID); p.ID == "" || p.Priority == raft.NeverLeader {
 		return next, fmt.Errorf("%w: %s, the owner of %s, must be a voter that may lead",
-			raft.ErrBadConfiguration, id, dir)
+			raft.ErrBadConfiguration, d.Member.ID, d.Path)
 	}
 	next.Index = tail.Last().Index + 1
-	if dryRun {
-		return next, nil
+	r.records = append(r.records, AuditRecord{What: "recover", Group: d.Member.Group,
+		Term: tail.HardState().Term, Last: tail.Last(), Before: before, After: next})
+	w, err := nextWrite(d.Member, tail, next)
+	r.writes = append(r.writes, w)
+	return next, err
+}
+
+func (r *recovery) carryOut(d Dir, store logmanager.Store) error {
+	name := "recover-" + time.Now().UTC().Format("20060102T150405.000000000")
+	for i := range r.records {
+		r.records[i].Copy = name
 	}
-	stamp := time.Now().UTC().Format("20060102T150405.000000000")
-	record := AuditRecord{What: "recover", Term: tail.HardState().Term, Last: tail.Last(),
-		Before: before,
-		After:  next, Copy: "recover-" + stamp}
-	return next, d.Audit(record, func() error {
-		if err := copyLog(filepath.Join(dir, "log"), filepath.Join(dir, record.Copy)); err != nil {
+	return d.audit(r.records, func() error {
+		if err := copyLog(filepath.Join(d.Path, logDir), filepath.Join(d.Path, name)); err != nil {
 			return fmt.Errorf("copy the log: %w", err)
 		}
-		return appendNext(store, d.Member, tail, next)
+		return store.Write(r.writes)
 	})
 }
 
@@ -100,7 +126,7 @@ func Covered(s snapshot.Store) raft.Index {
 }
 
 // tail returns the log as a member has it after a start.
-func (d Dir) tail(store *logmanager.Segments) (tail *logmanager.Tail, err error) {
+func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	stored, err := store.Load(d.Member.Group)
 	if err != nil {
 		return nil, err
@@ -124,21 +150,20 @@ func (d Dir) tail(store *logmanager.Segments) (tail *logmanager.Tail, err error)
 	return logmanager.NewTail(stored, newest, 0)
 }
 
-// appendNext writes what [core.Core.ResetPeers] would write.
-func appendNext(
-	store logmanager.Store, m transport.Member, tail *logmanager.Tail, next raft.Configuration,
-) error {
+// nextWrite returns what [core.Core.ResetPeers] would write.
+func nextWrite(
+	m transport.Member, tail *logmanager.Tail, next raft.Configuration,
+) (w logmanager.Write, err error) {
 	term := tail.HardState().Term + 1 + raft.Term(rand.Uint64N(core.ResetSkip))
 	tail.SetHardState(raft.HardState{Term: term, Vote: m.ID})
 	entry, _ := raft.MakeEntry(nil, term, next.Index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(next))
 	if err := tail.Append(entry); err != nil {
-		return err
+		return w, err
 	}
-	var w logmanager.Write
 	tail.TakeWrite(&w)
 	w.Group = m.Group
-	return store.Write([]logmanager.Write{w})
+	return w, nil
 }
 
 var segmentFile = regexp.MustCompile(`^log-\d{8,}\.seg$`)

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	verdicts "github.com/jraft-go/jraft/internal/health"
+)
+
+// groupFilter selects groups. Its zero value selects all.
+type groupFilter struct {
+	prefix, leader, member string
+	states                 []string
+	problems               bool
+}
+
+func (f *groupFilter) passes(g *hostedGroup) bool {
+	return strings.HasPrefix(string(g.Group), f.prefix) &&
+		(f.leader == "" || g.Leader == f.leader) &&
+		(f.member == "" || slices.Contains(g.members(), f.member)) &&
+		(f.states == nil || slices.Contains(f.states, g.State)) &&
+		(!f.problems || len(g.Problems) > 0)
+}
+
+// groupList is the result of raftctl groups.
+type groupList struct {
+	Groups []replica         `json:"groups"`
+	Total  int               `json:"total"` // without the filters
+	Silent map[string]string `json:"silent"`
+}
+
+func (t *tool) groupsCommand() *cobra.Command {
+	var filter groupFilter
+	c := &cobra.Command{Use: "groups", Short: "List the groups of processes that run many",
+		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
+No sleeping group is woken. raftctl members --group ID has the details of one.`,
+		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
+		PreRunE: func(*cobra.Command, []string) error { return verdicts.CheckStates(filter.states) },
+		RunE: action(func(ctx context.Context, _ []string) error {
+			v, err := t.lookAtHosts(ctx)
+			if err != nil {
+				return err
+			}
+			list := groupList{Groups: []replica{}, Total: len(v.groups), Silent: v.Silent}
+			for _, g := range v.groups {
+				if filter.passes(g) {
+					list.Groups = append(list.Groups, g.replica)
+				}
+			}
+			return t.print(list, list.String())
+		})}
+	f := c.Flags()
+	f.StringVar(&filter.prefix, "prefix", "", "only groups whose ids begin with this `text`")
+	f.StringVar(&filter.leader, "leader", "", "only groups that the process with this `id` leads")
+	f.StringVar(&filter.member, "member", "", "only groups of which this `id` is a member")
+	f.StringSliceVar(&filter.states, "state", nil, "only groups in one of these `states`: "+
+		strings.Join(verdicts.States, ", "))
+	f.BoolVar(&filter.problems, "problems", false, "only groups that have a problem")
+	return c
+}
+
+// String returns a table of the groups.
+func (l groupList) String() string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tTERM\tAPPLIED\tVOTERS\tLEARNERS\tSLEEPING\tPROBLEMS")
+	cell := func(list ...string) string { return cmp.Or(strings.Join(list, ","), "-") }
+	for i := range l.Groups {
+		g, sleeping := &l.Groups[i], "no"
+		if g.Sleeping {
+			sleeping = "yes"
+		}
+		var kinds []string
+		for _, f := range g.Problems {
+			kinds = append(kinds, strings.TrimPrefix(f.Member+":"+f.Kind, ":"))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", g.Group, g.State, cell(g.Leader),
+			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping, cell(kinds...))
+	}
+	w.Flush()
+	fmt.Fprintf(&b, "\n%d of %s", len(l.Groups), countGroups(l.Total))
+	for _, addr := range slices.Sorted(maps.Keys(l.Silent)) {
+		fmt.Fprintf(&b, "\nno answer from %s: %s", addr, l.Silent[addr])
+	}
+	return b.String()
+}

@@ -1,0 +1,218 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/backupfile"
+	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+	store "github.com/jraft-go/jraft/snapshot"
+)
+
+func exceptFlag(c *cobra.Command, except *[]string) {
+	c.Flags().StringArrayVar(except, "except", nil,
+		"of many groups, leave out the one with this `id`; several with commas")
+}
+
+// without returns the groups that --except does not name.
+func without(groups []raft.GroupID, except []string) ([]raft.GroupID, error) {
+	groups = slices.Clone(groups)
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(except))) {
+		at, found := slices.BinarySearch(groups, raft.GroupID(id))
+		if !found {
+			return nil, failed(fmt.Errorf("there is no group %q", id), "correct --except")
+		}
+		groups = slices.Delete(groups, at, at+1)
+	}
+	return groups, nil
+}
+
+// clientsOf returns a client for each of the groups, which asks the leader first. It fails if a
+// group runs nowhere.
+func (c *client) clientsOf(v *hostsView, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
+	addrs := map[raft.GroupID][]string{}
+	for _, g := range v.groups {
+		for _, r := range g.replicas {
+			if r.State != verdicts.Unstarted && r.State != verdicts.Removed {
+				addrs[g.Group] = append(addrs[g.Group], r.host.addr)
+			}
+		}
+	}
+	clients := map[raft.GroupID]*client{}
+	var missing []raft.GroupID
+	for _, g := range groups {
+		if clients[g] = c.forGroup(g, addrs[g]); addrs[g] == nil {
+			missing = append(missing, g)
+		}
+	}
+	if len(missing) > 0 {
+		return nil, failed(fmt.Errorf("no process that answers runs %s",
+			verdicts.Some(missing, len(missing))),
+			"have the program start them, name more addresses, or leave them out with --except")
+	}
+	return clients, nil
+}
+
+// groupMeter counts groups and their bytes.
+type groupMeter struct {
+	bytes  meter
+	groups atomic.Int64
+}
+
+func (m *groupMeter) line(verb string, of int) func(context.Context) string {
+	return func(context.Context) string {
+		return fmt.Sprintf("%s %d of %s, %s", verb, m.groups.Load(), countGroups(of),
+			mebibytes(m.bytes.Load()))
+	}
+}
+
+// inContext returns the failure that err wraps, with the whole text of err.
+func inContext(err error) *failure {
+	out := failure{Changed: "no", code: exitFailed}
+	if f, ok := errors.AsType[*failure](err); ok {
+		out = *f
+	}
+	out.Text = err.Error()
+	return &out
+}
+
+// downloadAll writes an archive of all groups of the Hosts.
+func (t *tool) downloadAll(ctx context.Context, stale bool, except []string, w io.Writer) error {
+	v, err := t.lookAtHosts(ctx)
+	if err != nil {
+		return err
+	}
+	var groups []raft.GroupID
+	fewest := 0 // voters of any group
+	for _, g := range v.groups {
+		groups = append(groups, g.Group)
+		if n := len(g.Voters); n > 0 && (fewest == 0 || n < fewest) {
+			fewest = n
+		}
+	}
+	// One process that is down must not prevent backups. But enough of them can hide a whole group.
+	silent := strings.Join(slices.Sorted(maps.Keys(v.Silent)), ", ")
+	if len(v.Silent) >= max(fewest, 1) {
+		return failed(fmt.Errorf("no answer from %s, so groups may be missing", silent),
+			"start these processes, or leave out their addresses")
+	}
+	if groups, err = without(groups, except); err != nil {
+		return err
+	}
+	clients, err := t.clientsOf(v, groups)
+	if err != nil {
+		return err
+	}
+	if silent != "" {
+		fmt.Fprintf(t.messages, "warning: no answer from %s: a group that only runs there is missing\n",
+			printable(silent))
+	}
+	var m groupMeter
+	defer t.showProgress(ctx, m.line("received", len(groups)))()
+	err = backupfile.WriteArchive(ctx, io.MultiWriter(w, &m.bytes), v.Hosts[0].Cluster, groups,
+		func(ctx context.Context, g raft.GroupID, w io.Writer) error {
+			defer m.groups.Add(1)
+			return clients[g].download(ctx, stale, w)
+		})
+	if err != nil {
+		return inContext(err)
+	}
+	return nil
+}
+
+// restoreAll restores the groups of an archive. It verifies all of a file before it changes any
+// group. A pipe can be read only once, so there each member verifies its own part.
+func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
+	groups, err := without(b.archive.Groups, except)
+	if err != nil {
+		return err
+	}
+	if only := raft.GroupID(t.group); slices.Contains(groups, only) {
+		groups = []raft.GroupID{only}
+	} else if only != "" {
+		return failed(fmt.Errorf("%s has no group %q", b.name, only), "tar -tf FILE lists its groups")
+	}
+	v, err := t.lookAtHosts(ctx)
+	if err != nil {
+		return err
+	}
+	if own := v.Hosts[0].Cluster; own != b.archive.Cluster {
+		return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
+			b.archive.Cluster, own), "use a backup of this cluster")
+	}
+	clients, err := t.clientsOf(v, groups)
+	if err != nil {
+		return err
+	}
+	if !yes || b.file != nil {
+		verify := func(one *backupfile.Backup) error { return store.VerifyExport(one) }
+		if _, err := t.eachBackup(ctx, b, clients, "verified", verify); err != nil {
+			return badBackup(b.name, err)
+		}
+	}
+	if !yes {
+		return t.planned(fmt.Sprintf("replace the state of %s by the backup %s, from %s. What they "+
+			"have now is lost, unless you back it up first. Other groups, of which there are %d, keep "+
+			"their state", verdicts.Some(groups, len(groups)), b.name,
+			b.archive.Time.Local().Format(time.DateTime), len(v.groups)-len(groups)))
+	}
+	if b.file != nil {
+		if b, err = b.reopen(ctx); err != nil {
+			return err
+		}
+		defer b.Close()
+	}
+	return t.uploadAll(ctx, b, clients)
+}
+
+func (t *tool) uploadAll(ctx context.Context, b *backupInput, to map[raft.GroupID]*client) error {
+	var changed atomic.Bool
+	done, err := t.eachBackup(ctx, b, to, "restored", func(one *backupfile.Backup) error {
+		_, err := to[one.Group].sendBackup(ctx, &upload{backup: &backupInput{Backup: one}, size: -1})
+		if err == nil || inContext(err).Changed != "no" {
+			changed.Store(true)
+		}
+		return err
+	})
+	if err == nil {
+		return t.print(map[string]any{"restored": true, "groups": done},
+			"done. Restored "+countGroups(done))
+	}
+	f := inContext(err)
+	if changed.Load() {
+		f.Text += fmt.Sprintf(". Restored so far: %d of %s", done, countGroups(len(to)))
+		f.Changed, f.code = "maybe", exitUnknown
+		f.Next = "keep the writers stopped, remove the cause, and repeat the command"
+	}
+	return f
+}
+
+// eachBackup calls use with the backups of the chosen groups, and returns how many calls succeeded.
+func (t *tool) eachBackup(
+	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, verb string,
+	use func(*backupfile.Backup) error,
+) (int, error) {
+	var m groupMeter
+	defer t.showProgress(ctx, m.line(verb, len(chosen)))()
+	err := b.archive.Each(func(one *backupfile.Backup) (err error) {
+		if chosen[one.Group] == nil {
+			return nil
+		}
+		one.Reader = io.TeeReader(one.Reader, &m.bytes)
+		if err = use(one); err == nil {
+			m.groups.Add(1)
+		}
+		return err
+	})
+	return int(m.groups.Load()), err
+}

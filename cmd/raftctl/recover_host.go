@@ -1,0 +1,200 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/jraft-go/jraft/internal/datadir"
+	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// apply changes the directory of the survivor, which may be that of a Host.
+func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
+	switch g := r.survivor.Group; {
+	case datadir.IsHost(r.Dir):
+		next, err := datadir.RecoverHost(r.Dir, map[raft.GroupID][]raft.Peer{g: r.voters}, dryRun)
+		return next[g], err
+	case dryRun:
+		return node.Recover(r.Dir, r.voters, node.DryRun())
+	}
+	return node.Recover(r.Dir, r.voters)
+}
+
+// hostRecovery is a [recovery] of each group that needs one, in the directories of Hosts.
+type hostRecovery struct {
+	Changed   bool                       `json:"changed"`
+	Recovered map[raft.GroupID]*recovery `json:"recovered"`
+	Intact    []raft.GroupID             `json:"intact"` // they have a majority, and are left alone
+	Stuck     map[raft.GroupID]string    `json:"stuck"`  // they can't be recovered, and why
+	Lost      []string                   `json:"lost"`   // processes of the recovered groups
+
+	hosts []*hostDirectory
+}
+
+func (t *tool) recoverHosts(ctx context.Context, dirs []string, yes bool) error {
+	r := &hostRecovery{Recovered: map[raft.GroupID]*recovery{}, Stuck: map[raft.GroupID]string{}}
+	for _, dir := range dirs {
+		if err := r.read(dir); err != nil {
+			return err
+		}
+	}
+	if r.decide(); len(r.Recovered)+len(r.Stuck) == 0 {
+		return failed(errors.New("there is no need to recover: these processes are a majority of each "+
+			"of their groups"), "start them: the groups continue, and nothing is lost")
+	}
+	if err := t.refuseIfRunning(ctx, r); err != nil {
+		return err
+	}
+	if err := r.apply(true); err != nil {
+		return err
+	}
+	if r.Changed = yes && len(r.Recovered) > 0; r.Changed {
+		if err := r.apply(false); err != nil {
+			return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
+				Next: "repeat the command: it leaves groups alone that are recovered already"}
+		}
+	}
+	if err := t.print(r, r.String()); err != nil || len(r.Stuck) == 0 {
+		return err
+	}
+	f := &failure{Text: "can't recover " + countGroups(len(r.Stuck)), Changed: "no", code: exitDamage,
+		Next: "run this command with --group for each, or restore them from a backup"}
+	if r.Changed {
+		f.Changed = "yes"
+	}
+	return f
+}
+
+func (r *hostRecovery) read(dir string) error {
+	h, err := inspectHost(dir, "", false)
+	if err != nil {
+		return err
+	}
+	if h.LogBytes == 0 && len(h.Damage) > 0 {
+		return &failure{Text: h.Damage[0].What, Changed: "no", code: exitDamage,
+			Next: "leave out " + dir + ": that process is lost as well"}
+	}
+	for _, other := range r.hosts {
+		if other.Cluster != h.Cluster || other.ID == h.ID {
+			return failed(fmt.Errorf("%s is of process %s%s, and %s of process %s%s", dir, h.ID,
+				ofCluster(h.Cluster), other.Dir, other.ID, ofCluster(other.Cluster)),
+				"name one directory for each surviving process of one cluster")
+		}
+	}
+	r.hosts = append(r.hosts, h)
+	return nil
+}
+
+func (r *hostRecovery) decide() {
+	replicas, survives := map[raft.GroupID][]*directory{}, map[string]bool{}
+	for _, h := range r.hosts {
+		survives[string(h.ID)] = true
+		for _, d := range h.Groups {
+			replicas[d.Group] = append(replicas[d.Group], d)
+		}
+	}
+	for _, g := range slices.Sorted(maps.Keys(replicas)) {
+		one := &recovery{Directories: replicas[g]}
+		mayLead := func(p raft.Peer) bool {
+			return p.ID == one.Survivor && p.Priority != raft.NeverLeader
+		}
+		switch err := one.decide(nil); {
+		case one.intact:
+			r.Intact = append(r.Intact, g)
+		case err != nil:
+			r.Stuck[g] = err.Error()
+		case !slices.ContainsFunc(one.voters, mayLead):
+			r.Stuck[g] = fmt.Sprintf("%s has the longest log, but was removed, has no vote, or may not "+
+				"lead", one.Survivor)
+		default:
+			r.Recovered[g], r.Lost = one, append(r.Lost, one.Lost...)
+		}
+	}
+	slices.Sort(r.Lost)
+	r.Lost = slices.DeleteFunc(slices.Compact(r.Lost), func(id string) bool { return survives[id] })
+}
+
+// refuseIfRunning fails if a process answers that has one of the groups: it is not lost.
+func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
+	if c.connect() != nil {
+		return nil
+	}
+	v, _ := c.lookAtHosts(ctx) // no answer is no obstacle
+	for _, h := range v.Hosts {
+		for i := range h.replicas {
+			g := &h.replicas[i]
+			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {
+				return failed(fmt.Errorf("%s runs, and has group %s", h.ID, g.Group), "stop it, and name "+
+					"its directory, too. To recover a copy that will never reach it, unset "+addrVariable)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *hostRecovery) apply(dryRun bool) error {
+	for _, h := range r.hosts {
+		voters := map[raft.GroupID][]raft.Peer{}
+		for g, one := range r.Recovered {
+			if one.Dir == h.Dir {
+				voters[g] = one.voters
+			}
+		}
+		if len(voters) == 0 {
+			continue
+		}
+		next, err := datadir.RecoverHost(h.Dir, voters, dryRun)
+		if err != nil {
+			return dirFailure(h.Dir, err)
+		}
+		for g, c := range next {
+			c.Index = 0
+			r.Recovered[g].Members, r.Recovered[g].Changed = c.String(), !dryRun
+		}
+	}
+	return nil
+}
+
+// String says what happens, or has happened, and what to do next.
+func (r *hostRecovery) String() string {
+	var b strings.Builder
+	add := func(format string, args ...any) { fmt.Fprintf(&b, "\n"+format, args...) }
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "GROUP\tLONGEST LOG\tLAST ENTRY\tMEMBERS FROM NOW ON")
+	for _, g := range slices.Sorted(maps.Keys(r.Recovered)) {
+		one := r.Recovered[g]
+		fmt.Fprintf(w, "%s\t%s\t%v\t%s\n", g, one.Survivor, raft.LogID(one.survivor.Last), one.Members)
+	}
+	w.Flush()
+	add("In %s, every acknowledged command after the last entry is lost.",
+		countGroups(len(r.Recovered)))
+	if len(r.Intact) > 0 {
+		add("Left alone, with a majority: %s.", verdicts.Some(r.Intact, len(r.Intact)))
+	}
+	for _, g := range slices.Sorted(maps.Keys(r.Stuck)) {
+		add("Group %s can't be recovered: %s.", g, r.Stuck[g])
+	}
+	lost := strings.Join(r.Lost, ", ")
+	if lost != "" {
+		add("Taken for lost: %s. If one of them has its data, name its directory, too.", lost)
+	}
+	if !r.Changed {
+		add("\nNothing was changed. To do it, repeat the command with --yes.")
+		return b.String()
+	}
+	add("\ndone. What to do next:")
+	add("1. Start each of these processes with its directory as it is now.")
+	add("2. Check your data. A group that only lost processes had needs a backup.")
+	add("3. Start new processes, with empty directories and new ids, and add them to the groups.")
+	if lost != "" {
+		add("4. Remove the old directories of %s. Never start a process with one of them.", lost)
+	}
+	return b.String()
+}

@@ -1,0 +1,100 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// HostReport is what the directory of a Host that does not run holds.
+type HostReport struct {
+	Cluster string
+	ID      raft.PeerID // empty if it can't be read
+	// LogError is why the Host can't start with this log; nil: it can. Then only the groups that have
+	// a snapshot are known.
+	LogError error
+	Usage    logmanager.Usage
+	Groups   []*Report // by id
+}
+
+// InspectHost is [Inspect] for the directory of a Host. It reports on all groups, or on the one
+// that only names, if it is there.
+func InspectHost(
+	dir string, only raft.GroupID, all bool, logger *slog.Logger,
+) (_ *HostReport, err error) {
+	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
+	store, err := d.openShared()
+	h := &HostReport{Cluster: d.Member.Cluster, ID: d.Member.ID, LogError: err}
+	var groups []raft.GroupID
+	switch {
+	case err == nil:
+		defer func() { err = errors.Join(err, store.Close()) }()
+		groups, h.Usage = store.Groups(), store.Usage()
+	case errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist):
+		if groups, err = d.groupsWithSnapshots(); err != nil {
+			return nil, err
+		}
+		h.Cluster = d.Member.Cluster
+	default:
+		return nil, err
+	}
+	for _, g := range groups {
+		if only != "" && g != only {
+			continue
+		}
+		folder := d.folderOf(g)
+		r := &Report{Member: folder.Member, LogError: h.LogError}
+		if err = r.readSnapshots(folder, all); err == nil && h.LogError == nil {
+			err = r.load(store)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("group %s: %w", g, err)
+		}
+		h.Groups = append(h.Groups, r)
+	}
+	return h, nil
+}
+
+// openShared finds out whose directory it is, and opens the log of that Host.
+func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
+	dir := filepath.Join(d.Path, logDir)
+	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
+		return nil, err
+	}
+	if !d.ReadOnly {
+		return d.OpenHostLog(logmanager.SegmentOptions{})
+	}
+	return logmanager.OpenShared(d.files(), dir, logmanager.SegmentOptions{
+		Cluster: d.Member.Cluster, Peer: d.Member.ID, Logger: d.Logger, Holder: "raftctl",
+		Covered: d.coveredInHost,
+	})
+}
+
+// folderOf returns the folder of a group in the directory of a Host, to be read. It need not exist.
+func (d Dir) folderOf(g raft.GroupID) Dir {
+	d.Path, d.Member.Group = GroupPath(d.Path, g), g
+	d.Hosted, d.ReadOnly = true, true
+	return d
+}
+
+// groupsWithSnapshots finds groups, and their cluster, without the log.
+func (d *Dir) groupsWithSnapshots() (groups []raft.GroupID, err error) {
+	folders, err := os.ReadDir(filepath.Join(d.Path, groupsDir))
+	for _, f := range folders {
+		folder := filepath.Join(d.Path, groupsDir, f.Name())
+		cluster, g, none := snapshot.OwnerOf(filepath.Join(folder, snapshotDir))
+		if none == nil && folder == GroupPath(d.Path, g) {
+			d.Member.Cluster, groups = cluster, append(groups, g)
+		}
+	}
+	slices.Sort(groups)
+	return groups, err
+}
