@@ -102,7 +102,11 @@ func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 		if !errors.Is(err, logmanager.ErrAgain) {
 			return err
 		}
-		time.Sleep(tombstonePause)
+		select {
+		case <-time.After(tombstonePause):
+		case <-h.done:
+			return err
+		}
 	}
 }
 

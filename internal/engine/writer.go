@@ -18,6 +18,7 @@ import (
 // and has work to do before it can free space.
 type SharedStore interface {
 	shard.Admitter
+	// Reclaim is [logmanager.Shared.Reclaim].
 	Reclaim() (shed []raft.GroupID, more bool, err error)
 }
 
