@@ -32,6 +32,11 @@
 // has installs the leader's snapshot. [Node.Backup], [Node.Restore] and [Import] move the state of
 // a whole group.
 //
+// # Many groups
+//
+// [NewHost] runs the members of thousands of groups in one process, on one log. [Host.Start] takes
+// the place of [Start], and returns the same kind of [Node].
+//
 // # Failures
 //
 // A slow disk or state machine delays the calls that need it, and nothing else. If the disk fails,
