@@ -1,7 +1,7 @@
 // Package transport connects the members of raft groups.
 //
 // To run members, choose a transport and pass it to them as node.Options.Transport: that of package
-// grpctransport for production, or one of a [Network] for tests.
+// grpctransport or tcptransport for production, or one of a [Network] for tests.
 //
 // To write a transport of your own, implement [Transport]. [Encode] and [Decode] turn messages into
 // bytes and back, [EncodeRequest] and [DecodeRequest] do the same for requests, and a [Registry]

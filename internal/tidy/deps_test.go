@@ -43,3 +43,13 @@ func TestNodeDependencies(t *testing.T) {
 		t.Error("the rule cannot fail")
 	}
 }
+
+func TestTCPTransportDependencies(t *testing.T) {
+	const format = "{{with .Module}}{{.Path}}{{end}}"
+	list := goCommand(t, "list", "-deps", "-f", format, "./transport/tcptransport")
+	for _, m := range strings.Fields(list) {
+		if m != module && !slices.Contains(nodeModules, m) {
+			t.Errorf("tcptransport depends on %s, which package node does not", m)
+		}
+	}
+}

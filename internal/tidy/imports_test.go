@@ -38,10 +38,13 @@ var mayImport = map[string][]string{
 	"internal/core": {
 		"raft", "internal/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
-	"transport/grpctransport": {
-		"internal/address", "internal/certs",
-		"raft", "transport", "internal/logs",
-		"node", "fsm", "internal/netproxy", // only in tests
+	"transport/grpctransport": {"raft", "transport", "internal/mesh", "internal/address"},
+	"transport/tcptransport":  {"raft", "transport", "internal/mesh"},
+	"internal/mesh/meshtest":  {"raft", "transport"},
+	"internal/mesh": {
+		"raft", "transport", "internal/address", "internal/certs", "internal/logs",
+		// only in tests
+		"transport/grpctransport", "transport/tcptransport", "node", "fsm", "internal/netproxy",
 	},
 	"internal/health": {"raft", "internal/core", "ballotbox"},
 	// what a member decides beside the protocol
@@ -109,7 +112,7 @@ var mayImport = map[string][]string{
 
 // testsMayImport is what a test of any package may import in addition.
 var testsMayImport = []string{
-	"internal/certs/certstest",
+	"internal/certs/certstest", "internal/mesh/meshtest",
 	"raft", "internal/vfs", "internal/invariant", "transport/transporttest",
 }
 
@@ -123,7 +126,8 @@ var programs = []string{"examples", "cmd", "test"}
 // soleImporters are the third-party modules that only these directories of the core module may
 // import, apart from programs.
 var soleImporters = map[string][]string{
-	"google.golang.org/grpc":     {"transport/grpctransport", "admin/grpchealth"},
+	"google.golang.org/grpc": {"transport/grpctransport", "admin/grpchealth",
+		"internal/mesh"}, // only in tests, see TestTCPTransportDependencies
 	"google.golang.org/protobuf": {"transport/grpctransport"},
 	"go.etcd.io/bbolt":           {"logmanager/boltlog"},
 	"github.com/spf13/cobra":     {"cmd/raftctl"},

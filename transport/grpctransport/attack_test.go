@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 )
 
 // attack is what somebody who reaches the port can do. It returns once it has done its worst, with
@@ -146,7 +148,7 @@ func attacks(t testing.TB) []attack {
 //
 //	go test ./transport/grpctransport -run TestAttacks -v
 func TestAttacks(t *testing.T) {
-	none := testTLS(t, "c", "E").client
+	none := meshtest.TLS(t, "c", "E").Client
 	none.Certificates = nil
 	for _, by := range []struct {
 		name   string
@@ -155,8 +157,8 @@ func TestAttacks(t *testing.T) {
 	}{
 		{"without TLS", true, nil},
 		{"no certificate", false, none},
-		{"certificate of no member", false, testTLS(t, "c").client},
-		{"certificate of a member", true, testTLS(t, "c", "E").client},
+		{"certificate of no member", false, meshtest.TLS(t, "c").Client},
+		{"certificate of a member", true, meshtest.TLS(t, "c", "E").Client},
 	} {
 		for _, attack := range attacks(t) {
 			t.Run(by.name+"/"+attack.name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -30,7 +31,7 @@ func appendOf(n int) []raft.Message {
 		e, _ := raft.MakeEntry(nil, 7, raft.Index(i+1), raft.EntryCommand, make([]byte, 128))
 		a.Entries = append(a.Entries, e)
 	}
-	return []raft.Message{messageTo("g", a)}
+	return []raft.Message{meshtest.MessageTo("g", a)}
 }
 
 // counter is a handler that counts, and calls then for each batch received.
@@ -73,7 +74,7 @@ func BenchmarkOneInFlight(b *testing.B) {
 	b.Run("grpc", func(b *testing.B) {
 		x, y := open(b, local), open(b, local)
 		back := make(chan struct{}, 1)
-		answer := heartbeat(1)
+		answer := meshtest.Heartbeat(1)
 		answer[0].From, answer[0].To = "B", "A"
 		hx := &counter{then: func() { back <- struct{}{} }}
 		hy := &counter{then: func() { y.Send(x.Addr(), answer) }}
@@ -86,7 +87,7 @@ func BenchmarkOneInFlight(b *testing.B) {
 	})
 	b.Run("tcp", func(b *testing.B) {
 		x, y := tcpPair(b)
-		answer := transport.Encode(nil, &heartbeat(1)[0])
+		answer := transport.Encode(nil, &meshtest.Heartbeat(1)[0])
 		go func() {
 			for readMessage(y) == nil {
 				if writeMessage(y, answer) != nil {
@@ -191,7 +192,7 @@ func readMessage(c net.Conn) error {
 // BenchmarkCall1MiB calls for chunks of a snapshot, four at once, and reuses the memory of replies.
 func BenchmarkCall1MiB(b *testing.B) {
 	x, y := open(b, local, WithCluster("c")), open(b, local)
-	serving(b, y, chunkOf(1<<20))
+	meshtest.Serving(b, y, meshtest.ChunkOf(1<<20))
 	b.SetBytes(1 << 20)
 	var left atomic.Int64
 	left.Store(int64(b.N))
@@ -200,7 +201,7 @@ func BenchmarkCall1MiB(b *testing.B) {
 	b.ResetTimer()
 	for range 4 {
 		wg.Go(func() {
-			r := requestTo("s")
+			r := meshtest.RequestTo("s")
 			r.ReplyBuffer = make([]byte, 1<<20)
 			for left.Add(-1) >= 0 {
 				if _, err := x.Call(b.Context(), y.Addr(), r); err != nil {

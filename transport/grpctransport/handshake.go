@@ -1,135 +1,79 @@
 package grpctransport
 
 import (
+	"cmp"
+	"context"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/jraft-go/jraft/internal/envelope"
-	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/internal/mesh"
 )
 
-// The handshake is in the headers of a stream. Both sides send their wire version and their
-// cluster, and the one that dialed also sends its own address. A refusal has its reason in a
-// trailer, which tells it from an error of gRPC.
-const (
-	keyVersion  = "jraft-wire"
-	keyCluster  = "jraft-cluster"
-	keyAddr     = "jraft-addr"
-	keyExpires  = "jraft-expires"  // milliseconds until the dialing side's certificate expires
-	keyRevision = "jraft-revision" // the newest that the receiving side of a stream understands
-	keyRefused  = "jraft-refused"
+// keyRefused is the trailer with the reason of a refusal, which tells it from an error of gRPC.
+const keyRefused = "jraft-refused"
 
-	refusedVersion  = "version"
-	refusedCluster  = "cluster"
-	refusedIdentity = "identity"
-	refusedBusy     = "busy" // this and those below are for calls only
-	refusedSize     = "size"
-	refusedMember   = "member"
-	refusedServer   = "server"
-	refusedFailed   = "failed"
-
-	maxAddrBytes = 256
-)
-
-func newHello(cluster, addr string) metadata.MD {
-	md := metadata.Pairs(keyVersion, strconv.Itoa(transport.WireVersion), keyCluster, cluster)
-	if addr != "" {
-		md.Set(keyAddr, addr)
-	}
-	return md
+var refusalCodes = map[string]codes.Code{
+	"":         codes.InvalidArgument,
+	"cluster":  codes.FailedPrecondition,
+	"identity": codes.PermissionDenied,
+	"version":  codes.OutOfRange,
+	"busy":     codes.ResourceExhausted,
+	"size":     codes.InvalidArgument,
+	"member":   codes.NotFound,
+	"server":   codes.Unimplemented,
+	"failed":   codes.Unknown,
 }
 
-// verifyHello checks the version and the cluster that the peer sent.
-func verifyHello(md metadata.MD, cluster string) error {
-	version, theirs := single(md, keyVersion), single(md, keyCluster)
-	if own := strconv.Itoa(transport.WireVersion); version != own {
-		return fmt.Errorf("%w: the peer uses version %.20q, this process %q; upgrade the older one",
-			transport.ErrWireVersion, version, own)
-	}
-	if theirs != cluster {
-		return fmt.Errorf("%w: the peer belongs to %.64q, this process to %q", raft.ErrWrongCluster,
-			theirs, cluster)
-	}
-	return nil
-}
-
-// revisionOf returns the newest revision that both the peer and this release understand.
-func revisionOf(header metadata.MD) envelope.Revision {
-	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8) // 0 if there is none
-	return min(envelope.Revision(r), envelope.Newest)
-}
-
-// single returns the value of a header that must come once, or "".
-func single(md metadata.MD, key string) string {
-	if v := md.Get(key); len(v) == 1 {
-		return v[0]
-	}
-	return ""
-}
-
-// callError is how an error of a call travels.
-type callError struct {
-	err    error
-	reason string
-	code   codes.Code
-}
-
-func callErrors() []callError {
-	return []callError{
-		{raft.ErrBusy, refusedBusy, codes.ResourceExhausted},
-		{raft.ErrTooLarge, refusedSize, codes.InvalidArgument},
-		{transport.ErrNoMember, refusedMember, codes.NotFound},
-		{transport.ErrNoServer, refusedServer, codes.Unimplemented},
-		{transport.ErrServe, refusedFailed, codes.Unknown},
-	}
-}
-
-// encodeRefusal returns what the peer gets instead of an error. It does not contain the cluster id,
-// because the peer may be anybody.
-func encodeRefusal(err error) (metadata.MD, error) {
-	code, reason, text := codes.InvalidArgument, "", err.Error()
+// refuse returns the status for an error, and sets the trailer from which the peer knows the error.
+func refuse(ctx context.Context, cause error) error {
+	reason, text := mesh.EncodeRefusal(cause)
 	switch {
-	case errors.Is(err, raft.ErrWrongCluster):
-		code, reason = codes.FailedPrecondition, refusedCluster
-		text = "the peer belongs to another cluster; its log names both"
-	case errors.Is(err, errIdentity):
-		code, reason = codes.PermissionDenied, refusedIdentity
-	case errors.Is(err, transport.ErrWireVersion):
-		code, reason = codes.OutOfRange, refusedVersion
-	default:
-		for _, r := range callErrors() {
-			if errors.Is(err, r.err) {
-				code, reason = r.code, r.reason
-				break
-			}
-		}
+	case errors.Is(cause, mesh.ErrNoCluster), errors.Is(cause, mesh.ErrShutdown):
+		return status.Error(codes.Unavailable, text)
+	case errors.Is(cause, mesh.ErrNoPing):
+		return status.Error(codes.DeadlineExceeded, text)
 	}
-	return metadata.Pairs(keyRefused, reason), status.Error(code, text)
+	if err := grpc.SetTrailer(ctx, metadata.Pairs(keyRefused, reason)); err != nil {
+		return err
+	}
+	return status.Error(cmp.Or(refusalCodes[reason], codes.Unknown), text)
 }
 
 // decodeRefusal returns the error that the peer has encoded, or err if there is none.
 func decodeRefusal(err error, trailer metadata.MD) error {
-	text := status.Convert(err).Message()
-	switch single(trailer, keyRefused) {
-	case refusedCluster:
-		return fmt.Errorf("%w: refused by the peer: %s", raft.ErrWrongCluster, text)
-	case refusedVersion:
-		return fmt.Errorf("%w: refused by the peer: %s", transport.ErrWireVersion, text)
-	case refusedIdentity:
-		text = strings.TrimPrefix(text, errIdentity.Error()+": ")
-		return fmt.Errorf("%w by the peer: %s", errIdentity, text)
-	}
-	for _, r := range callErrors() {
-		if single(trailer, keyRefused) == r.reason {
-			return fmt.Errorf("%w: refused by the peer: %s", r.err, text)
-		}
+	if reason := trailer[keyRefused]; len(reason) == 1 {
+		return cmp.Or(mesh.DecodeRefusal(reason[0], status.Convert(err).Message()), err)
 	}
 	return err
+}
+
+// greeting returns what the peer of a stream or call has shown.
+func greeting(ctx context.Context, md metadata.MD) mesh.Greeting {
+	g := mesh.Greeting{Header: mesh.Header(md)}
+	if p, ok := grpcpeer.FromContext(ctx); ok {
+		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok {
+			g.TLS = &info.State
+		}
+	}
+	return g
+}
+
+// authenticate checks the peer of a stream or call. An error is the status to answer with.
+func (t *Transport) authenticate(stream grpc.ServerStream) (*mesh.Remote, error) {
+	if err := t.checkServer(stream); err != nil {
+		return nil, err
+	}
+	ctx := stream.Context()
+	md, _ := metadata.FromIncomingContext(ctx)
+	r, err := t.mesh.Authenticate(greeting(ctx, md), t.connOf(ctx))
+	if err != nil {
+		return nil, refuse(ctx, err)
+	}
+	return r, nil
 }

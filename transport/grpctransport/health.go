@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
 )
+
+// callBytes is the size of a health check on the wire, with its headers.
+const callBytes = 256
 
 // healthDesc returns the standard health service, with two additions: it authenticates the client
 // before it reads the request, and reads with a time limit.
@@ -34,7 +35,7 @@ func (t *Transport) healthDesc() *grpc.ServiceDesc {
 			}
 			ctx, cancel := context.WithCancel(stream.Context())
 			defer cancel()
-			defer context.AfterFunc(t.serving, cancel)() // a watch must not hold up GracefulStop
+			defer context.AfterFunc(t.mesh.Serving(), cancel)() // a watch must not hold up GracefulStop
 			return s.Handler(srv, timedStream{contextStream{stream, ctx}, t})
 		}
 	}
@@ -44,16 +45,10 @@ func (t *Transport) healthDesc() *grpc.ServiceDesc {
 // authorizeHealth refuses clients whose certificate does not name a member, unless
 // [WithOpenHealth].
 func (t *Transport) authorizeHealth(ctx context.Context) error {
-	if t.o.tls == nil || t.o.openHealth {
+	if t.o.shared.TLS == nil || t.o.openHealth {
 		return nil
 	}
-	cluster, ok := t.registry.Cluster()
-	if !ok {
-		return status.Error(codes.Unavailable, errNoMember.Error())
-	}
-	_, err := t.o.identify(ctx, cluster)
-	if err != nil {
-		t.countRefusal(err)
+	if err := t.mesh.CheckCertificate(greeting(ctx, nil).TLS); err != nil {
 		return refuse(ctx, err)
 	}
 	return nil
@@ -61,12 +56,12 @@ func (t *Transport) authorizeHealth(ctx context.Context) error {
 
 // readInTime reads a request. It closes the connection if the request does not arrive in time.
 func (t *Transport) readInTime(ctx context.Context, v any, read func(any) error) error {
-	in := t.connections.of(ctx)
-	timer := time.AfterFunc(t.o.times.request, in.abort)
+	in := t.connOf(ctx)
+	timer := time.AfterFunc(t.o.shared.Times.Request, in.Abort)
 	defer timer.Stop()
 	err := read(v)
 	if err == nil {
-		in.consumed(callBytes)
+		in.Consumed(callBytes)
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -49,7 +51,7 @@ func dialHTTP2(addr string, config *tls.Config, window uint32) (*rawHTTP2, error
 	}
 	c := &rawHTTP2{Conn: conn, next: 1, sent: new(atomic.Int64)}
 	settings := binary.BigEndian.AppendUint32([]byte{0, 4}, window) // SETTINGS_INITIAL_WINDOW_SIZE
-	_, err = io.WriteString(c, clientPreface)
+	_, err = io.WriteString(c, mesh.HTTP2Preface)
 	if err == nil {
 		err = c.frame(frameSettings, 0, 0, settings)
 	}
@@ -135,11 +137,11 @@ func messageOf(b []byte, announced int) []byte {
 
 // fetchRequest has member E ask member B of group s for its chunk.
 func fetchRequest(t testing.TB) []byte {
-	r := requestTo("s")
+	r := meshtest.RequestTo("s")
 	r.From = "E"
 	wire, err := transport.EncodeRequest(r)
 	require.NoError(t, err)
 	return messageOf(wire, len(wire))
 }
 
-var knowsCluster = []string{keyVersion, "1", keyCluster, "c"}
+var knowsCluster = []string{"jraft-wire", "1", "jraft-cluster", "c"}

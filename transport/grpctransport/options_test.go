@@ -2,11 +2,13 @@ package grpctransport
 
 import (
 	"crypto/tls"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -52,7 +54,7 @@ func TestOptionsAreChecked(t *testing.T) {
 func TestOptionsAreUsed(t *testing.T) {
 	tr := open(t, local, WithCluster("c"), WithAdvertise("peer.example:9000"))
 	require.Equal(t, "peer.example:9000", tr.Addr())
-	err := tr.Register(transport.Member{Cluster: "d", Group: "g", ID: "A"}, &inbox{})
+	err := tr.Register(transport.Member{Cluster: "d", Group: "g", ID: "A"}, &meshtest.Inbox{})
 	require.ErrorIs(t, err, raft.ErrWrongCluster)
 	_, err = Listen(open(t, local).Addr())
 	require.ErrorContains(t, err, "in use")
@@ -60,9 +62,10 @@ func TestOptionsAreUsed(t *testing.T) {
 
 func TestNilLoggerIsQuiet(t *testing.T) {
 	a := open(t, local, WithCluster("c"), WithLogger(nil), WithServerOptions(), WithDialOptions())
-	until(t, func() bool {
-		a.Send("127.0.0.1:1", heartbeat(1))
-		return a.Stats().Peers["127.0.0.1:1"].Failures > 0
+	b := open(t, local, WithCluster("another"))
+	meshtest.Until(t, func() bool {
+		a.Send(b.Addr(), meshtest.Heartbeat(1))
+		return a.Stats().Peers[b.Addr()].Failures > 0
 	}, "an attempt fails, and would be logged")
 }
 
@@ -81,14 +84,14 @@ func TestUnspecifiedAddressIsLogged(t *testing.T) {
 		{":0", "peer.example:9000", 0},
 		{":0", "[fe80::1%eth0]:9000", 0},
 	} {
-		var logs log
-		tr := open(t, c.addr, WithAdvertise(c.advertise), logs.logger())
+		var logs meshtest.Log
+		tr := open(t, c.addr, WithAdvertise(c.advertise), WithLogger(logs.Logger()))
 		warns := c.warns
-		if !isLoopback(tr.listener.Addr()) {
+		if !tr.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
 			warns++ // of TLS, see TestListeningWithoutTLSIsLogged
 		}
-		require.Equal(t, warns, logs.count("level=WARN"), "%+v", c)
-		require.Equal(t, c.warns, logs.count("WithAdvertise"), "%+v", c)
+		require.Equal(t, warns, logs.Count("level=WARN"), "%+v", c)
+		require.Equal(t, c.warns, logs.Count("WithAdvertise"), "%+v", c)
 		require.NotEmpty(t, tr.Addr())
 	}
 }

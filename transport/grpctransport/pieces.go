@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
+	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,7 +15,13 @@ import (
 // Unlike a count of bytes at the socket, that holds from end to end, through any proxy.
 
 // pieceBytes is the size of each piece but the last. With its heads it fits two frames of HTTP/2.
-const pieceBytes = 32<<10 - 16
+const pieceBytes = mesh.LargeBytes
+
+// Flags of a frame.
+const (
+	flagPiece     = 8  // instead of messages, this has a piece of a larger frame
+	flagLastPiece = 16 // with flagPiece
+)
 
 // piece is a part of an encoded frame, to be sent.
 type piece struct {
@@ -22,8 +29,8 @@ type piece struct {
 	start int
 }
 
-func sendPieces(stream grpc.ClientStream, f *outgoing) error {
-	frame := f.encode()
+func sendPieces(stream grpc.ClientStream, f *mesh.Outgoing) error {
+	frame := encodeFrame(f)
 	defer frame.Free()
 	for start := 0; start < frame.Len(); start += pieceBytes {
 		if err := stream.SendMsg(&piece{frame, start}); err != nil {
@@ -38,12 +45,13 @@ func (p *piece) encode() mem.BufferSlice {
 	if end == p.frame.Len() {
 		flags |= flagLastPiece
 	}
-	return mem.BufferSlice{mem.SliceBuffer{frameVersion, flags}, p.frame.Slice(p.start, end)}
+	return mem.BufferSlice{mem.SliceBuffer{mesh.FrameVersion, flags}, p.frame.Slice(p.start, end)}
 }
 
 // assembly receives the frames of a stream, whole or in pieces.
 type assembly struct {
-	incoming
+	frame  *mesh.Incoming
+	reader mem.Reader
 	pieces mem.BufferSlice // of a frame that is not complete yet
 	kept   int             // bytes in pieces
 }
@@ -51,40 +59,46 @@ type assembly struct {
 func (a *assembly) isPartial() bool { return len(a.pieces) > 0 }
 
 func (a *assembly) read(data mem.BufferSlice) error {
-	var head [frameHeadBytes]byte
+	var head [mesh.FrameHeadBytes]byte
 	data.CopyTo(head[:])
-	isPiece, isLast := head[0] == frameVersion && head[1]&flagPiece != 0, head[1]&flagLastPiece != 0
-	size := data.Len() - frameHeadBytes
+	isPiece, isLast := head[0] == mesh.FrameVersion && head[1]&flagPiece != 0,
+		head[1]&flagLastPiece != 0
+	size := data.Len() - mesh.FrameHeadBytes
 	switch {
 	case !isPiece && !a.isPartial():
-		return a.incoming.read(data)
+		return a.decode(data)
 	case !isPiece:
 		return fmt.Errorf("%w: frame ends before its last piece", raft.ErrCorrupt)
 	case size == 0 || size > pieceBytes || size < pieceBytes && !isLast:
 		return fmt.Errorf("%w: piece of %d bytes", raft.ErrCorrupt, size)
-	case a.kept+size > maxFrameBytes(a.maxMessageBytes):
+	case a.kept+size > mesh.MaxFrameBytes(a.frame.MaxMessageBytes):
 		return fmt.Errorf("%w: frame of more than %d bytes; use the same WithMaxMessageBytes on all "+
-			"members", raft.ErrTooLarge, maxFrameBytes(a.maxMessageBytes))
+			"members", raft.ErrTooLarge, mesh.MaxFrameBytes(a.frame.MaxMessageBytes))
 	}
 	a.keep(data)
-	a.flags = 0
 	if !isLast {
 		return nil
 	}
 	defer a.free()
-	return a.incoming.read(a.pieces)
+	return a.decode(a.pieces)
+}
+
+func (a *assembly) decode(data mem.BufferSlice) error {
+	a.reader.Reset(data)
+	defer a.reader.Close()
+	return a.frame.Decode(&a.reader, data.Len())
 }
 
 // keep appends a piece without its head. It copies only one that came in more than the usual two
 // buffers, which would hold more memory than they have data.
 func (a *assembly) keep(data mem.BufferSlice) {
-	if len(data) > 2 || data[0].Len() <= frameHeadBytes {
+	if len(data) > 2 || data[0].Len() <= mesh.FrameHeadBytes {
 		data = mem.BufferSlice{data.MaterializeToBuffer(mem.DefaultBufferPool())}
 		defer data.Free()
 	}
 	data[1:].Ref()
-	a.pieces = append(append(a.pieces, data[0].Slice(frameHeadBytes, data[0].Len())), data[1:]...)
-	a.kept += data.Len() - frameHeadBytes
+	a.pieces = append(append(a.pieces, data[0].Slice(mesh.FrameHeadBytes, data[0].Len())), data[1:]...)
+	a.kept += data.Len() - mesh.FrameHeadBytes
 }
 
 func (a *assembly) free() {

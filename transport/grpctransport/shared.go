@@ -31,7 +31,7 @@ import (
 // raft.
 func WithServer(s *grpc.Server) Option {
 	return func(o *options) {
-		o.require(s != nil, "WithServer needs a server; leave the option out to have one created")
+		o.shared.Require(s != nil, "WithServer needs a server; leave the option out to have one created")
 		o.server = s
 	}
 }
@@ -80,7 +80,7 @@ func (t *Transport) checkServer(stream grpc.ServerStream) error {
 		return nil
 	}
 	err := status.Error(codes.Internal, problem)
-	t.countRefusal(err)
+	t.mesh.CountRefusal(err)
 	return err
 }
 
@@ -101,10 +101,10 @@ func (l sharedListener) Close() error {
 // these never end by themselves.
 func (t *Transport) leaveServer() {
 	select {
-	case <-t.ctx.Done():
-	case <-time.After(t.o.times.linger):
-		t.o.logger.Warn("grpctransport: the server was stopped before the transport, so peers no " +
-			"longer reach this process; call Node.Stop and Transport.Close before GracefulStop")
-		t.stopServing()
+	case <-t.mesh.Context().Done():
+	case <-time.After(t.o.linger):
+		t.o.shared.Logger.Warn("grpctransport: the server was stopped before the transport, so " +
+			"peers no longer reach this process; call Node.Stop and Transport.Close before GracefulStop")
+		t.mesh.StopServing()
 	}
 }

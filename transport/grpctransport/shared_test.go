@@ -11,6 +11,9 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 )
 
 type jsonCodec struct{}
@@ -46,43 +49,43 @@ func watching(t *testing.T, addr string, watches int) healthpb.HealthClient {
 
 func returns(t *testing.T, f func()) {
 	t.Helper()
-	until(t, func() bool { f(); return true }, "the call returns")
+	meshtest.Until(t, func() bool { f(); return true }, "the call returns")
 }
 
 func TestGracefulStopAfterClose(t *testing.T) {
 	s := applicationServer(t)
-	b := openWith(t, func(o *options) { o.times.linger = time.Hour }, WithServer(s))
-	arrives(t, open(t, local, WithCluster("c")), b.Addr(), member(t, b, "c", "B"))
+	b := openWith(t, func(o *options) { o.linger = time.Hour }, WithServer(s))
+	meshtest.Arrives(t, open(t, local, WithCluster("c")), b.Addr(), meshtest.Member(t, b, "c", "B"))
 	watching(t, b.Addr(), 1)
 	require.NoError(t, b.Close())
 	returns(t, s.GracefulStop)
 }
 
 func TestGracefulStopBeforeClose(t *testing.T) {
-	var logs log
+	var logs meshtest.Log
 	s := applicationServer(t)
-	b := openWith(t, func(o *options) { o.times.linger = time.Millisecond }, WithServer(s),
-		logs.logger())
-	arrives(t, open(t, local, WithCluster("c")), b.Addr(), member(t, b, "c", "B"))
+	b := openWith(t, func(o *options) { o.linger = time.Millisecond }, WithServer(s),
+		WithLogger(logs.Logger()))
+	meshtest.Arrives(t, open(t, local, WithCluster("c")), b.Addr(), meshtest.Member(t, b, "c", "B"))
 	watching(t, b.Addr(), 1)
 	returns(t, s.GracefulStop)
-	require.Equal(t, 1, logs.count("before GracefulStop"))
+	require.Equal(t, 1, logs.Count("before GracefulStop"))
 }
 
 func TestCloseDuringGracefulStop(t *testing.T) {
 	s := applicationServer(t)
 	healthpb.RegisterHealthServer(s, health.NewServer())
 	a := open(t, local, WithCluster("c"))
-	b := openWith(t, func(o *options) { o.times.linger = time.Hour }, WithServer(s))
-	in := member(t, b, "c", "B")
-	arrives(t, a, b.Addr(), in)
+	b := openWith(t, func(o *options) { o.linger = time.Hour }, WithServer(s))
+	in := meshtest.Member(t, b, "c", "B")
+	meshtest.Arrives(t, a, b.Addr(), in)
 	c := watching(t, b.Addr(), 1) // the application's own call, which does not end
 	go s.GracefulStop()
-	until(t, func() bool {
+	meshtest.Until(t, func() bool {
 		_, err := c.Check(t.Context(), &healthpb.HealthCheckRequest{})
 		return err != nil
 	}, "the server takes no more calls")
-	arrives(t, a, b.Addr(), in)
+	meshtest.Arrives(t, a, b.Addr(), in)
 	returns(t, func() { _ = b.Close() })
 }
 
@@ -96,12 +99,12 @@ func TestSharedServerKeepsOtherCodecs(t *testing.T) {
 func TestSharedServerThatForcesACodec(t *testing.T) {
 	forced := grpc.ForceServerCodecV2(encoding.GetCodecV2("proto"))
 	b := open(t, local, WithServer(applicationServer(t, forced)))
-	_, err := open(t, local, WithCluster("c")).Call(t.Context(), b.Addr(), requestTo("g"))
+	_, err := open(t, local, WithCluster("c")).Call(t.Context(), b.Addr(), meshtest.RequestTo("g"))
 	require.ErrorContains(t, err, "forces another codec")
 }
 
 func TestWatchesBlockNoCallsOnASharedServer(t *testing.T) {
 	b := open(t, local, WithServer(applicationServer(t)))
-	_, err := watching(t, b.Addr(), 2*maxStreams).Check(t.Context(), &healthpb.HealthCheckRequest{})
+	_, err := watching(t, b.Addr(), 2*mesh.MaxCalls).Check(t.Context(), &healthpb.HealthCheckRequest{})
 	require.NoError(t, err)
 }

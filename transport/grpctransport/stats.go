@@ -1,111 +1,12 @@
 package grpctransport
 
-import (
-	"fmt"
-	"sync/atomic"
-
-	"github.com/jraft-go/jraft/transport"
-)
-
-var _ transport.Diagnoser = (*Transport)(nil)
+import "github.com/jraft-go/jraft/transport"
 
 // Stats is a copy of a transport's counters.
-type Stats struct {
-	Peers map[string]PeerStats // by address
-	// Refused counts streams and calls of peers that were refused because of another cluster, another
-	// wire version, or a certificate that does not name a member.
-	Refused uint64
-	// BadConnections counts incoming connections that were closed because of what they sent: not gRPC,
-	// a failed TLS handshake, or too much without a complete message. Look for another program that
-	// connects to the port, or for a peer with wrong certificates or without TLS. Connections that end
-	// by themselves, like those of port scans, are not counted. It is zero with [WithServer], and when
-	// [WithServerOptions] sets credentials.
-	BadConnections uint64
-	// ClosedConnections counts incoming connections that were closed to make room: there were more
-	// than [WithMaxConnections], or more than 256 over which no member had authenticated, or
-	// incomplete messages took too much memory. It is zero with [WithServer].
-	ClosedConnections uint64
-	// Dropped counts messages that were dropped because there were too many peer addresses.
-	Dropped uint64
-}
+type Stats = transport.Stats
 
 // PeerStats counts the messages to and from one peer address.
-type PeerStats struct {
-	// Sent messages were passed to gRPC. Some may have been lost with a broken connection.
-	Sent, SentBytes uint64
-	// Received messages were passed to a member.
-	Received, ReceivedBytes uint64
-	// Dropped messages were not sent: the queue was full, the peer unreachable, or the message too
-	// large.
-	Dropped uint64
-	// TooLarge is how many of Dropped were larger than [WithMaxMessageBytes].
-	TooLarge uint64
-	// Refused messages were received but malformed, of a kind that only a later release knows, from a
-	// sender that the certificate does not name, or for a member that this process does not run.
-	Refused uint64
-	// Failures counts failed attempts to connect, and streams that broke.
-	Failures uint64
-	// Connected reports whether at least one stream to the peer is open.
-	Connected bool
-	// LastError is the reason of the last failure; nil if there was none.
-	LastError error
-}
-
-// counters are the live values of PeerStats.
-type counters struct {
-	sent, sentBytes, received, receivedBytes, dropped, tooLarge, refused, failures atomic.Uint64
-
-	open      atomic.Int32 // streams to the peer
-	lastError atomic.Pointer[error]
-}
-
-func (c *counters) fail(err error) {
-	c.failures.Add(1)
-	c.lastError.Store(&err)
-}
-
-func (c *counters) copy() PeerStats {
-	s := PeerStats{
-		Sent: c.sent.Load(), SentBytes: c.sentBytes.Load(),
-		Received: c.received.Load(), ReceivedBytes: c.receivedBytes.Load(),
-		Dropped: c.dropped.Load(), TooLarge: c.tooLarge.Load(), Refused: c.refused.Load(),
-		Failures: c.failures.Load(), Connected: c.open.Load() > 0,
-	}
-	if err := c.lastError.Load(); err != nil {
-		s.LastError = *err
-	}
-	return s
-}
-
-// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
-// other one works.
-func (t *Transport) PeerError(addr string) error {
-	p, ok := t.peers.Load(addr)
-	if !ok {
-		return nil
-	}
-	if s := p.(*peer).counters.copy(); !s.Connected {
-		return s.LastError
-	}
-	if err := p.(*peer).bulk.lastFailure(); err != nil {
-		return fmt.Errorf("the stream for entries is down: %w", err)
-	}
-	if err := p.(*peer).control.lastFailure(); err != nil {
-		return fmt.Errorf("the stream for heartbeats and votes is down: %w", err)
-	}
-	return nil
-}
+type PeerStats = transport.PeerStats
 
 // Stats returns a copy of the counters. It does not delay messages.
-func (t *Transport) Stats() Stats {
-	s := Stats{Peers: make(map[string]PeerStats), Refused: t.refused.Load(),
-		BadConnections: t.badConnections.Load(), Dropped: t.dropped.Load()}
-	if t.connections != nil {
-		s.ClosedConnections = t.connections.closed.Load()
-	}
-	t.peers.Range(func(addr, p any) bool {
-		s.Peers[addr.(string)] = p.(*peer).counters.copy()
-		return true
-	})
-	return s
-}
+func (t *Transport) Stats() Stats { return t.mesh.Stats() }

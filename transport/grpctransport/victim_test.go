@@ -22,6 +22,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -42,12 +43,12 @@ const (
 )
 
 // startVictim starts one whose heartbeats go to a. own is its certificate; the zero value is none.
-func startVictim(t testing.TB, a *Transport, own configs, files int) *victim {
+func startVictim(t testing.TB, a *Transport, own meshtest.Configs, files int) *victim {
 	t.Helper()
 	cpu(t) // skips on other systems
 	v := &victim{cmd: exec.Command(os.Args[0])}
 	v.cmd.Env = append(os.Environ(), victimPeer+"="+a.Addr())
-	if own.server != nil {
+	if own.Server != nil {
 		v.cmd.Env = append(v.cmd.Env, victimCerts+"="+writeCerts(t, own))
 	}
 	if files > 0 {
@@ -105,20 +106,20 @@ func runVictim() error {
 		if err != nil {
 			return err
 		}
-		opts = append(opts, own.option())
+		opts = append(opts, WithTLS(own.Both()))
 	}
 	b, err := Listen(local, opts...)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	answer := heartbeat(1)
+	answer := meshtest.Heartbeat(1)
 	answer[0].From, answer[0].To = "B", "A"
 	echo := &counter{then: func() { b.Send(os.Getenv(victimPeer), answer) }}
 	if err := b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, echo); err != nil {
 		return err
 	}
-	chunks := serverFunc(func(context.Context, *transport.Request) ([]byte, error) {
+	chunks := meshtest.ServerFunc(func(context.Context, *transport.Request) ([]byte, error) {
 		return bytes.Repeat([]byte{1}, 1<<20), nil
 	})
 	if err := b.Register(transport.Member{Cluster: "c", Group: "s", ID: "B"}, chunks); err != nil {
@@ -162,12 +163,12 @@ func runVictim() error {
 }
 
 // writeCerts writes a certificate and its authority for a victim.
-func writeCerts(t testing.TB, c configs) string {
+func writeCerts(t testing.TB, c meshtest.Configs) string {
 	dir := t.TempDir()
-	own := c.server.Certificates[0]
+	own := c.Server.Certificates[0]
 	key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
 	require.NoError(t, err)
-	ca, err := authority()
+	ca, err := meshtest.Authority()
 	require.NoError(t, err)
 	for name, b := range map[string]pem.Block{
 		"cert": {Type: "CERTIFICATE", Bytes: own.Certificate[0]},
@@ -179,37 +180,37 @@ func writeCerts(t testing.TB, c configs) string {
 	return dir
 }
 
-func readCerts(dir string) (configs, error) {
+func readCerts(dir string) (meshtest.Configs, error) {
 	own, err := tls.LoadX509KeyPair(filepath.Join(dir, "cert"), filepath.Join(dir, "key"))
 	if err != nil {
-		return configs{}, err
+		return meshtest.Configs{}, err
 	}
 	ca, err := os.ReadFile(filepath.Join(dir, "ca"))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	certs := []tls.Certificate{own}
-	return configs{
-		server: &tls.Config{Certificates: certs, ClientCAs: roots},
-		client: &tls.Config{Certificates: certs, RootCAs: roots},
+	return meshtest.Configs{
+		Server: &tls.Config{Certificates: certs, ClientCAs: roots},
+		Client: &tls.Config{Certificates: certs, RootCAs: roots},
 	}, err
 }
 
 // pair is member A here, and a victim.
 type pair struct {
 	a  *Transport
-	in *inbox
+	in *meshtest.Inbox
 	b  *victim
 }
 
 func newPair(t testing.TB, withTLS bool, files int) *pair {
 	opts := []Option{WithCluster("c")}
-	var own configs
+	var own meshtest.Configs
 	if withTLS {
-		opts = append(opts, testTLS(t, "c", "A").option())
-		own = testTLS(t, "c", "B")
+		opts = append(opts, WithTLS(meshtest.TLS(t, "c", "A").Both()))
+		own = meshtest.TLS(t, "c", "B")
 	}
 	p := &pair{a: open(t, local, opts...)}
-	p.in = member(t, p.a, "c", "A")
+	p.in = meshtest.Member(t, p.a, "c", "A")
 	p.b = startVictim(t, p.a, own, files)
 	return p
 }
@@ -219,8 +220,8 @@ func (p *pair) trip(t testing.TB) time.Duration {
 	t.Helper()
 	start := time.Now()
 	before := len(p.in.Messages())
-	until(t, func() bool {
-		p.a.Send(p.b.addr, heartbeat(1))
+	meshtest.Until(t, func() bool {
+		p.a.Send(p.b.addr, meshtest.Heartbeat(1))
 		return len(p.in.Messages()) > before
 	}, "a heartbeat is answered")
 	return time.Since(start)

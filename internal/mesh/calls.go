@@ -1,0 +1,254 @@
+package mesh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// MaxCalls is how many calls to one peer are in progress at most.
+const MaxCalls = 4 * transport.MaxConcurrentRequests
+
+// calls has the connection for calls to one peer. It is not that for messages, which would wait
+// behind large replies. It is closed when there has been no call for a while.
+type calls struct {
+	peer *peer
+	// The calls in progress, for snapshots and all others. Further ones wait, in order.
+	snapshots, others chan struct{}
+
+	mu   sync.Mutex
+	conn *callConn // nil while there is none
+	idle *time.Timer
+}
+
+func newCalls(p *peer) *calls {
+	return &calls{peer: p, snapshots: make(chan struct{}, MaxCalls/2),
+		others: make(chan struct{}, MaxCalls/2)}
+}
+
+// await waits until the connection has room for a call. Snapshots have their own share of it: a
+// membership change may be waiting for one.
+func (c *calls) await(ctx context.Context, kind transport.RequestKind) (done func(), err error) {
+	t, room := c.peer.t, c.others
+	if kind == transport.SnapshotRequest {
+		room = c.snapshots
+	}
+	select {
+	case room <- struct{}{}:
+		return func() { <-room }, nil
+	case <-time.After(t.o.Times.Call / 2):
+		return nil, fmt.Errorf("%w: %d calls to this peer are in progress", raft.ErrBusy, cap(room))
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, ctx.Err())
+	case <-t.ctx.Done():
+		return nil, raft.ErrStopped
+	}
+}
+
+// errBackoff ends a connection that the carrier would not try to make again for a while.
+var errBackoff = errors.New("the last attempt to connect failed")
+
+type callConn struct {
+	Caller
+	ctx         context.Context // ends with the connection, with the cause
+	cancel      context.CancelCauseFunc
+	inProgress  int          // calls; guarded by calls.mu
+	unreachable atomic.Bool  // says the last call; State may tell only later
+	renewAt     atomic.Int64 // when new calls need a new connection, in Unix nanoseconds; 0: unknown
+}
+
+// isExpiring reports whether a certificate is about to expire.
+func (cc *callConn) isExpiring() bool {
+	at := cc.renewAt.Load()
+	return at != 0 && time.Now().UnixNano() > at
+}
+
+// Call implements [transport.Transport]. Calls in progress fail when the peer's control stream
+// falls silent.
+func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	reply, err := t.call(ctx, addr, r)
+	if err != nil {
+		return nil, fmt.Errorf("%s: call %s: %w", t.o.name, addr, err)
+	}
+	return reply, nil
+}
+
+func (t *Transport) call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	wire, err := transport.EncodeRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	cluster, ok := t.registry.Cluster()
+	if !ok {
+		return nil, ErrNoCluster
+	}
+	if r.Cluster != cluster {
+		return nil, fmt.Errorf("%w: request for cluster %.64q, this process belongs to %q",
+			raft.ErrWrongCluster, r.Cluster, cluster)
+	}
+	if !t.enter() {
+		return nil, raft.ErrStopped
+	}
+	defer t.wg.Done()
+	p := t.peer(addr)
+	if p == nil {
+		return nil, fmt.Errorf("%w: too many peers", raft.ErrBusy)
+	}
+	began := time.Now()
+	done, err := p.calls.await(ctx, r.Kind)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	conn, err := p.calls.acquire(cluster)
+	if err != nil {
+		return nil, err
+	}
+	defer p.calls.release(conn)
+	// A carrier might send ctx's deadline to the peer, whose error could then arrive before this side
+	// notices the deadline itself. So the call gets a context without one.
+	callCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	timeout := time.AfterFunc(t.o.Times.Call-time.Since(began), func() {
+		cancel(errSilent)
+		p.calls.close(errSilent) // the connection may be half open
+	})
+	defer timeout.Stop()
+	defer context.AfterFunc(ctx, func() { cancel(ctx.Err()) })()
+	defer context.AfterFunc(conn.ctx, func() { cancel(context.Cause(conn.ctx)) })()
+	defer context.AfterFunc(t.ctx, func() { cancel(raft.ErrStopped) })()
+	reply, err := conn.invoke(callCtx, t, r, wire)
+	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
+	if errors.Is(err, ErrIdentity) {
+		conn.renewAt.Store(1) // the next connection may have another certificate
+	}
+	if err != nil && conn.ctx.Err() != nil {
+		cancel(context.Cause(conn.ctx)) // AfterFunc may not have run yet
+	}
+	if err != nil && callCtx.Err() != nil {
+		if err = context.Cause(callCtx); err != raft.ErrStopped {
+			err = fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
+		}
+	}
+	return reply, err
+}
+
+// invoke makes the call. It accepts the reply only from a process of the cluster, whose certificate
+// names the receiving member, if the request has one.
+func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
+	wire []byte) ([]byte, error) {
+	reply, g, err := cc.Call(ctx, wire, r.ReplyBuffer)
+	if err != nil {
+		return nil, err
+	}
+	if err := verifyHello(g.Header, r.Cluster); err != nil {
+		return nil, err
+	}
+	identity, err := t.o.identify(g.TLS, r.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	if anybody := r.Kind == transport.JoinRequest && r.To == ""; !anybody && !identity.allows(r.To) {
+		return nil, fmt.Errorf("%w: it does not name %s", ErrIdentity, r.To)
+	}
+	if cc.renewAt.Load() == 0 {
+		cc.renewAt.Store(time.Now().Add(renewalDelay(firstExpiry(g.Header, &identity))).UnixNano())
+	}
+	return reply, nil
+}
+
+// acquire returns the connection for a call, which it makes if there is none. The caller must
+// release it.
+func (c *calls) acquire(cluster string) (*callConn, error) {
+	var unused *callConn
+	defer func() { unused.close(nil) }() // after the lock is released
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended) {
+		if c.conn.inProgress == 0 {
+			unused = c.conn
+		}
+		c.conn = nil // otherwise its last call closes it
+	}
+	if c.conn == nil {
+		t := c.peer.t
+		cc, err := t.carrier.NewCaller(c.peer.route(), newHello(cluster, t.Addr()))
+		if err != nil {
+			return nil, err
+		}
+		c.conn = &callConn{Caller: cc}
+		c.conn.ctx, c.conn.cancel = context.WithCancelCause(context.Background())
+	}
+	c.conn.inProgress++
+	if c.idle != nil {
+		c.idle.Stop()
+	}
+	return c.conn, nil
+}
+
+func (c *calls) release(conn *callConn) {
+	var unused *callConn
+	defer func() { unused.close(nil) }()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	conn.inProgress--
+	switch {
+	case conn.inProgress > 0:
+	case c.conn != conn: // it was replaced
+		unused = conn
+	default:
+		c.idle = time.AfterFunc(c.peer.t.o.Times.Idle, func() {
+			c.peer.t.Spawn(func() {
+				c.detach(func() bool { return c.conn == conn && conn.inProgress == 0 }).close(nil)
+			})
+		})
+	}
+}
+
+// detach returns the connection if the condition holds. Later calls get a new one.
+func (c *calls) detach(condition func() bool) *callConn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	conn := c.conn
+	if conn == nil || !condition() {
+		return nil
+	}
+	c.conn = nil
+	if c.idle != nil {
+		c.idle.Stop()
+	}
+	return conn
+}
+
+// close closes the connection. Calls in progress fail with the cause.
+func (c *calls) close(cause error) { c.detach(func() bool { return true }).close(cause) }
+
+func (cc *callConn) close(cause error) {
+	if cc != nil {
+		cc.cancel(cause)
+		cc.Close()
+	}
+}
+
+// retryNow ends the carrier's pause before the next attempt to connect: the next call gets a new
+// connection.
+func (c *calls) retryNow() {
+	inBackoff := func() bool {
+		return c.conn.State() == BackingOff ||
+			c.conn.inProgress == 0 && c.conn.unreachable.Load()
+	}
+	c.detach(inBackoff).close(errBackoff)
+}
+
+// isOpen reports whether there is a connection.
+func (c *calls) isOpen() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.conn != nil
+}

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package mesh
+
+func descriptorLimit() int { return defaultDescriptors }

@@ -1,0 +1,64 @@
+package mesh
+
+import (
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+var _ transport.Connector = (*Transport)(nil)
+
+// keptPeers are the peers to which each group stays connected.
+type keptPeers struct {
+	mu     sync.Mutex
+	groups map[raft.GroupID][]keptPeer
+}
+
+type keptPeer struct {
+	id raft.PeerID
+	*peer
+}
+
+// KeepConnected implements [transport.Connector]. Members call it; applications need not.
+func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
+	kept := make([]keptPeer, 0, len(peers))
+	for _, member := range peers {
+		if p := t.peer(member.Addr); p != nil {
+			kept = append(kept, keptPeer{member.ID, p})
+			p.keepers.Add(1)
+			p.control.start()
+			p.bulk.start()
+		}
+	}
+	for _, p := range t.kept.swap(group, kept) {
+		p.keepers.Add(-1)
+	}
+}
+
+func (p *peer) isKept() bool { return p.keepers.Load() > 0 }
+
+// swap replaces the peers of a group, and returns those that it had.
+func (k *keptPeers) swap(group raft.GroupID, peers []keptPeer) []keptPeer {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.groups == nil {
+		k.groups = make(map[raft.GroupID][]keptPeer)
+	}
+	old := k.groups[group]
+	if k.groups[group] = peers; len(peers) == 0 {
+		delete(k.groups, group)
+	}
+	return old
+}
+
+func (k *keptPeers) find(group raft.GroupID, id raft.PeerID) *peer {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.groups[group] {
+		if p.id == id {
+			return p.peer
+		}
+	}
+	return nil
+}

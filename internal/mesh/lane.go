@@ -1,0 +1,205 @@
+package mesh
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Reasons for ending a stream.
+var (
+	ErrConnectTime = errors.New("timeout while connecting")
+	errSilent      = errors.New("the peer does not answer")
+)
+
+// lane is one of the two ways to a peer: control or bulk. It has a queue and, while it is
+// needed, a goroutine with a connection and a stream of its own.
+//
+// When the peer falls silent the lane closes the whole connection, because a new stream over a
+// half-open connection would be dead, too. Each attempt makes a new connection, so that the lane
+// decides about the pauses between them, and not the carrier.
+type lane struct {
+	t     *Transport
+	peer  *peer
+	name  string
+	queue *queue
+	retry chan struct{} // capacity 1: ends the pause before the next attempt
+
+	unconfirmed atomic.Bool               // a stream has ended with a large frame in flight
+	lateAt      atomic.Pointer[time.Time] // when a stream with large frames was last overdue
+
+	mu      sync.Mutex
+	running bool
+	failure error                   // why the running lane has no stream, if it has tried
+	abort   context.CancelCauseFunc // ends the current session; nil if there is none
+
+	// Only the running goroutine uses these.
+	backoff time.Duration
+	problem string // what the last logged error was about; empty once connected
+
+	// Whoever holds writing takes frames from the queue and sends them.
+	writing sync.Mutex
+	current *outbound // nil while there is no stream
+	frame   Outgoing
+}
+
+// start starts the lane's goroutine unless it runs.
+func (l *lane) start() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.running {
+		l.running = l.t.Spawn(l.run)
+	}
+}
+
+// stopIfIdle marks the goroutine as stopped if the lane is not needed, and returns whether it
+// did. A message that is queued later starts a new one. A lane that has failed while the other one
+// works keeps trying, so that [Transport.PeerError] is up to date.
+func (l *lane) stopIfIdle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	needed := !l.queue.empty() || l.peer.isKept() ||
+		l.failure != nil && l.peer.counters.open.Load() > 0
+	if l.t.ctx.Err() != nil || !needed {
+		l.running, l.failure = false, nil
+	}
+	return !l.running
+}
+
+func (l *lane) isRunning() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.running
+}
+
+func (l *lane) setFailure(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failure = err
+}
+
+func (l *lane) lastFailure() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failure
+}
+
+func (l *lane) run() {
+	for !l.stopIfIdle() {
+		opened := time.Now()
+		connected, err := l.session()
+		if err == nil || l.t.ctx.Err() != nil {
+			continue
+		}
+		l.peer.counters.fail(err)
+		l.setFailure(err)
+		l.report(err)
+		if !connected {
+			// The queued messages would be stale by the next attempt. Members repeat what matters.
+			l.peer.counters.dropped.Add(uint64(l.queue.drain()))
+		}
+		times := &l.t.o.Times
+		switch {
+		case connected && time.Since(opened) > times.BackoffMax:
+			l.backoff = 0 // it was connected for a while: try again at once
+		default:
+			l.backoff = min(max(2*l.backoff, times.BackoffMin), times.BackoffMax)
+		}
+		retry := l.retry
+		if errors.Is(err, ErrIdentity) {
+			retry = nil // two peers that reject each other would wake each other without end
+		}
+		select {
+		case <-time.After(l.backoff):
+		case <-retry:
+			l.backoff = 0
+		case <-l.t.ctx.Done():
+		}
+	}
+}
+
+// session connects and sends. It returns an error when the stream breaks, and nil when it has been
+// idle for a while. Before a certificate expires it switches to a new connection.
+func (l *lane) session() (connected bool, err error) {
+	ctx, cancel := context.WithCancelCause(l.t.ctx)
+	defer cancel(nil)
+	l.setAbort(cancel)
+	defer l.setAbort(nil)
+	s, err := l.connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	l.setFailure(nil)
+	if l.problem != "" {
+		l.t.o.Logger.Info(l.t.o.name+": connected to peer", "addr", l.peer.addr, "stream",
+			l.name)
+		l.problem = ""
+	}
+	for {
+		next, err := l.sendLoop(ctx, s)
+		switch {
+		case err != nil:
+			s.close()
+			return true, err
+		case next == nil:
+			s.drain() // so the peer knows that this process is not gone
+			return true, nil
+		}
+		if !l.t.Spawn(s.drain) {
+			s.close()
+		}
+		s = next
+	}
+}
+
+func (l *lane) setAbort(abort context.CancelCauseFunc) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.abort = abort
+}
+
+// retryNow ends the pause before the next attempt.
+func (l *lane) retryNow() {
+	select {
+	case l.retry <- struct{}{}:
+	default:
+	}
+}
+
+// end ends the current session, if there is one.
+func (l *lane) end(cause error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.abort != nil {
+		l.abort(cause)
+	}
+}
+
+// report logs an error, but not again for each attempt.
+func (l *lane) report(err error) {
+	about := "connection"
+	for _, known := range []error{raft.ErrWrongCluster, transport.ErrWireVersion, ErrIdentity} {
+		if errors.Is(err, known) {
+			about = known.Error()
+		}
+	}
+	if about == l.problem {
+		return
+	}
+	l.problem = about
+	l.t.o.Logger.Warn(l.t.o.name+": peer unreachable, retrying", "addr", l.peer.addr, "stream",
+		l.name, "error", err)
+}
+
+// stopCause returns why ctx was canceled, if it was, and otherwise err.
+func stopCause(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}

@@ -1,0 +1,162 @@
+package mesh
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// send queues those of the messages that belong to this lane.
+func (l *lane) send(msgs []raft.Message, bulk bool) {
+	queued := false
+	for i := range msgs {
+		m := &msgs[i]
+		if isBulk := m.Body != nil && m.Body.Bulk(); isBulk != bulk {
+			continue
+		}
+		bytes := lengthBytes + transport.EncodedBytes(m)
+		if bytes-lengthBytes > l.t.o.MaxMessageBytes {
+			l.peer.dropTooLarge(m, bytes)
+			continue
+		}
+		if !l.queue.push(m, bytes) {
+			l.peer.counters.dropped.Add(1)
+			continue
+		}
+		queued = true
+	}
+	if queued && !l.sendNow() {
+		l.start()
+		l.queue.signal()
+	}
+}
+
+// sendNow sends the queue from the caller's goroutine, if that takes one small write that doesn't
+// block. It saves waking the lane's goroutine, and reports whether that has nothing left to do.
+func (l *lane) sendNow() bool {
+	if !l.writing.TryLock() {
+		return false
+	}
+	defer l.writing.Unlock()
+	s := l.current
+	if s == nil || s.unfinished || s.ctx.Err() != nil {
+		return false
+	}
+	eager, ok := s.stream.(EagerStream)
+	if !ok || l.queue.size() > LargeBytes {
+		return false
+	}
+	if l.fill(s, 0, LargeBytes) {
+		s.unfinished = !eager.TrySend(&l.frame)
+		l.count(nil)
+	}
+	return !s.unfinished
+}
+
+// sendLoop sends the queued messages, each time as many as fit in a frame. It returns a new
+// connection to switch to, when a certificate is about to expire.
+func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
+	tick := time.NewTicker(l.t.o.Times.Ping)
+	defer tick.Stop()
+	renewal := l.newRenewal(s.expires)
+	defer renewal.stop()
+	expired := time.NewTimer(s.peer.remaining())
+	defer expired.Stop()
+	l.setCurrent(s)
+	defer l.setCurrent(nil)
+	more := make(chan struct{})
+	close(more)
+	ping := byte(flagPing)
+	for last := time.Now(); ; {
+		wake := l.queue.wake
+		if err := l.sendFrame(s, ping); err != nil {
+			// The stream has ended. The receiving goroutine is about to learn why.
+			<-s.ctx.Done()
+			return nil, context.Cause(s.ctx)
+		}
+		ping = 0
+		if !l.queue.empty() {
+			wake = more // the other cases get their turn first
+		}
+		select {
+		case <-wake:
+		case <-tick.C:
+			if l.takeUsed(s) {
+				last = time.Now()
+			}
+			if time.Since(last) > l.t.o.Times.Idle && !l.peer.isKept() && !s.watchdog.isBusy() {
+				return nil, nil
+			}
+			ping = flagPing
+		case <-renewal.due.C:
+			renewal.start(ctx)
+		case next := <-renewal.made:
+			if next != nil {
+				renewal.made = nil
+				return next, nil
+			}
+			renewal.failed()
+		case <-expired.C:
+			return nil, fmt.Errorf("%w: the peer's certificate has expired", ErrIdentity)
+		case <-s.ctx.Done():
+			return nil, context.Cause(s.ctx)
+		}
+	}
+}
+
+// sendFrame sends the next frame, if there is anything to send.
+func (l *lane) sendFrame(s *outbound, flags byte) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if !l.fill(s, flags, frameBytes) && !s.unfinished {
+		return nil
+	}
+	err := s.stream.Send(&l.frame)
+	s.unfinished = err != nil
+	l.count(err)
+	return err
+}
+
+// fill makes l.frame of up to limit bytes of the queue, and reports whether it says anything.
+func (l *lane) fill(s *outbound, flags byte, limit int) bool {
+	f := &l.frame
+	f.Flags = flags
+	f.Msgs, f.Bytes = l.queue.take(f.Msgs[:0], limit)
+	if taken := len(f.Msgs); taken > 0 {
+		s.used = true
+		f.Msgs = slices.DeleteFunc(f.Msgs, func(m raft.Message) bool { return !s.peer.allows(m.To) })
+		l.peer.counters.dropped.Add(uint64(taken - len(f.Msgs)))
+	}
+	s.prepare(f)
+	return len(f.Msgs) > 0 || f.Flags != 0
+}
+
+// count counts the messages of l.frame as sent or dropped, and lets go of them.
+func (l *lane) count(err error) {
+	c, f := &l.peer.counters, &l.frame
+	if err != nil {
+		c.dropped.Add(uint64(len(f.Msgs)))
+	} else {
+		c.sent.Add(uint64(len(f.Msgs)))
+		c.sentBytes.Add(uint64(FrameHeadBytes + f.Bytes))
+	}
+	clear(f.Msgs)
+}
+
+func (l *lane) setCurrent(s *outbound) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.current = s
+}
+
+// takeUsed reports whether the stream has carried a message since the last call.
+func (l *lane) takeUsed(s *outbound) (used bool) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	used, s.used = s.used, false
+	return used
+}

@@ -1,0 +1,138 @@
+// Package meshtest has the members, messages and certificates for the tests of the transports.
+package meshtest
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Inbox is a handler that keeps what it receives.
+type Inbox struct {
+	mu   sync.Mutex
+	msgs []raft.Message
+}
+
+// Receive implements [transport.Handler].
+func (in *Inbox) Receive(msgs []raft.Message) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.msgs = append(in.msgs, msgs...)
+}
+
+// Messages returns what has been received so far.
+func (in *Inbox) Messages() []raft.Message {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.Clone(in.msgs)
+}
+
+// ServerFunc is a handler that serves requests and ignores messages.
+type ServerFunc func(ctx context.Context, r *transport.Request) ([]byte, error)
+
+// Receive implements [transport.Handler].
+func (ServerFunc) Receive([]raft.Message) {}
+
+// Serve implements [transport.Server].
+func (f ServerFunc) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
+	reply, err := f(ctx, r)
+	return reply, nil, err
+}
+
+// MessageTo returns a message from member A to member B of a group.
+func MessageTo(g raft.GroupID, body raft.Body) raft.Message {
+	return raft.Message{Cluster: "c", Group: g, From: "A", To: "B", Term: 7, Body: body}
+}
+
+// RequestTo returns a request from member A to member B of a group.
+func RequestTo(g raft.GroupID) *transport.Request {
+	return &transport.Request{Cluster: "c", Group: g, From: "A", To: "B"}
+}
+
+// Member registers a member and returns its inbox.
+func Member(t testing.TB, tr transport.Transport, cluster string, id raft.PeerID) *Inbox {
+	t.Helper()
+	in := &Inbox{}
+	require.NoError(t, tr.Register(transport.Member{Cluster: cluster, Group: "g", ID: id}, in))
+	return in
+}
+
+// Heartbeat returns a heartbeat from member A to member B.
+func Heartbeat(round uint64) []raft.Message {
+	return []raft.Message{MessageTo("g", &message.Heartbeat{Round: round})}
+}
+
+// Bulk is an append of one entry of that many bytes.
+func Bulk(bytes int) []raft.Message {
+	e, _ := raft.MakeEntry(nil, 7, 1, raft.EntryCommand, make([]byte, bytes))
+	return []raft.Message{MessageTo("g", &message.AppendEntries{Entries: []raft.Entry{e}})}
+}
+
+// Until waits until f returns true.
+func Until(t testing.TB, f func() bool, what string) {
+	t.Helper()
+	require.Eventually(t, f, 10*time.Second, time.Millisecond, what)
+}
+
+// Arrives sends heartbeats until one arrives.
+func Arrives(t testing.TB, from transport.Transport, to string, in *Inbox) {
+	t.Helper()
+	before := len(in.Messages())
+	Until(t, func() bool {
+		from.Send(to, Heartbeat(1))
+		return len(in.Messages()) > before
+	}, "a heartbeat arrives")
+}
+
+// Serving registers a member B that serves requests, in group s.
+func Serving(t testing.TB, tr transport.Transport, serve ServerFunc) {
+	t.Helper()
+	require.NoError(t, tr.Register(transport.Member{Cluster: "c", Group: "s", ID: "B"}, serve))
+}
+
+// ChunkOf returns a server whose replies have that many bytes.
+func ChunkOf(bytes int) ServerFunc {
+	chunk := make([]byte, bytes)
+	return func(context.Context, *transport.Request) ([]byte, error) { return chunk, nil }
+}
+
+// Fetch calls the member that Serving registers.
+func Fetch(tr transport.Transport, addr string) ([]byte, error) {
+	return tr.Call(context.Background(), addr, RequestTo("s"))
+}
+
+// Says connects, writes, and reads until the other side closes the connection.
+func Says(t *testing.T, addr string, b []byte) {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	require.NoError(t, err)
+	defer conn.Close()
+	// It may fail already, when the other side is quick to close the connection.
+	_, _ = conn.Write(b)
+	_, _ = io.Copy(io.Discard, conn)
+}
+
+// Prefixed returns a message as it stands in a frame.
+func Prefixed(b []byte) []byte {
+	return append(binary.LittleEndian.AppendUint32(nil, uint32(len(b))), b...)
+}
+
+// Breaks is a handler that is notified of broken streams.
+type Breaks struct {
+	Inbox
+	From chan raft.PeerID
+}
+
+// StreamBroken implements [transport.BreakWatcher].
+func (h *Breaks) StreamBroken(from raft.PeerID) { h.From <- from }

@@ -1,0 +1,115 @@
+package mesh
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// peer has the connections to one address, and its counters.
+type peer struct {
+	t        *Transport
+	addr     string
+	control  *lane
+	bulk     *lane
+	calls    *calls
+	resolver resolver
+	suspects suspects
+	keepers  atomic.Int32 // see Transport.KeepConnected
+	counters counters
+	warned   sync.Once // about a message that is too large
+}
+
+func newPeer(t *Transport, addr string) *peer {
+	p := &peer{t: t, addr: addr}
+	o := t.o
+	p.control = &lane{t: t, peer: p, name: laneControl,
+		queue: newQueue(controlQueueBytes), retry: make(chan struct{}, 1)}
+	p.bulk = &lane{t: t, peer: p, name: laneBulk,
+		queue: newQueue(o.queueBytes), retry: make(chan struct{}, 1)}
+	p.calls = newCalls(p)
+	return p
+}
+
+func (p *peer) route() Route { return Route{p.addr, p.dial} }
+
+func (p *peer) dial(ctx context.Context) (net.Conn, error) {
+	if p.t.o.dialer == nil {
+		return p.dialTCP(ctx)
+	}
+	conn, err := p.t.o.dialer(ctx, p.addr)
+	if err == nil {
+		_ = conn.SetDeadline(time.Time{}) // a connection that supports no deadlines has none
+	}
+	return conn, err
+}
+
+func (p *peer) send(msgs []raft.Message) {
+	p.control.send(msgs, false)
+	p.bulk.send(msgs, true)
+}
+
+// onSilence ends a session that gets no answers. Silence of the control stream also ends the bulk
+// stream and the calls, which may be waiting for something large, and would notice much later.
+func (p *peer) onSilence(l *lane) {
+	l.end(errSilent)
+	if l == p.control {
+		p.bulk.end(errSilent)
+		p.calls.close(errSilent)
+	}
+}
+
+// retryNow ends the pauses between attempts to connect, because the peer may have been restarted.
+func (p *peer) retryNow() {
+	p.control.retryNow()
+	p.bulk.retryNow()
+	p.calls.retryNow()
+}
+
+func (p *peer) dropTooLarge(m *raft.Message, bytes int) {
+	p.counters.dropped.Add(1)
+	p.counters.tooLarge.Add(1)
+	p.warned.Do(func() {
+		p.t.o.Logger.Error(p.t.o.name+": dropped a message larger than WithMaxMessageBytes; raise "+
+			"it on all members", "addr", p.addr, "group", m.Group, "to", m.To, "bytes", bytes,
+			"limit", p.t.o.MaxMessageBytes)
+	})
+}
+
+// isIdle reports whether nothing but counters is lost when the peer is forgotten.
+func (p *peer) isIdle() bool {
+	return !p.control.isRunning() && !p.bulk.isRunning() && !p.calls.isOpen()
+}
+
+// peer returns the peer for an address, and creates it if needed. It returns nil if there are too
+// many that are not idle.
+func (t *Transport) peer(addr string) *peer {
+	if p, ok := t.peers.Load(addr); ok {
+		return p.(*peer)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p, ok := t.peers.Load(addr); ok {
+		return p.(*peer)
+	}
+	if t.peerCount >= maxPeers {
+		t.peers.Range(func(addr, p any) bool {
+			if p.(*peer).isIdle() {
+				t.peers.Delete(addr)
+				t.peerCount--
+			}
+			return true
+		})
+	}
+	if t.peerCount >= maxPeers {
+		return nil
+	}
+	p := newPeer(t, addr)
+	t.peers.Store(addr, p)
+	t.peerCount++
+	return p
+}

@@ -1,0 +1,68 @@
+package mesh
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+)
+
+// What the ends of a connection send first. Each transport knows all, to name a mismatch.
+const (
+	// HTTP2Preface is that of a gRPC client, RFC 9113 §3.4.
+	HTTP2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	// TCPPreface is that of both ends of tcptransport. Its version follows.
+	TCPPreface = "JRAFTCP"
+
+	tlsHandshake  = 22 // the type of the first TLS record, RFC 8446 §5.1
+	http2Settings = 4  // the type of a gRPC server's first frame, after three bytes of length
+)
+
+// WrongPreface returns the error for a connection that begins with unexpected bytes.
+func WrongPreface(got string) error {
+	const advice = "; use the same transport on all members"
+	switch {
+	case strings.HasPrefix(got, TCPPreface):
+		return errors.New("the peer uses tcptransport, and this process grpctransport" + advice)
+	case strings.HasPrefix(got, HTTP2Preface), len(got) > 3 && got[0] == 0 && got[3] == http2Settings:
+		return errors.New("the peer uses gRPC, and this process tcptransport" + advice)
+	case got != "" && got[0] == tlsHandshake:
+		return errors.New("the client uses TLS, but this transport was started without WithTLS")
+	}
+	return fmt.Errorf("not a raft peer: it sent %.24q", got)
+}
+
+// ExplainTLS adds the cause to the error of a TLS handshake with a peer that has no TLS.
+func ExplainTLS(err error) error {
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return fmt.Errorf("this process uses TLS, and the peer does not: %w", err)
+	}
+	return err
+}
+
+// connectionEnded reports whether a handshake failed because the connection ended or timed out, and
+// not because of what was received. A TLS alert is a net.OpError as well, but of another Op.
+func connectionEnded(err error) bool {
+	var op *net.OpError
+	if errors.As(err, &op) {
+		return op.Op == "read" || op.Op == "write"
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) ||
+		errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// CountBadConnection counts a connection that is closed because of what it sent, and logs the
+// first. It returns false for one that merely ended.
+func (t *Transport) CountBadConnection(c net.Conn, err error) bool {
+	if connectionEnded(err) {
+		return false
+	}
+	t.badConnections.Add(1)
+	t.warnedConnection.Do(func() {
+		t.o.Logger.Warn(t.o.name+": closed a bad connection; further ones are counted in Stats",
+			"from", c.RemoteAddr().String(), "error", err)
+	})
+	return true
+}

@@ -1,0 +1,124 @@
+package mesh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// lookupTime is enough for resolv.conf's default of three servers, two attempts and five seconds.
+	lookupTime = 35 * time.Second
+	// freshTime is how long a look-up is waited for when there are addresses from an earlier one. A
+	// healthy name server nearby is faster, so a peer that has moved is found at the first attempt.
+	freshTime = 25 * time.Millisecond
+	// headStart is how long an address is tried before the next one is, too (RFC 8305, 5).
+	headStart = 250 * time.Millisecond
+)
+
+func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
+	return net.DefaultResolver.LookupIPAddr(ctx, host)
+}
+
+// resolver has the addresses of one peer's host. A look-up outlives the attempt to connect that
+// began it: while one name server is down, each takes longer than an attempt may.
+type resolver struct {
+	mu    sync.Mutex
+	addrs []net.IPAddr  // of the last look-up that got an answer
+	err   error         // of the last look-up
+	began time.Time     // the look-up in progress
+	done  chan struct{} // closed when it ends; nil: there is none
+}
+
+// dialTCP connects to the peer's address.
+func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(p.addr) // the dialer reports what is wrong with it
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
+	}
+	addrs, err := p.resolver.resolve(ctx, p.t, host)
+	if err != nil {
+		return nil, err
+	}
+	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
+}
+
+// resolve begins a look-up unless one is in progress, and returns the best addresses that it has in
+// time.
+func (r *resolver) resolve(ctx context.Context, t *Transport, host string) ([]net.IPAddr, error) {
+	r.mu.Lock()
+	if r.done == nil {
+		r.began, r.done = time.Now(), make(chan struct{})
+		t.Spawn(func() { r.lookup(t, host) })
+	}
+	done, wait := r.done, t.o.Times.Connect*3/4 // fail before the attempt does, to give the reason
+	if len(r.addrs) > 0 {
+		wait = freshTime - time.Since(r.began)
+	}
+	r.mu.Unlock()
+	select {
+	case <-done:
+	case <-time.After(wait):
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.addrs) == 0 {
+		return nil, cmp.Or(r.err, fmt.Errorf("lookup %s: no answer yet; check the name servers", host))
+	}
+	return r.addrs, nil
+}
+
+func (r *resolver) lookup(t *Transport, host string) {
+	ctx, cancel := context.WithTimeout(t.ctx, lookupTime)
+	defer cancel()
+	addrs, err := t.o.lookup(ctx, host)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// That the name is gone is an answer, too: its old address may be somebody else's by now.
+	if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
+		r.addrs = addrs
+	}
+	close(r.done)
+	r.err, r.done = err, nil
+}
+
+// dialFirst returns a connection to the address that accepts first. Each is tried when the one
+// before it has failed, or has had its head start.
+func dialFirst(ctx context.Context, addrs []net.IPAddr, port string, headStart time.Duration) (
+	net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conns, errs := make([]net.Conn, len(addrs)), make([]error, len(addrs))
+	var wg sync.WaitGroup
+	for i := 0; i < len(addrs) && ctx.Err() == nil; i++ {
+		done := make(chan struct{})
+		wg.Go(func() {
+			defer close(done)
+			addr := net.JoinHostPort(addrs[i].String(), port)
+			if conns[i], errs[i] = new(net.Dialer).DialContext(ctx, "tcp", addr); errs[i] == nil {
+				cancel()
+			}
+		})
+		select {
+		case <-done:
+		case <-time.After(headStart):
+		}
+	}
+	wg.Wait()
+	first := cmp.Or(conns...)
+	if first == nil {
+		return nil, cmp.Or(errs[0], ctx.Err())
+	}
+	for _, c := range conns {
+		if c != nil && c != first {
+			_ = c.Close()
+		}
+	}
+	return first, nil
+}

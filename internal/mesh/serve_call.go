@@ -1,0 +1,38 @@
+package mesh
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// ServeCall has a member answer an encoded request, and passes the reply to send, as
+// [transport.Registry.Serve] does. The carrier must tell the peer an error.
+func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
+	send func(ctx context.Context, reply []byte, release func()) error) error {
+	req, err := transport.DecodeRequest(wire)
+	if err != nil {
+		return err
+	}
+	if !r.allows(req.From) {
+		return fmt.Errorf("%w: it does not name %s", ErrIdentity, req.From)
+	}
+	if !t.enter() {
+		return fmt.Errorf("%w: the peer is shutting down", transport.ErrNoMember)
+	}
+	defer t.wg.Done()
+	// A peer that died without closing its connection does not cancel the call.
+	ctx, cancel := context.WithTimeout(ctx, t.o.Times.Call)
+	defer cancel()
+	defer context.AfterFunc(t.serving, cancel)()
+	return t.registry.Serve(ctx, &req, func(reply []byte, release func()) error {
+		if len(reply) > t.o.MaxMessageBytes {
+			release()
+			return fmt.Errorf("%w: reply of %d bytes, at most %d are allowed", raft.ErrTooLarge,
+				len(reply), t.o.MaxMessageBytes)
+		}
+		return send(ctx, reply, release)
+	})
+}

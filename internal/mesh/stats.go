@@ -1,0 +1,67 @@
+package mesh
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/transport"
+)
+
+var _ transport.Diagnoser = (*Transport)(nil)
+
+// counters are the live values of transport.PeerStats.
+type counters struct {
+	sent, sentBytes, received, receivedBytes, dropped, tooLarge, refused, failures atomic.Uint64
+
+	open      atomic.Int32 // streams to the peer
+	lastError atomic.Pointer[error]
+}
+
+func (c *counters) fail(err error) {
+	c.failures.Add(1)
+	c.lastError.Store(&err)
+}
+
+func (c *counters) copy() transport.PeerStats {
+	s := transport.PeerStats{
+		Sent: c.sent.Load(), SentBytes: c.sentBytes.Load(),
+		Received: c.received.Load(), ReceivedBytes: c.receivedBytes.Load(),
+		Dropped: c.dropped.Load(), TooLarge: c.tooLarge.Load(), Refused: c.refused.Load(),
+		Failures: c.failures.Load(), Connected: c.open.Load() > 0,
+	}
+	if err := c.lastError.Load(); err != nil {
+		s.LastError = *err
+	}
+	return s
+}
+
+// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
+// other one works.
+func (t *Transport) PeerError(addr string) error {
+	p, ok := t.peers.Load(addr)
+	if !ok {
+		return nil
+	}
+	if s := p.(*peer).counters.copy(); !s.Connected {
+		return s.LastError
+	}
+	if err := p.(*peer).bulk.lastFailure(); err != nil {
+		return fmt.Errorf("the stream for entries is down: %w", err)
+	}
+	if err := p.(*peer).control.lastFailure(); err != nil {
+		return fmt.Errorf("the stream for heartbeats and votes is down: %w", err)
+	}
+	return nil
+}
+
+// Stats returns a copy of the counters. It does not delay messages.
+func (t *Transport) Stats() transport.Stats {
+	s := transport.Stats{Peers: make(map[string]transport.PeerStats), Refused: t.refused.Load(),
+		BadConnections: t.badConnections.Load(), Dropped: t.dropped.Load()}
+	s.ClosedConnections = t.connections.closed.Load()
+	t.peers.Range(func(addr, p any) bool {
+		s.Peers[addr.(string)] = p.(*peer).counters.copy()
+		return true
+	})
+	return s
+}

@@ -1,0 +1,67 @@
+package mesh
+
+import (
+	"crypto/tls"
+	"errors"
+)
+
+// TLSSource returns the current configurations. It is called for each connection.
+type TLSSource func() (server, client *tls.Config, err error)
+
+var errNoConfig = errors.New("the function given to WithTLSFunc returned nil")
+
+func (f TLSSource) server() (*tls.Config, error) {
+	c, _, err := f()
+	if c == nil && err == nil {
+		err = errNoConfig
+	}
+	return c, err
+}
+
+// Client returns the configuration for dialing. The caller must not change it.
+func (f TLSSource) Client() (*tls.Config, error) {
+	_, c, err := f()
+	if c == nil && err == nil {
+		err = errNoConfig
+	}
+	return c, err
+}
+
+// Server returns a configuration that requires a certificate of each client. If there are
+// protocols, it offers those by ALPN.
+func (f TLSSource) Server(protocols ...string) *tls.Config {
+	return &tls.Config{
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			c, err := f.server()
+			if err != nil {
+				return nil, err
+			}
+			if c.GetConfigForClient != nil {
+				own, err := c.GetConfigForClient(hello)
+				if err != nil {
+					return nil, err
+				}
+				if own != nil {
+					c = own
+				}
+			}
+			if c = requireCertificate(c); len(protocols) > 0 {
+				c.NextProtos = protocols
+			}
+			return c, nil
+		},
+	}
+}
+
+// requireCertificate returns a copy of a configuration that requires a verified certificate of each
+// client. Only an application that verifies certificates itself, as for SPIFFE, does without
+// crypto/tls.
+func requireCertificate(c *tls.Config) *tls.Config {
+	c = c.Clone()
+	verifies := c.VerifyPeerCertificate != nil || c.VerifyConnection != nil
+	if c.ClientAuth != tls.RequireAnyClientCert || !verifies {
+		c.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	c.SessionTicketsDisabled = true // a resumed session would outlive a change of the roots
+	return c
+}

@@ -1,0 +1,258 @@
+package mesh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Transport is all of a [transport.Transport] but the [Carrier]. All methods may be called
+// concurrently.
+type Transport struct {
+	o                 *Options
+	carrier           Carrier
+	addr              string
+	connections       *connTable
+	registry          transport.Registry
+	peers             sync.Map // address to *peer
+	controlStreams    controlStreams
+	kept              keptPeers
+	refused, dropped  atomic.Uint64
+	badConnections    atomic.Uint64
+	warnedConnection  sync.Once
+	warnedConnections sync.Once
+	retries           atomic.Int64 // see retrySoon
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // every goroutine of the transport
+
+	serving     context.Context // of incoming streams; ends with ctx, or with StopServing
+	stopServing context.CancelFunc
+
+	mu             sync.Mutex
+	closed         bool
+	peerCount      int
+	loggedRefusals map[string]bool
+
+	expires atomic.Int64 // see CertificateExpires, in seconds of Unix time; 0: not soon
+}
+
+// New checks the options and returns a transport. It holds nothing until Listen has succeeded.
+func New(o *Options, c Carrier) (*Transport, error) {
+	if err := o.validate(); err != nil {
+		return nil, err
+	}
+	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool)}
+	t.connections = newConnTable(o, t.warnClosed)
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.serving, t.stopServing = context.WithCancel(t.ctx)
+	if o.pinned {
+		return t, t.registry.Pin(o.cluster)
+	}
+	return t, nil
+}
+
+// Listen starts the transport, and returns the listener for the carrier to serve and close.
+func (t *Transport) Listen(addr string) (net.Listener, error) {
+	o := t.o
+	listener, err := o.openListener(addr)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", o.name, err)
+	}
+	switch {
+	case o.advertise != "":
+		t.addr = o.advertise
+	case o.listener != nil && addr != "":
+		t.addr = addr
+	default:
+		t.addr = listener.Addr().String()
+	}
+	if o.TLS == nil && !isLoopback(listener.Addr()) {
+		o.Logger.Warn(o.name+": peers are not authenticated: anybody who reaches this port can "+
+			"read and change all data. Use WithTLSFiles, or let only members reach the port",
+			"addr", listener.Addr().String())
+	}
+	if isUnspecified(t.Addr()) {
+		o.Logger.Warn(o.name+": peers can't dial this address; set WithAdvertise to one that "+
+			"they can", "addr", t.Addr())
+	}
+	if o.TLS != nil {
+		t.Spawn(t.watchCertificate)
+	}
+	return listener, nil
+}
+
+// ListenerFailed logs that the carrier accepts no more connections, unless the transport is closed.
+func (t *Transport) ListenerFailed(err error) {
+	if t.ctx.Err() == nil {
+		t.o.Logger.Error(t.o.name+": the listener failed, so peers can no longer reach this "+
+			"process; restart it", "addr", t.Addr(), "error", err)
+	}
+}
+
+// Context ends with Close.
+func (t *Transport) Context() context.Context { return t.ctx }
+
+// Serving ends with Close or StopServing.
+func (t *Transport) Serving() context.Context { return t.serving }
+
+// StopServing ends all incoming streams and calls.
+func (t *Transport) StopServing() { t.stopServing() }
+
+// CheckAddr returns why the transport could never dial an address.
+func (t *Transport) CheckAddr(addr string) error {
+	if t.o.dialer != nil {
+		return address.CheckText(addr)
+	}
+	return address.CheckTCP(addr)
+}
+
+// isLoopback reports whether only this machine reaches an address.
+func isLoopback(a net.Addr) bool {
+	tcp, ok := a.(*net.TCPAddr)
+	_, unix := a.(*net.UnixAddr)
+	return unix || ok && tcp.IP.IsLoopback()
+}
+
+// isUnspecified reports whether an address has no host that peers can dial.
+func isUnspecified(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return false // another kind of address, for WithDialer
+	}
+	ip, _ := netip.ParseAddr(host)
+	return host == "" || ip.IsValid() && ip.IsUnspecified()
+}
+
+// warnClosed logs the first incoming connection that was closed to make room.
+func (t *Transport) warnClosed(c net.Conn, reason string) {
+	t.warnedConnections.Do(func() {
+		t.o.Logger.Warn(t.o.name+": closed an incoming connection to make room; further ones are "+
+			"counted in Stats", "from", c.RemoteAddr().String(), "cause", reason)
+	})
+}
+
+// Spawn runs f in a goroutine that Close waits for. It returns false, and does nothing, once the
+// transport is closed.
+func (t *Transport) Spawn(f func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return false
+	}
+	t.wg.Go(f)
+	return true
+}
+
+// enter begins a call that Close waits for; wg.Done ends it. It returns false once the transport is
+// closed.
+func (t *Transport) enter() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed {
+		t.wg.Add(1)
+	}
+	return !t.closed
+}
+
+// Addr returns the address under which peers reach this process: that of [WithAdvertise], or else
+// the one that it listens on.
+func (t *Transport) Addr() string { return t.addr }
+
+// Register implements [transport.Transport].
+func (t *Transport) Register(m transport.Member, h transport.Handler) error {
+	err := t.registry.Register(m, h)
+	if err == nil {
+		t.o.files.register(m, t.Addr())
+	}
+	t.retrySoon()
+	return err
+}
+
+// Unregister implements [transport.Transport].
+func (t *Transport) Unregister(group raft.GroupID) {
+	t.o.files.unregister(group)
+	t.registry.Unregister(group)
+	t.KeepConnected(group, nil)
+	t.retrySoon()
+}
+
+// retryPause is the shortest time between two calls of retryNow.
+const retryPause = 250 * time.Millisecond
+
+// retrySoon ends the back-off to all peers, so that a new member need not wait for it. When many
+// groups start or stop together, it does so once in each retryPause.
+func (t *Transport) retrySoon() {
+	if t.retries.Add(1) > 1 {
+		return
+	}
+	t.retryNow()
+	t.Spawn(func() {
+		for {
+			select {
+			case <-time.After(retryPause):
+			case <-t.ctx.Done():
+				return
+			}
+			if t.retries.CompareAndSwap(1, 0) {
+				return
+			}
+			t.retries.Store(1)
+			t.retryNow()
+		}
+	})
+}
+
+func (t *Transport) retryNow() {
+	t.peers.Range(func(_, p any) bool {
+		p.(*peer).retryNow()
+		return true
+	})
+}
+
+// MaxMessageBytes implements [transport.Transport]. See [WithMaxMessageBytes].
+func (t *Transport) MaxMessageBytes() int { return t.o.MaxMessageBytes }
+
+// Send implements [transport.Transport]. [Transport.Stats] counts the messages that it drops.
+func (t *Transport) Send(addr string, msgs []raft.Message) {
+	if len(msgs) == 0 || t.ctx.Err() != nil {
+		return
+	}
+	p := t.peer(addr)
+	if p == nil {
+		t.dropped.Add(uint64(len(msgs)))
+		return
+	}
+	p.send(msgs)
+}
+
+// Close ends the transport and waits for its goroutines. The first call has stop close the listener
+// and the incoming connections.
+func (t *Transport) Close(stop func() error) {
+	t.mu.Lock()
+	first := !t.closed
+	t.closed = true
+	t.mu.Unlock()
+	if first {
+		t.cancel()
+		if err := stop(); err != nil && !errors.Is(err, net.ErrClosed) {
+			t.o.Logger.Warn(t.o.name+": closing the listener failed", "error", err)
+		}
+	}
+	t.wg.Wait()
+	t.peers.Range(func(_, p any) bool {
+		p.(*peer).calls.close(raft.ErrStopped)
+		return true
+	})
+	t.registry.Close()
+}

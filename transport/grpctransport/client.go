@@ -1,0 +1,142 @@
+package grpctransport
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// carrier is a [mesh.Carrier].
+type carrier struct{ o *options }
+
+// dial returns a new connection to the peer. The application's options come last, so they win.
+func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn, error) {
+	o := c.o
+	opts := []grpc.DialOption{
+		grpc.WithTransportCredentials(newClientCredentials(o.shared.TLS)),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			return to.Dial(ctx)
+		}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff: backoff.Config{BaseDelay: o.shared.Times.BackoffMin, Multiplier: 2,
+				MaxDelay: o.shared.Times.BackoffMax},
+			MinConnectTimeout: o.shared.Times.Connect,
+		}),
+		grpc.WithDisableRetry(), // retries keep copies of what was sent
+		grpc.WithDisableServiceConfig(),
+		grpc.WithIdleTimeout(0),
+		grpc.WithStaticStreamWindowSize(mesh.WindowBytes),
+		grpc.WithStaticConnWindowSize(mesh.WindowBytes),
+	}
+	// The address may contain anything that the dialer understands. It must not be parsed as a URL.
+	target := "passthrough:///" + url.PathEscape(to.Addr)
+	return grpc.NewClient(target, append(append(opts, more...), o.dialOptions...)...)
+}
+
+func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (
+	mesh.OutStream, mesh.Greeting, error) {
+	cc, err := c.dial(to)
+	if err != nil {
+		return nil, mesh.Greeting{}, err
+	}
+	s := &outStream{cc: cc}
+	header, err := s.open(metadata.NewOutgoingContext(ctx, metadata.MD(hello)), c.o)
+	if err != nil {
+		s.Close()
+		return nil, mesh.Greeting{}, err
+	}
+	return s, greeting(s.Context(), header), nil
+}
+
+// outStream is a [mesh.OutStream].
+type outStream struct {
+	grpc.ClientStream
+	cc *grpc.ClientConn
+}
+
+// open starts the stream and returns the peer's header.
+func (s *outStream) open(ctx context.Context, o *options) (header metadata.MD, err error) {
+	s.ClientStream, err = s.cc.NewStream(ctx, &streamDesc, streamMethod, callCodec(),
+		grpc.WaitForReady(false), grpc.MaxCallRecvMsgSize(mesh.MaxFrameBytes(o.shared.MaxMessageBytes)))
+	if err != nil {
+		return nil, err
+	}
+	if header, err = s.Header(); err != nil || mesh.Header(header).IsHello() {
+		return header, err
+	}
+	if err := s.Receive(new(mesh.Incoming)); err != nil { // refused: the status has the reason
+		return nil, err
+	}
+	return nil, fmt.Errorf("%w: the peer did not answer the handshake", raft.ErrCorrupt)
+}
+
+func (s *outStream) Send(f *mesh.Outgoing) error {
+	if f.Bytes > pieceBytes && !f.Whole {
+		return sendPieces(s, f)
+	}
+	return s.SendMsg(f)
+}
+
+func (s *outStream) Receive(f *mesh.Incoming) error {
+	if err := s.RecvMsg(f); err != nil {
+		return decodeRefusal(err, s.Trailer())
+	}
+	return nil
+}
+
+func (s *outStream) Close() { _ = s.cc.Close() }
+
+// callReadBytes is the size of one read. Large replies take few of them.
+const callReadBytes = 256 << 10
+
+func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error) {
+	cc, err := c.dial(to, grpc.WithReadBufferSize(callReadBytes))
+	return &caller{c.o, cc, metadata.MD(hello)}, err
+}
+
+// caller is a [mesh.Caller].
+type caller struct {
+	o     *options
+	cc    *grpc.ClientConn
+	hello metadata.MD
+}
+
+func (c *caller) Call(ctx context.Context, wire, buffer []byte) ([]byte, mesh.Greeting, error) {
+	var header, trailer metadata.MD
+	var p grpcpeer.Peer
+	in := replyIn{buffer: buffer}
+	ctx = metadata.NewOutgoingContext(ctx, c.hello)
+	err := c.cc.Invoke(ctx, callMethod, &request{wire}, &in, callCodec(), grpc.WaitForReady(false),
+		grpc.MaxCallRecvMsgSize(c.o.shared.MaxMessageBytes), grpc.Header(&header), grpc.Trailer(&trailer),
+		grpc.Peer(&p))
+	if err != nil {
+		decoded := decodeRefusal(err, trailer)
+		if decoded == err && status.Code(err) == codes.Unavailable {
+			decoded = fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
+		}
+		return nil, mesh.Greeting{}, decoded
+	}
+	return in.reply, greeting(grpcpeer.NewContext(ctx, &p), header), nil
+}
+
+func (c *caller) State() mesh.CallerState {
+	if c.cc.GetState() == connectivity.TransientFailure {
+		return mesh.BackingOff
+	}
+	return mesh.Usable
+}
+
+func (c *caller) Close() { _ = c.cc.Close() }

@@ -1,5 +1,0 @@
-//go:build !unix
-
-package grpctransport
-
-func descriptorLimit() int { return defaultDescriptors }

@@ -1,0 +1,173 @@
+package tcptransport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// caller is a [mesh.Caller]. It has one connection, and ends with it.
+type caller struct {
+	maxReplyBytes int
+	ctx           context.Context // ends with the connection, with the cause
+	cancel        context.CancelCauseFunc
+	wg            sync.WaitGroup
+	requests      chan []byte // records; unbuffered, so that none is sent after its call was given up
+	canceled      chan uint32
+	greeting      mesh.Greeting // set before the first request is taken
+
+	mu    sync.Mutex
+	last  uint32
+	calls map[uint32]*call
+}
+
+// call is a call in progress. Its reply is written only while it is among the caller's calls.
+type call struct {
+	reply []byte
+	done  chan error // capacity 1
+}
+
+func (c carrier) NewCaller(to mesh.Route, hello mesh.Header) (mesh.Caller, error) {
+	r := newCaller(c.o.MaxMessageBytes)
+	r.wg.Go(func() {
+		d, err := c.dial(r.ctx, to, hello)
+		if err != nil {
+			r.cancel(err)
+			return
+		}
+		defer d.Close()
+		r.greeting = d.greeting
+		r.wg.Go(func() { r.cancel(r.send(d.w)) })
+		r.cancel(r.receive(newReader(d.r, dataBufferBytes)))
+	})
+	return r, nil
+}
+
+func newCaller(maxReplyBytes int) *caller {
+	c := &caller{maxReplyBytes: maxReplyBytes, requests: make(chan []byte),
+		canceled: make(chan uint32, 2*mesh.MaxCalls), calls: make(map[uint32]*call)}
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	return c
+}
+
+func (c *caller) Call(ctx context.Context, request, buffer []byte) ([]byte, mesh.Greeting, error) {
+	id, call := c.begin(buffer)
+	defer c.end(id)
+	requests, record := c.requests, appendRecord(nil, kindRequest, id, request)
+	for {
+		select {
+		case requests <- record:
+			requests = nil
+		case err := <-call.done:
+			return call.reply, c.greeting, err
+		case <-ctx.Done():
+			return nil, mesh.Greeting{}, ctx.Err()
+		case <-c.ctx.Done():
+			if len(call.done) == 0 { // otherwise the reply came first
+				return nil, mesh.Greeting{}, c.failure()
+			}
+		}
+	}
+}
+
+// failure returns the error for calls over a connection that has ended.
+func (c *caller) failure() error {
+	err := context.Cause(c.ctx)
+	if _, ok := errors.AsType[refusal](err); ok {
+		return err
+	}
+	return fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
+}
+
+func (c *caller) begin(buffer []byte) (uint32, *call) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = max(c.last+1, 1) // 0 is no call
+	c.calls[c.last] = &call{reply: buffer[:0], done: make(chan error, 1)}
+	return c.last, c.calls[c.last]
+}
+
+// end cancels a call unless it was answered.
+func (c *caller) end(id uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.calls[id] == nil {
+		return
+	}
+	delete(c.calls, id)
+	select {
+	case c.canceled <- id:
+	default: // the connection is stuck, and the peer has a time limit of its own
+	}
+}
+
+func (c *caller) send(w io.Writer) (err error) {
+	for err == nil {
+		select {
+		case record := <-c.requests:
+			_, err = w.Write(record)
+		case id := <-c.canceled:
+			_, err = w.Write(appendRecord(nil, kindCancel, id, nil))
+		case <-c.ctx.Done():
+			err = c.ctx.Err()
+		}
+	}
+	return err
+}
+
+func (c *caller) receive(r reader) error {
+	for {
+		h, payload, err := r.record()
+		switch {
+		case err != nil:
+			return err
+		case h.kind == kindRefusal && h.call == 0:
+			return decodeRefusal(payload)
+		case h.kind != kindRefusal && h.kind != kindPart && h.kind != kindReply:
+			return h.unexpected()
+		}
+		c.deliver(h, payload)
+	}
+}
+
+// deliver passes a record to its call, unless that was given up.
+func (c *caller) deliver(h head, payload []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var err error
+	call := c.calls[h.call]
+	switch {
+	case call == nil:
+		return
+	case h.kind == kindRefusal:
+		err = decodeRefusal(payload)
+	case len(call.reply)+len(payload) > c.maxReplyBytes:
+		err = fmt.Errorf("%w: reply larger than maximum of %d bytes; use the same "+
+			"WithMaxMessageBytes on all members", raft.ErrTooLarge, c.maxReplyBytes)
+	default:
+		if call.reply = append(call.reply, payload...); h.kind == kindPart {
+			return
+		}
+	}
+	delete(c.calls, h.call)
+	call.done <- err
+}
+
+func (c *caller) State() mesh.CallerState {
+	if c.ctx.Err() != nil {
+		return mesh.Ended
+	}
+	return mesh.Usable
+}
+
+func (c *caller) Close() {
+	c.cancel(net.ErrClosed)
+	c.wg.Wait()
+}

@@ -1,0 +1,91 @@
+package tcptransport
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+)
+
+// protocols are offered by ALPN. The second only lets the TLS handshake with a gRPC peer finish, so
+// that both ends see the other's preface, and can name the mistake.
+var protocols = []string{"jraft-tcp", "h2"}
+
+// carrier is a [mesh.Carrier].
+type carrier struct{ o *mesh.Options }
+
+// dialed is an outgoing connection.
+type dialed struct {
+	socket   net.Conn
+	spool    *spool    // between TLS and the socket; nil without TLS
+	w        io.Writer // the socket, or TLS
+	r        reader
+	greeting mesh.Greeting
+	unwatch  func() bool
+}
+
+// dial makes a connection, which lasts until ctx ends, and completes its handshake.
+func (c carrier) dial(ctx context.Context, to mesh.Route, hello mesh.Header) (*dialed, error) {
+	connecting, cancel := context.WithTimeout(ctx, c.o.Times.Connect)
+	defer cancel()
+	socket, err := to.Dial(connecting)
+	if err != nil {
+		return nil, err
+	}
+	abort := func() { _ = socket.Close() }
+	d := &dialed{socket: socket, unwatch: context.AfterFunc(ctx, abort)}
+	inTime := context.AfterFunc(connecting, abort)
+	if err = d.handshake(c.o.TLS, to.Addr, hello); !inTime() {
+		err = mesh.ErrConnectTime
+	}
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *dialed) handshake(source mesh.TLSSource, addr string, hello mesh.Header) (err error) {
+	conn := d.socket
+	if source != nil {
+		if conn, err = d.startTLS(source, addr); err != nil {
+			return err
+		}
+	}
+	d.w, d.r = conn, newReader(conn, helloBufferBytes)
+	// If the peer has closed the connection already, what it sent before says why.
+	_, unsent := conn.Write(appendHello(preface(), hello))
+	d.greeting.Header, err = d.r.hello()
+	if errors.Is(err, errClosed) {
+		return errors.New("the peer closed the connection without an answer; check that it runs, " +
+			"and uses the same transport and TLS settings")
+	}
+	return cmp.Or(err, unsent)
+}
+
+func (d *dialed) startTLS(source mesh.TLSSource, addr string) (net.Conn, error) {
+	config, err := source.Client()
+	if err != nil {
+		return nil, err
+	}
+	config = config.Clone()
+	host, _, _ := net.SplitHostPort(addr)
+	config.ServerName, config.NextProtos = cmp.Or(config.ServerName, host, addr), protocols
+	d.spool = &spool{Conn: d.socket}
+	conn := tls.Client(d.spool, config)
+	if err := conn.Handshake(); err != nil {
+		return nil, mesh.ExplainTLS(readError(err))
+	}
+	d.greeting.TLS = new(conn.ConnectionState())
+	return conn, nil
+}
+
+// Close closes the socket. It sends no TLS alert, which could block: records mark an orderly end.
+func (d *dialed) Close() {
+	d.unwatch()
+	_ = d.socket.Close()
+}

@@ -1,0 +1,81 @@
+package tcptransport
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// inStream is a [mesh.InStream].
+type inStream struct {
+	r     reader
+	w     io.Writer
+	hold  func(bytes int) error // counts memory for a frame that is not complete
+	frame bytes.Reader
+
+	large   *[]byte // what has arrived of a large frame; nil between frames
+	missing int     // bytes of it
+}
+
+func (s *inStream) Send(f *mesh.Outgoing) error {
+	_, err := s.w.Write(appendFrame(nil, f))
+	return err
+}
+
+func (s *inStream) Receive(f *mesh.Incoming) (partial bool, err error) {
+	if s.large != nil {
+		return s.receiveMore(f)
+	}
+	h, err := s.r.head()
+	switch {
+	case err != nil:
+		return false, err
+	case h.kind == kindEnd:
+		return false, io.EOF
+	case h.kind != kindFrame:
+		return false, h.unexpected()
+	case h.length > uint32(mesh.MaxFrameBytes(f.MaxMessageBytes)):
+		return false, fmt.Errorf("%w: frame of %d bytes; use the same WithMaxMessageBytes on all "+
+			"members", raft.ErrTooLarge, h.length)
+	case int(h.length) > max(mesh.LargeBytes, s.r.Buffered()):
+		s.large, s.missing = emptyBuffer(dataBufferBytes), int(h.length)
+		return s.receiveMore(f)
+	}
+	b, err := s.r.payload(h)
+	if err != nil {
+		return false, err
+	}
+	return false, s.decode(f, b)
+}
+
+// receiveMore reads what is there of a large frame. Memory grows with the bytes that arrive, not
+// with the length that was announced.
+func (s *inStream) receiveMore(f *mesh.Incoming) (partial bool, err error) {
+	b := *s.large
+	if len(b) == cap(b) {
+		b = slices.Grow(b, min(len(b), s.missing))
+	}
+	n, err := s.r.Read(b[len(b):min(cap(b), len(b)+s.missing)])
+	if err = cmp.Or(readError(err), s.hold(n)); err != nil {
+		return false, err
+	}
+	*s.large = b[:len(b)+n]
+	if s.missing -= n; s.missing > 0 {
+		return true, nil
+	}
+	err = s.decode(f, *s.large)
+	buffers.Put(s.large)
+	s.large = nil
+	return false, err
+}
+
+func (s *inStream) decode(f *mesh.Incoming, b []byte) error {
+	s.frame.Reset(b)
+	defer s.frame.Reset(nil)
+	return f.Decode(&s.frame, len(b))
+}

@@ -1,0 +1,101 @@
+package tcptransport
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+)
+
+func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (
+	mesh.OutStream, mesh.Greeting, error) {
+	d, err := c.dial(ctx, to, hello)
+	if err != nil {
+		return nil, mesh.Greeting{}, err
+	}
+	if d.spool != nil {
+		d.spool.holds = true
+	}
+	s := &outStream{dialed: d}
+	if tryWrite := nonBlockingWriter(d.socket); tryWrite != nil {
+		return &eagerStream{s, tryWrite}, d.greeting, nil
+	}
+	return s, d.greeting, nil
+}
+
+// outStream is a [mesh.OutStream].
+type outStream struct {
+	*dialed
+	rest []byte // what TrySend has not written
+	err  error  // the first one of a write; nothing is written after it
+}
+
+func encodeFrame(f *mesh.Outgoing) *[]byte {
+	b := emptyBuffer(headBytes + mesh.FrameHeadBytes + f.Bytes)
+	*b = appendFrame(*b, f)
+	return b
+}
+
+func (s *outStream) Send(f *mesh.Outgoing) error {
+	b := encodeFrame(f)
+	defer buffers.Put(b)
+	return s.send(*b)
+}
+
+func (s *outStream) CloseSend() error { return s.send(appendRecord(nil, kindEnd, 0, nil)) }
+
+func (s *outStream) send(record []byte) error {
+	s.write(s.rest)
+	s.rest = nil
+	s.seal(record, s.write)
+	return s.err
+}
+
+func (s *outStream) write(b []byte) {
+	if len(b) > 0 && s.err == nil {
+		_, s.err = s.socket.Write(b)
+	}
+}
+
+// seal encrypts a record, if the stream has TLS, and passes the bytes for the socket to write.
+func (s *outStream) seal(record []byte, write func([]byte)) {
+	if s.spool == nil {
+		write(record)
+		return
+	}
+	for len(record) > 0 && s.err == nil {
+		n := min(len(record), sealBytes)
+		if _, s.err = s.w.Write(record[:n]); s.err == nil {
+			sealed := s.spool.take()
+			write(*sealed)
+			buffers.Put(sealed)
+		}
+		record = record[n:]
+	}
+}
+
+func (s *outStream) Receive(f *mesh.Incoming) error {
+	frame, err := s.r.expect(kindFrame)
+	if err != nil {
+		return err
+	}
+	return f.Decode(bytes.NewReader(frame), len(frame))
+}
+
+// eagerStream is a [mesh.EagerStream].
+type eagerStream struct {
+	*outStream
+	tryWrite func([]byte) int
+}
+
+func (s *eagerStream) TrySend(f *mesh.Outgoing) bool {
+	record := encodeFrame(f)
+	defer buffers.Put(record)
+	s.seal(*record, func(b []byte) {
+		if len(s.rest) == 0 {
+			b = b[s.tryWrite(b):]
+		}
+		s.rest = append(s.rest, b...)
+	})
+	return len(s.rest) == 0 && s.err == nil
+}

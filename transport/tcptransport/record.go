@@ -1,0 +1,235 @@
+package tcptransport
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Each end of a connection sends [mesh.TCPPreface] and the version, and then records, little
+// endian:
+//
+//	0  kind     uint8
+//	1  call     uint32  chosen by the caller; 0 outside of calls
+//	5  length   uint32
+//	9  payload  that many bytes
+const (
+	version   = 1
+	headBytes = 9
+)
+
+// The kinds of records. The numbers are part of the wire format, and are never reused.
+const (
+	kindHello   = 1 // strings: a key and a value for each field of the header
+	kindRefusal = 2 // strings: a reason and a text. It ends its call, or the connection
+	kindFrame   = 3
+	kindEnd     = 4 // of a stream that has lost nothing
+	kindRequest = 5
+	kindCancel  = 6
+	kindPart    = 7 // of a reply; more follows
+	kindReply   = 8 // its last part
+)
+
+// Sizes of read buffers. No record but a frame is larger than the buffer that it is read into.
+const (
+	helloBufferBytes = 4 << 10 // all that an unknown client gets
+	dataBufferBytes  = 128 << 10
+
+	maxStringBytes = 2 << 10
+	partBytes      = 64 << 10
+)
+
+// errClosed is the end of a connection. It is not io.EOF, which stands for an orderly end.
+var errClosed = fmt.Errorf("the peer closed the connection: %w", io.ErrUnexpectedEOF)
+
+// buffers hold records while they are written, and large frames while they arrive.
+var buffers mesh.Buffers
+
+func emptyBuffer(room int) *[]byte {
+	b := buffers.Get(room)
+	*b = (*b)[:0]
+	return b
+}
+
+// head is the beginning of a record.
+type head struct {
+	kind   byte
+	call   uint32
+	length uint32
+}
+
+func (h head) append(b []byte) []byte {
+	b = binary.LittleEndian.AppendUint32(append(b, h.kind), h.call)
+	return binary.LittleEndian.AppendUint32(b, h.length)
+}
+
+func (h head) unexpected() error {
+	return fmt.Errorf("%w: unexpected record of kind %d, with %d bytes", raft.ErrCorrupt, h.kind,
+		h.length)
+}
+
+func preface() []byte { return append([]byte(mesh.TCPPreface), version) }
+
+func appendRecord(b []byte, kind byte, call uint32, payload []byte) []byte {
+	return append(head{kind, call, uint32(len(payload))}.append(b), payload...)
+}
+
+func appendFrame(b []byte, f *mesh.Outgoing) []byte {
+	b = head{kind: kindFrame}.append(b)
+	start := len(b)
+	b = f.Append(b)
+	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
+}
+
+func appendHello(b []byte, h mesh.Header) []byte {
+	var payload []byte
+	for _, key := range slices.Sorted(maps.Keys(h)) {
+		for _, value := range h[key] {
+			payload = appendString(appendString(payload, key), value)
+		}
+	}
+	return appendRecord(b, kindHello, 0, payload)
+}
+
+func decodeHello(b []byte) (mesh.Header, error) {
+	fields, ok := decodeStrings(b)
+	if !ok || len(fields)%2 != 0 {
+		return nil, fmt.Errorf("%w: malformed handshake", raft.ErrCorrupt)
+	}
+	h := make(mesh.Header)
+	for pair := range slices.Chunk(fields, 2) {
+		h[pair[0]] = append(h[pair[0]], pair[1])
+	}
+	return h, nil
+}
+
+func appendRefusal(b []byte, call uint32, err error) []byte {
+	reason, text := mesh.EncodeRefusal(err)
+	return appendRecord(b, kindRefusal, call, appendString(appendString(nil, reason), text))
+}
+
+// refusal is an error for which the peer has given a known reason.
+type refusal struct{ error }
+
+func (r refusal) Unwrap() error { return r.error }
+
+func decodeRefusal(b []byte) error {
+	fields, ok := decodeStrings(b)
+	if !ok || len(fields) < 2 {
+		return fmt.Errorf("%w: malformed refusal", raft.ErrCorrupt)
+	}
+	if err := mesh.DecodeRefusal(fields[0], fields[1]); err != nil {
+		return refusal{err}
+	}
+	return fmt.Errorf("refused by the peer: %s", fields[1])
+}
+
+// appendString appends a uint16 length and that many bytes. It cuts off a long string.
+func appendString(b []byte, s string) []byte {
+	s = s[:min(len(s), maxStringBytes)]
+	return append(binary.LittleEndian.AppendUint16(b, uint16(len(s))), s...)
+}
+
+func decodeStrings(b []byte) (fields []string, ok bool) {
+	for len(b) >= 2 {
+		end := 2 + int(binary.LittleEndian.Uint16(b))
+		if end > len(b) {
+			break
+		}
+		fields, b = append(fields, string(b[2:end])), b[end:]
+	}
+	return fields, len(b) == 0
+}
+
+// reader reads records. The bytes that it returns are valid until the next call.
+type reader struct{ *bufio.Reader }
+
+func newReader(r io.Reader, size int) reader { return reader{bufio.NewReaderSize(r, size)} }
+
+func readError(err error) error {
+	if errors.Is(err, io.EOF) {
+		return errClosed
+	}
+	return err
+}
+
+func (r reader) take(n int) ([]byte, error) {
+	b, err := r.Peek(n)
+	if err == nil {
+		_, err = r.Discard(n)
+	}
+	return b, readError(err)
+}
+
+func (r reader) head() (head, error) {
+	b, err := r.take(headBytes)
+	if err != nil {
+		return head{}, err
+	}
+	return head{b[0], binary.LittleEndian.Uint32(b[1:]), binary.LittleEndian.Uint32(b[5:])}, nil
+}
+
+func (r reader) payload(h head) ([]byte, error) {
+	if h.length > uint32(r.Size()) {
+		return nil, h.unexpected()
+	}
+	return r.take(int(h.length))
+}
+
+func (r reader) record() (head, []byte, error) {
+	h, err := r.head()
+	if err != nil {
+		return h, nil, err
+	}
+	payload, err := r.payload(h)
+	return h, payload, err
+}
+
+// expect returns the payload of the next record, which must be of that kind, or the peer's refusal.
+func (r reader) expect(kind byte) ([]byte, error) {
+	h, payload, err := r.record()
+	switch {
+	case err != nil:
+		return nil, err
+	case h.kind == kindRefusal:
+		return nil, decodeRefusal(payload)
+	case h.kind != kind:
+		return nil, h.unexpected()
+	}
+	return payload, nil
+}
+
+// hello reads the preface and the header. It fails at the first wrong byte of the preface.
+func (r reader) hello() (mesh.Header, error) {
+	for i := range len(mesh.TCPPreface) {
+		b, err := r.Peek(i + 1)
+		if err != nil {
+			return nil, readError(err)
+		}
+		if b[i] != mesh.TCPPreface[i] {
+			b, _ = r.Peek(r.Buffered())
+			return nil, mesh.WrongPreface(string(b))
+		}
+	}
+	b, err := r.take(len(mesh.TCPPreface) + 1)
+	if err != nil {
+		return nil, err
+	}
+	if theirs := b[len(b)-1]; theirs != version {
+		return nil, fmt.Errorf("%w: the peer uses version %d of tcptransport, this process %d; "+
+			"upgrade the older one", transport.ErrWireVersion, theirs, version)
+	}
+	if b, err = r.expect(kindHello); err != nil {
+		return nil, err
+	}
+	return decodeHello(b)
+}

@@ -1,0 +1,148 @@
+package tcptransport
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func golden(t testing.TB, name string) []byte {
+	text, err := os.ReadFile("testdata/v1/" + name + ".hex")
+	require.NoError(t, err)
+	b, err := hex.DecodeString(strings.TrimSpace(string(text)))
+	require.NoError(t, err)
+	return b
+}
+
+func readerOf(b []byte) reader {
+	return newReader(iotest.OneByteReader(bytes.NewReader(b)), dataBufferBytes)
+}
+
+func streamOf(r reader) *inStream { return &inStream{r: r, hold: func(int) error { return nil }} }
+
+func TestGoldenHello(t *testing.T) {
+	want := mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"}, "jraft-addr": {"a:1"},
+		"jraft-lane": {"control"}}
+	got, err := readerOf(golden(t, "hello")).hello()
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.Equal(t, golden(t, "hello"), appendHello(preface(), want))
+}
+
+// recorder is a connection that keeps what is written.
+type recorder struct {
+	net.Conn
+	written []byte
+}
+
+func (r *recorder) Write(b []byte) (int, error) {
+	r.written = append(r.written, b...)
+	return len(b), nil
+}
+
+func TestGoldenStream(t *testing.T) {
+	want := golden(t, "stream")
+	in, f := streamOf(readerOf(want)), mesh.Incoming{MaxMessageBytes: 1 << 10}
+	_, err := in.Receive(&f)
+	require.NoError(t, err)
+	require.Len(t, f.Msgs, 1)
+	_, err = in.Receive(&f)
+	require.ErrorIs(t, err, io.EOF)
+
+	for room := range len(want) - headBytes + 1 { // wherever the first write is cut short
+		socket := new(recorder)
+		out := eagerStream{&outStream{dialed: &dialed{socket: socket}}, func(b []byte) int {
+			n, _ := socket.Write(b[:room])
+			return n
+		}}
+		done := out.TrySend(&mesh.Outgoing{Flags: f.Flags, Msgs: f.Msgs})
+		require.Equal(t, room == len(want)-headBytes, done)
+		require.NoError(t, out.CloseSend())
+		require.Equal(t, want, socket.written)
+	}
+}
+
+func TestGoldenRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, socket := newCaller(10), new(recorder)
+		c.wg.Go(func() { _ = c.send(socket) })
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _, err := c.Call(ctx, []byte("ask"), nil)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		synctest.Wait()
+		require.Equal(t, golden(t, "requests"), socket.written)
+	})
+}
+
+func TestGoldenReplies(t *testing.T) {
+	c := newCaller(10)
+	_, first := c.begin(nil)
+	_, second := c.begin(nil)
+	require.ErrorIs(t, c.receive(readerOf(golden(t, "replies"))), errClosed)
+	require.NoError(t, <-first.done)
+	require.Equal(t, "answer", string(first.reply))
+	require.ErrorIs(t, <-second.done, raft.ErrBusy)
+	require.Contains(t, string(golden(t, "replies")), string(appendRefusal(nil, 2, raft.ErrBusy)))
+}
+
+func TestALateReplyLeavesTheBufferAlone(t *testing.T) {
+	c, buffer := newCaller(10), make([]byte, 10)
+	id, _ := c.begin(buffer)
+	c.end(id)
+	require.ErrorIs(t, c.receive(readerOf(golden(t, "replies"))), errClosed)
+	require.Equal(t, make([]byte, 10), buffer)
+}
+
+func TestAStreamThatIsCutOffHasNoOrderlyEnd(t *testing.T) {
+	whole := golden(t, "stream")
+	for n := range whole {
+		var err error
+		for in := streamOf(readerOf(whole[:n])); err == nil; {
+			_, err = in.Receive(&mesh.Incoming{MaxMessageBytes: 1 << 10})
+		}
+		require.NotErrorIs(t, err, io.EOF)
+	}
+}
+
+// FuzzRecords: whatever arrives, each reader returns, and holds no more than it may.
+func FuzzRecords(f *testing.F) {
+	for _, name := range []string{"hello", "stream", "requests", "replies"} {
+		f.Add(golden(f, name))
+	}
+	f.Add(append(head{kindFrame, 0, 8 << 20}.append(nil), 1, 0))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if h, err := newReader(bytes.NewReader(b), maxStringBytes).hello(); err == nil {
+			again, err := readerOf(appendHello(preface(), h)).hello()
+			require.NoError(t, err)
+			require.Equal(t, h, again)
+		}
+
+		in := streamOf(readerOf(b))
+		for err := error(nil); err == nil; {
+			_, err = in.Receive(&mesh.Incoming{MaxMessageBytes: 8 << 20})
+		}
+		if in.large != nil {
+			require.LessOrEqual(t, cap(*in.large), 2<<20+3*len(b), "a pooled buffer, or what arrived")
+		}
+
+		c := newCaller(10)
+		_, call := c.begin(nil)
+		require.Error(t, c.receive(readerOf(b)))
+		require.LessOrEqual(t, len(call.reply), 10)
+	})
+}

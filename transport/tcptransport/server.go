@@ -1,0 +1,123 @@
+package tcptransport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+const (
+	// acceptPause follows a failure to accept that will pass, such as a lack of descriptors.
+	acceptPause = 50 * time.Millisecond
+	// refusalTime is how long a connection is kept open for the peer to get a refusal.
+	refusalTime = 250 * time.Millisecond
+)
+
+var errNeedsTLS = errors.New("it uses TLS, and this transport was started without WithTLS")
+
+func (t *Transport) accept() {
+	for t.mesh.Context().Err() == nil {
+		conn, err := t.listener.Accept()
+		var e interface{ Temporary() bool }
+		switch {
+		case err == nil:
+			if !t.mesh.Spawn(func() { t.serve(conn.(*mesh.Conn)) }) {
+				_ = conn.Close()
+			}
+		case errors.As(err, &e) && e.Temporary():
+			<-time.After(acceptPause)
+		default:
+			t.mesh.ListenerFailed(err)
+			return
+		}
+	}
+}
+
+// accepted is an incoming connection.
+type accepted struct {
+	socket   *mesh.Conn
+	w        io.Writer // the socket, or TLS
+	r        reader
+	greeting mesh.Greeting
+	timeout  *time.Timer // closes the socket; not every net.Conn has deadlines
+}
+
+// serve serves a connection, and closes it.
+func (t *Transport) serve(socket *mesh.Conn) {
+	defer socket.Close()
+	defer context.AfterFunc(t.mesh.Context(), socket.Abort)()
+	_ = socket.SetDeadline(time.Time{}) // a multiplexer may have left one
+	c := &accepted{socket: socket, w: socket,
+		timeout: time.AfterFunc(2*t.o.Times.Connect, socket.Abort)}
+	defer c.timeout.Stop()
+	remote := t.admit(c)
+	if remote == nil {
+		return
+	}
+	c.timeout.Stop()
+	c.r = newReader(c.r, dataBufferBytes)
+	var err error
+	if c.greeting.Header.IsForStream() {
+		err = t.mesh.ServeStream(remote, &inStream{r: c.r, w: c.w, hold: socket.Received})
+	} else {
+		err = t.serveCalls(c)
+	}
+	if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrTooLarge) {
+		t.mesh.CountBadConnection(socket, err)
+	}
+	if err != nil {
+		c.timeout.Reset(refusalTime)
+		_, _ = c.w.Write(appendRefusal(nil, 0, err))
+	}
+}
+
+// admit does the accepting side of the handshake. It returns nil if that fails.
+func (t *Transport) admit(c *accepted) *mesh.Remote {
+	var conn net.Conn = c.socket
+	if t.o.TLS != nil {
+		secure := tls.Server(conn, t.o.TLS.Server(protocols...))
+		if err := secure.Handshake(); err != nil {
+			t.mesh.CountBadConnection(conn, mesh.ExplainTLS(err))
+			if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+				c.refuse(errNeedsTLS)
+			}
+			return nil
+		}
+		conn, c.greeting.TLS = secure, new(secure.ConnectionState())
+	}
+	c.w, c.r = conn, newReader(conn, helloBufferBytes)
+	var err error
+	if c.greeting.Header, err = c.r.hello(); err != nil {
+		if errors.Is(err, transport.ErrWireVersion) {
+			t.mesh.CountRefusal(err)
+		} else if !t.mesh.CountBadConnection(conn, err) {
+			return nil
+		}
+		c.refuse(err)
+		return nil
+	}
+	remote, err := t.mesh.Authenticate(c.greeting, c.socket)
+	if err != nil {
+		c.refuse(err)
+		return nil
+	}
+	if _, err := conn.Write(appendHello(preface(), t.mesh.Welcome(remote))); err != nil {
+		return nil
+	}
+	return remote
+}
+
+// refuse answers a handshake with an error. It lets the peer close first: closing with unread bytes
+// would reset the connection, and the answer might be lost.
+func (c *accepted) refuse(err error) {
+	c.timeout.Reset(refusalTime)
+	_, _ = c.w.Write(appendRefusal(preface(), 0, err))
+	_, _ = io.CopyN(io.Discard, c.socket, helloBufferBytes)
+}

@@ -1,0 +1,95 @@
+package tcptransport
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Transport is a [transport.Transport] over TCP. All methods may be called concurrently.
+type Transport struct {
+	o        *mesh.Options
+	mesh     *mesh.Transport
+	listener net.Listener
+}
+
+var _ transport.Transport = (*Transport)(nil)
+
+// Listen starts a transport on a TCP address, host:port. With port 0 the system picks one:
+// [Transport.Addr] returns it.
+//
+// An address without a host, such as ":7000", listens on all interfaces. Peers can't dial it, so
+// use [WithAdvertise] as well.
+func Listen(addr string, opts ...Option) (_ *Transport, err error) {
+	t := &Transport{o: mesh.Defaults("tcptransport")}
+	for _, opt := range opts {
+		t.o.Require(opt != nil, "Listen was given a nil Option")
+		if opt != nil {
+			opt(&options{t.o})
+		}
+	}
+	if t.mesh, err = mesh.New(t.o, carrier{t.o}); err != nil {
+		return nil, err
+	}
+	listener, err := t.mesh.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	t.listener = t.mesh.Limit(listener)
+	t.mesh.Spawn(t.accept)
+	return t, nil
+}
+
+// Addr returns the address under which peers reach this process: that of [WithAdvertise], or else
+// the one that it listens on.
+func (t *Transport) Addr() string { return t.mesh.Addr() }
+
+// Register implements [transport.Transport].
+func (t *Transport) Register(m transport.Member, h transport.Handler) error {
+	return t.mesh.Register(m, h)
+}
+
+// Unregister implements [transport.Transport].
+func (t *Transport) Unregister(group raft.GroupID) { t.mesh.Unregister(group) }
+
+// MaxMessageBytes implements [transport.Transport]. See [WithMaxMessageBytes].
+func (t *Transport) MaxMessageBytes() int { return t.mesh.MaxMessageBytes() }
+
+// Send implements [transport.Transport]. [Transport.Stats] counts the messages that it drops.
+func (t *Transport) Send(addr string, msgs []raft.Message) { t.mesh.Send(addr, msgs) }
+
+// Call implements [transport.Transport]. Calls in progress fail when the peer's control stream
+// falls silent.
+func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	return t.mesh.Call(ctx, addr, r)
+}
+
+// KeepConnected implements [transport.Connector]. Members call it; applications need not.
+func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
+	t.mesh.KeepConnected(group, peers)
+}
+
+// PeerError implements [transport.Diagnoser]. It also reports one stream that is down while the
+// other one works.
+func (t *Transport) PeerError(addr string) error { return t.mesh.PeerError(addr) }
+
+// CertificateExpires implements [transport.Diagnoser]. It knows the certificates that stand in the
+// configuration, and not what GetCertificate would return.
+func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateExpires() }
+
+// CheckAddr returns why the transport could never dial an address. A member asks before it stores a
+// new one. With [WithDialer], every printable address passes.
+func (t *Transport) CheckAddr(addr string) error { return t.mesh.CheckAddr(addr) }
+
+// Stats returns a copy of the counters. It does not delay messages.
+func (t *Transport) Stats() transport.Stats { return t.mesh.Stats() }
+
+// Close implements [transport.Transport]. A handler must not call it.
+func (t *Transport) Close() error {
+	t.mesh.Close(t.listener.Close)
+	return nil
+}
