@@ -75,6 +75,7 @@ func (n *Node) Health() Health {
 func (n *Node) facts(s *Status) *health.Facts {
 	f := *s.evidence.facts
 	f.Age, f.Now, f.CertificateExpires = n.now()-s.evidence.at, time.Now(), s.CertificateExpires
+	f.HostStalled = n.stalledFor()
 	f.Unreachable = map[raft.PeerID]error{}
 	for i := range s.Peers {
 		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -42,6 +43,7 @@ type Host struct {
 	store            *logmanager.Shared
 	appliers         *apply.Workers
 	lines            *logs.Queue
+	beater           *beater
 	pending, inboxes *engine.Budget // bytes of commands, and of messages
 
 	shedding  shedding
@@ -91,6 +93,10 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		lines.Close()
 		return nil, fmt.Errorf("raft: %w", err)
 	}
+	if h.beater, err = h.newBeater(); err != nil {
+		lines.Close()
+		return nil, errors.Join(err, store.Close())
+	}
 	h.store, h.closeLog = store, store.Close
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true}
@@ -98,6 +104,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.sweep()
 	// Half of the processors are left to the transport and the state machines.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders)
+	go h.beater.run()
 	h.log.Info("raft: host has started", "stored", len(store.Groups()))
 	return h, nil
 }
@@ -210,6 +217,9 @@ func (h *Host) shutdown() {
 	members := h.members()
 	for _, n := range members {
 		<-n.done
+	}
+	if !h.private {
+		h.beater.stop()
 	}
 	close(h.done)
 	h.engine.Stop()

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -51,7 +52,6 @@ const (
 	mostGroups = 1 << 16
 
 	minHostPendingBytes = 64 << 10
-	beatGroup           = raft.GroupID("jraft.beat")
 )
 
 func (o HostOptions) withDefaults() HostOptions {
@@ -129,7 +129,7 @@ func (o *HostOptions) validateMember(m Options) error {
 	switch m.Group {
 	case "":
 		errs = append(errs, errors.New(`raft: Options.Group is "", need the id of a group`))
-	case beatGroup:
+	case beat.Group:
 		errs = append(errs, fmt.Errorf("raft: Options.Group is %s, which is reserved for messages "+
 			"between Hosts; choose another id", m.Group))
 	}

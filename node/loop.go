@@ -108,8 +108,8 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.feedResets(now)
 	l.feedTunes(now)
 	l.feedShed(now, saved)
-	if l.member.Tick(now) || saved {
-		l.stale = true // a stall or a snapshot shows in the status, even if there is no output
+	if l.member.Tick(now) || saved || l.node.links != nil {
+		l.stale = true // a stall, a snapshot or a link shows in the status, even without output
 	}
 	l.notable = l.notable || saved
 	for l.member.Dispatch(now, out) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/snapshotter"
@@ -23,6 +24,7 @@ import (
 // It corresponds to com.alipay.sofa.jraft.core.NodeImpl.
 type Node struct {
 	host           *Host
+	links          *beat.Links // nil in a private Host
 	opts           Options
 	log            *slog.Logger
 	store          logmanager.Store

@@ -36,8 +36,8 @@ func (l *loop) statusOf(e evidence) *Status {
 		Configuration: c.Configuration,
 		PendingChange: pendingChange(c), TransferTarget: c.Transferring,
 		Snapshot: c.Snapshot, Installing: c.Installing, InstallingBytes: c.InstalledBytes,
-		RefusedRequests: c.Refusals,
-		Blocked:         c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
+		RefusedRequests: c.Refusals, Sleeping: c.Asleep,
+		Blocked: c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
 		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited,
 		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded, doubting: c.Doubting,
 	}
@@ -98,6 +98,7 @@ func pendingChange(c *core.Status) *PendingChange {
 func (l *loop) publishEnd() {
 	s := *l.node.status.Load()
 	s.Leader, s.Fault, s.Peers = raft.Peer{}, l.node.fault, nil
+	s.Sleeping = false
 	if s.leaderless == nil {
 		s.leaderless = newLeaderless(l.node.now())
 	}

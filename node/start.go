@@ -71,12 +71,16 @@ func (h *Host) newNode(given Options) *Node {
 
 // start opens the stores and runs the member.
 func (n *Node) start() error {
+	if !n.host.private {
+		n.links = n.host.beater.table.Join(n.opts.Group)
+	}
 	err := n.openStores()
 	if err == nil {
 		err = n.boot()
 	}
 	if err != nil {
 		n.cancel(err)
+		n.closeLinks()
 		return errors.Join(err, n.closeStores())
 	}
 	return nil
@@ -168,7 +172,7 @@ func (n *Node) boot() error {
 		Propose: n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { n.metrics.snapshot.add(d, 1) },
 	}, meta)
-	if err := n.opts.Transport.Register(n.opts.member(), handler{n}); err != nil {
+	if err := n.opts.Transport.Register(n.opts.member(), n.handler()); err != nil {
 		return fmt.Errorf("raft: register with the transport: %w", err)
 	}
 	l.publish(n.now())
@@ -200,8 +204,8 @@ func (n *Node) coreOptions() core.Options {
 	return core.Options{
 		Cluster: n.opts.Cluster, Group: n.opts.Group, ID: n.opts.ID, Addr: n.opts.Transport.Addr(),
 		ElectionTimeout: n.opts.ElectionTimeout, HeartbeatInterval: n.opts.HeartbeatInterval,
-		SuspicionTimeout: n.opts.SuspicionTimeout,
-		Foreign:          n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
+		SuspicionTimeout: n.opts.SuspicionTimeout, Links: n.links,
+		Foreign: n.opts.foreign() != "", CheckPeer: n.opts.checkPeer(),
 		LeaseReads: n.opts.LeaseReads, ClockDrift: n.opts.ClockDrift,
 		Peers: n.opts.firstConfiguration(), NeverFounds: n.opts.Bootstrap == BootstrapNever,
 		Version: n.opts.Version, Labels: n.opts.Labels, VerifyInterval: n.opts.VerifyInterval,

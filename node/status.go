@@ -211,6 +211,7 @@ func (s Status) String() string {
 	add(s.NoLeaderFor > time.Second, "no-leader-for=%v", s.NoLeaderFor.Round(time.Second))
 	add(s.Group != defaultGroup, "group=%s", s.Group)
 	add(s.Snapshot.Last.Index > 0, "snapshot=%d", s.Snapshot.Last.Index)
+	add(s.Sleeping, "sleeping")
 	add(s.TakingSnapshot, "taking-snapshot")
 	add(s.Installing.Last.Index > 0, "installing=%d(%d/%d bytes)",
 		s.Installing.Last.Index, s.InstallingBytes, s.Installing.Bytes)
@@ -279,6 +280,7 @@ func (n *Node) Status() Status {
 	if d, ok := n.opts.Transport.(transport.Diagnoser); ok {
 		s.CertificateExpires = d.CertificateExpires()
 	}
+	n.updateContacts(&s)
 	s.fillDeprecated()
 	return s
 }

@@ -103,6 +103,7 @@ func (l *loop) Left(err error) {
 	n := l.node
 	n.end(err)
 	n.readables.Publish(&core.Readable{})
+	n.closeLinks()
 	cause := n.ended()
 	n.tenure.set(n, 0, 0, cause)
 	n.inbox.close(cause)

@@ -53,6 +53,9 @@ func (r *room) takeGathered() (bytes int64) {
 // full reports whether the log is about to be full, or had no room for a command.
 func (r *room) full() bool { return r.left < lowBytes+r.wanted }
 
+// Full reports whether members take no commands with that much room.
+func Full(room int64) bool { return room < lowBytes }
+
 // fits reports whether the log has room for that many bytes, and for keep more.
 func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= bytes }
 

@@ -64,7 +64,7 @@ var mayImport = map[string][]string{
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"node": {
 		"internal/backupfile",
-		"internal/address", "internal/health",
+		"internal/beat", "internal/address", "internal/health",
 		"raft", "internal/core",
 		"internal/engine", "internal/shard", "internal/vfs",
 		"internal/apply", "internal/datadir", "internal/member", "internal/snapshotter",

@@ -1,0 +1,167 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/engine"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// beater runs the beat between a Host and its peers. It has a goroutine of its own: a process whose
+// shards are busy must not seem dead.
+type beater struct {
+	host           *Host
+	table          *beat.Table
+	changed        chan struct{} // the table's deadline may have
+	stopping, done chan struct{}
+}
+
+// newBeater registers the handler of beats and stream events. It sends nothing before run.
+func (h *Host) newBeater() (*beater, error) {
+	o := &h.opts
+	b := &beater{
+		host: h, changed: make(chan struct{}, 1),
+		stopping: make(chan struct{}), done: make(chan struct{}),
+	}
+	b.table = beat.New(b.now(), beat.Options{
+		Cluster: o.Cluster, ID: o.ID, Addr: o.Transport.Addr(), Run: max(uint32(random()), 1),
+		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
+		SuspicionTimeout: o.SuspicionTimeout,
+	})
+	member := transport.Member{Cluster: o.Cluster, Group: beat.Group, ID: o.ID}
+	if err := o.Transport.Register(member, b); err != nil {
+		return nil, fmt.Errorf("raft: register with the transport, which can serve one Host: %w", err)
+	}
+	return b, nil
+}
+
+func (b *beater) now() time.Duration { return time.Since(b.host.epoch) }
+
+func (b *beater) run() {
+	defer close(b.done)
+	fault := engine.ErrGoexit
+	defer func() {
+		if r := recover(); r != nil {
+			fault = apply.Recovered("the beat", r)
+		}
+		b.host.end(fault)
+	}()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var out beat.Output
+	for {
+		select {
+		case <-b.stopping:
+			fault = nil
+			return
+		case <-b.changed:
+		case <-timer.C:
+			b.tick(&out)
+		}
+		timer.Reset(b.table.Deadline() - b.now())
+	}
+}
+
+func (b *beater) tick(out *beat.Output) {
+	h, wall := b.host, time.Now()
+	levels := beat.Levels{Lag: h.engine.Lag(), DiskFull: core.Full(h.engine.Room())}
+	b.table.Tick(wall.Sub(h.epoch), wall, levels, out)
+	for i := range out.Beats {
+		h.opts.Transport.Send(out.Beats[i].Addr, []raft.Message{out.Beats[i].Message})
+	}
+	for _, id := range out.Wake {
+		if n, ok := h.Group(id); ok {
+			n.inbox.poke()
+		}
+	}
+}
+
+func (b *beater) stop() {
+	close(b.stopping)
+	<-b.done
+	b.host.opts.Transport.Unregister(beat.Group)
+}
+
+func (b *beater) rearm() {
+	select {
+	case b.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Receive implements transport.Handler.
+func (b *beater) Receive(msgs []raft.Message) {
+	for i := range msgs {
+		b.table.Receive(b.now(), msgs[i])
+	}
+	b.rearm()
+}
+
+// StreamBroken implements transport.BreakWatcher.
+func (b *beater) StreamBroken(from raft.PeerID) {
+	b.table.StreamBroken(b.now(), from)
+	b.rearm()
+}
+
+// StreamReset implements transport.ResetWatcher.
+func (b *beater) StreamReset(from raft.PeerID) {
+	b.table.StreamReset(b.now(), from)
+	b.rearm()
+}
+
+// Delivering implements transport.ProgressWatcher.
+func (b *beater) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
+
+// handler returns what the transport calls. A member of a Host learns of streams from the beat.
+func (n *Node) handler() transport.Handler {
+	if n.links == nil {
+		return handler{n}
+	}
+	return struct {
+		transport.Handler
+		transport.Server
+	}{handler{n}, handler{n}}
+}
+
+// closeLinks lets the peers notice that this member has ended.
+func (n *Node) closeLinks() {
+	if n.links != nil {
+		n.links.Close()
+	}
+}
+
+// updateContacts brings the times in a status up to date, which a sleeping member does not.
+func (n *Node) updateContacts(s *Status) {
+	if n.links == nil {
+		return
+	}
+	facts := s.evidence.facts
+	if link := n.links.To(s.Leader.ID); facts.Status.Vouched && link.Up {
+		s.LeaderContact = n.epoch.Add(max(link.HeardAt, facts.Status.LeaderHeardAt))
+	}
+	if !s.Sleeping {
+		return
+	}
+	s.Peers = slices.Clone(s.Peers)
+	for i := range s.Peers {
+		if p := &s.Peers[i]; facts.Seen.Peers[i].Absent {
+			p.LastHeard += n.now() - s.evidence.at
+		} else {
+			p.LastHeard = max(n.now()-n.links.To(p.ID).HeardAt, 0)
+		}
+	}
+}
+
+// stalledFor returns for how long work has waited in the member's Host, if that is too long.
+func (n *Node) stalledFor() time.Duration {
+	if n.links == nil || !n.links.Self().Stalled {
+		return 0
+	}
+	return n.links.Self().Lag
+}
