@@ -24,13 +24,14 @@ type wireBeat struct {
 	DiskFull bool   `codec:"disk_full,omitempty"`
 	Wall     uint64 `codec:"wall,omitempty"`
 	Pings    uint64 `codec:"pings,omitempty"`
+	Joins    uint64 `codec:"joins,omitempty"`
 	Digest   uint32 `codec:"digest,omitempty"`
 	Buckets  []byte `codec:"buckets,omitempty"`
 }
 
 func beatToWire(b *message.Beat) *wireBeat {
 	w := &wireBeat{b.Run, b.Seq, b.Hears, b.Addr, uint64(b.Interval), uint64(b.Lag), b.Stalled,
-		b.DiskFull, b.Wall, b.Pings, b.Digest, nil}
+		b.DiskFull, b.Wall, b.Pings, b.Joins, b.Digest, nil}
 	if b.Buckets != nil {
 		w.Buckets = make([]byte, 0, bucketsBytes)
 		for _, sum := range b.Buckets {
@@ -60,7 +61,7 @@ func decodeBeat(body []byte) (raft.Body, error) {
 	b := &message.Beat{
 		Run: w.Run, Seq: w.Seq, Hears: w.Hears, Addr: w.Addr, Interval: time.Duration(w.Interval),
 		Lag: time.Duration(w.Lag), Stalled: w.Stalled, DiskFull: w.DiskFull, Wall: w.Wall,
-		Pings: w.Pings, Digest: w.Digest,
+		Pings: w.Pings, Joins: w.Joins, Digest: w.Digest,
 	}
 	if len(w.Buckets) > 0 {
 		b.Buckets = new([message.BeatBuckets]uint32)

@@ -105,7 +105,8 @@ func goldenOfRevision1() map[string]raft.Message {
 		"heartbeat_reply_bond": &message.HeartbeatReply{
 			Round: 5, Bond: message.Bond{Run: math.MaxUint32, Sleep: true, Vouched: true},
 		},
-		"beat": &message.Beat{Run: 7, Seq: 1, Addr: "a:1", Interval: 1e8},
+		"beat":       &message.Beat{Run: 7, Seq: 1, Addr: "a:1", Interval: 1e8},
+		"beat_joins": &message.Beat{Run: 7, Seq: 2, Joins: 3},
 		"beat_buckets": &message.Beat{
 			Run: 7, Seq: 9, Hears: 8, Interval: 1e8, Lag: 5e9, Stalled: true, DiskFull: true, Wall: 1 << 50,
 			Pings: 2, Digest: 1<<31 | 3, Buckets: &[message.BeatBuckets]uint32{0: 3, 255: 1 << 31},

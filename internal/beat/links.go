@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Links is one member's view of the [Table]. Like the member, it is owned by one goroutine. It
-// takes no lock unless the member's ties change.
+// Links is one member's view of the [Table]. Any goroutine may call Self and To; the rest is for
+// the one that owns the member. It takes no lock unless the member's ties change.
 type Links struct {
 	table   *Table
 	group   raft.GroupID
@@ -46,6 +46,10 @@ func (l *Links) Close() {
 	bucket := &l.table.groups[l.bucket()]
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
+
+// Announce tells all peers that a member has started which knows nobody. Leaders that sleep without
+// their member in this process then look for it.
+func (l *Links) Announce() { l.table.joined.Store(true) }
 
 // Self returns the state of the member's own process.
 func (l *Links) Self() *Self { return l.table.Self() }

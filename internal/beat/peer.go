@@ -1,6 +1,7 @@
 package beat
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,9 +25,10 @@ const (
 
 // Link is what members know of a peer process. Times are 0 for what has not happened.
 type Link struct {
-	Run   uint32        // of its last beat; 0: there was none, so it may be no Host
-	Up    bool          // the two hear each other, and it is not stalled
-	Since time.Duration // when Run or Up last changed
+	Run      uint32        // of its last beat; 0: there was none, so it may be no Host
+	Up       bool          // the two hear each other, and it is not stalled
+	Since    time.Duration // when Run or Up last changed
+	JoinedAt time.Duration // when it last announced members, see [Links.Announce]
 
 	// As of its last beat:
 	HeardAt  time.Duration
@@ -130,6 +132,10 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	}
 	if b.Pings != p.last.Pings {
 		k.PingedAt = t.now
+	}
+	if b.Joins != p.last.Joins {
+		k.JoinedAt = t.now
+		t.wakeIf(func(l *Links) bool { return slices.Contains(l.ties, Tie{Peer: p.id}) })
 	}
 	if b.Addr != "" && (p.addr == "" || p.ties == 0) { // else the groups know better
 		p.addr = b.Addr

@@ -78,7 +78,10 @@ type Table struct {
 	seq    uint64
 	lag    time.Duration // the recent peak
 
-	beatAt, wakeAt time.Duration
+	joined atomic.Bool // see [Links.Announce]
+	joins  uint64
+
+	beatAt, wakeAt, joinsAt time.Duration
 }
 
 // Self is what members know of their own process.
@@ -162,6 +165,9 @@ func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 		t.beatAt = t.now + t.o.HeartbeatInterval
 		t.publishSelf(l)
 		t.forgetPeers()
+		if t.now >= t.joinsAt && t.joined.Swap(false) {
+			t.joins, t.joinsAt = t.joins+1, t.now+t.o.ElectionTimeout
+		}
 	}
 	for _, p := range t.peers {
 		t.judgeSilence(p, late)
@@ -208,7 +214,7 @@ func (t *Table) beat(p *peer, wall time.Time, out *Output) {
 	b := &message.Beat{
 		Run: t.o.Run, Seq: t.seq, Interval: t.o.HeartbeatInterval, Lag: self.Lag,
 		Stalled: self.Stalled, DiskFull: self.DiskFull, Wall: raft.EncodeTime(wall),
-		Pings: p.pings, Digest: p.digest.sum,
+		Pings: p.pings, Joins: t.joins, Digest: p.digest.sum,
 	}
 	if p.heard {
 		b.Hears = p.link.Run

@@ -52,6 +52,9 @@ func (c *Core) ReadLinks(now time.Duration) {
 	if !h.begun {
 		h.begun = true
 		c.promptVoters(c.precedes)
+		if !c.isMember() {
+			links.Announce()
+		}
 	}
 	if c.bond.agreed || c.Asleep() {
 		c.observeSleep()

@@ -274,7 +274,8 @@ func (c *Core) verificationAt() time.Duration {
 }
 
 // probeAbsent sends a heartbeat to absent followers now and then, and returns when the next is due.
-// Most speak up when they are back, but one that has lost its data may know nobody.
+// Most speak up when they are back, or are announced, but not one that is no longer in a Host and
+// has lost its data.
 func (c *Core) probeAbsent() time.Duration {
 	next := never
 	for _, p := range c.leading.peers {
@@ -297,8 +298,8 @@ func (c *Core) probeAt(b *followerBond) time.Duration {
 	switch link := c.o.Links.To(b.of.ID); {
 	case link.Down():
 		return max(b.probedAt, link.Since) + c.times.probe
-	case b.probedAt < link.Since:
-		return link.Since
+	case b.probedAt < max(link.Since, link.JoinedAt):
+		return max(link.Since, link.JoinedAt)
 	default:
 		silence := b.probedAt - max(b.askedAt, link.Since)
 		return b.probedAt + min(max(silence, c.o.ElectionTimeout), c.times.probe)

@@ -201,7 +201,7 @@ func TestGroupSleepsBesideAMissingFollowerAndCatchesItUp(t *testing.T) {
 		"killed":            {(*hosts).kill, (*member).start, testHeartbeat},
 		"stopped":           {(*hosts).stop, (*member).start, testHeartbeat},
 		"killed and wiped":  {(*hosts).kill, (*member).wipe, 2 * testElection},
-		"stopped and wiped": {(*hosts).stop, (*member).wipe, 20 * testElection},
+		"stopped and wiped": {(*hosts).stop, (*member).wipe, 3 * testHeartbeat},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHosts(t, nil)
@@ -214,6 +214,7 @@ func TestGroupSleepsBesideAMissingFollowerAndCatchesItUp(t *testing.T) {
 			h.requireSleep()
 
 			c.back(others[0])
+			h.turn(others[0]).pump()
 			h.run(c.within)
 			require.Equal(t, leader.id, others[0].leader)
 			h.run(4 * testElection)

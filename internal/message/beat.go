@@ -18,6 +18,7 @@ type Beat struct {
 	DiskFull bool
 	Wall     uint64 // the sender's wall clock, see [raft.EncodeTime]
 	Pings    uint64 // how many of the receiver's pings have arrived on the stream for entries
+	Joins    uint64 // rises when members have started there that know nobody to ask for a leader
 
 	// Digest is the XOR of the hashes of all bonds between the two. While the receiver's is another,
 	// Buckets has the same for each part of the groups; else it is nil.
