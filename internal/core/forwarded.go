@@ -22,7 +22,7 @@ type forwarder struct {
 
 // batchReplies answer the last batches of one Sender, by Seq: all that it may still ask for, and at
 // least one.
-type batchReplies []*message.ProposeReply
+type batchReplies []keptReply
 
 // maxStarts is how many starts of a member are remembered. Messages of still earlier ones were lost
 // with their connections.
@@ -81,15 +81,15 @@ func (t *forwarder) remember(b *message.Propose, reply *message.ProposeReply) {
 	} else if len(t.starts) == maxStarts {
 		t.starts = slices.Delete(t.starts, 0, 1)
 	}
-	list = slices.DeleteFunc(list, func(r *message.ProposeReply) bool { return r.Seq < b.Oldest() })
+	list = slices.DeleteFunc(list, func(r keptReply) bool { return r.Seq < b.Oldest() })
 	commands := 0
 	for _, r := range list {
-		commands += len(r.At)
+		commands += r.commands
 	}
 	if commands > maxUnanswered {
 		list = nil
 	}
-	t.starts = append(t.starts, append(list, reply))
+	t.starts = append(t.starts, append(list, keepReply(reply)))
 }
 
 func batchBytes(b *message.Propose) (bytes int) {
@@ -113,7 +113,7 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	case at >= 0 && b.Seq <= taken:
 		for _, reply := range t.starts[at] {
 			if reply.Seq == b.Seq {
-				c.send(from, reply)
+				c.send(from, reply.expand())
 			}
 		}
 	case len(b.Commands) > 0:

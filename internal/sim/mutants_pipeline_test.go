@@ -5,7 +5,7 @@ var pipelineScripted = []mutant{
 	{"a forwarded batch overtakes an earlier one", "internal/core/forwarded.go", [][2]string{
 		{"return b.Unanswered == 0 || b.Seq == taken+1", "return b.Seq != taken"},
 		{"case at >= 0 && b.Seq <= taken:", "case at >= 0 && slices.ContainsFunc(t.starts[at],\n" +
-			"func(r *message.ProposeReply) bool { return r.Seq == b.Seq && taken > 0 }):"}}},
+			"func(r keptReply) bool { return r.Seq == b.Seq && taken > 0 }):"}}},
 	{"a leader remembers only its last reply to a follower", "internal/core/forwarded.go", [][2]string{
 		{"return r.Seq < b.Oldest() })", "return true })"}}},
 	{"a read index also serves reads that came after the question", "internal/core/read.go",
