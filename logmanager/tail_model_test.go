@@ -306,8 +306,8 @@ func (w *tailWorld) written(t *rapid.T) {
 
 func (w *tailWorld) release(t *rapid.T) {
 	keep := raft.Index(rapid.Uint64Range(0, uint64(w.log.last().Index)+2).Draw(t, "keep"))
-	if before := w.tail.FirstInMemory(); rapid.Bool().Draw(t, "shrink") {
-		w.tail.Shrink(keep)
+	if before := w.tail.FirstInMemory(); rapid.Bool().Draw(t, "evict") {
+		w.tail.Evict(keep)
 		require.Equal(t, max(before, min(keep, w.tail.Durable())+1), w.tail.FirstInMemory())
 		return
 	}

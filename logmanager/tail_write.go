@@ -104,16 +104,5 @@ func (t *Tail) Release(keep raft.Index) {
 	}
 }
 
-// Shrink empties the cache, except for entries after keep and those that are not durable, and frees
-// the memory that is kept for reuse.
-func (t *Tail) Shrink(keep raft.Index) {
-	for len(t.entries) > 0 && t.FirstInMemory() <= min(keep, t.durable, t.firstNew-1) {
-		t.bytes -= t.entries[0].FrameBytes()
-		t.entries = t.entries[1:]
-	}
-	t.entries, t.released = append([]raft.Entry(nil), t.entries...), 0
-	t.marks = append([]mark(nil), t.marks...)
-}
-
 // CachedBytes returns the size of the frames in memory.
 func (t *Tail) CachedBytes() int { return t.bytes }

@@ -38,6 +38,7 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	}
 	e.noteConfigurations(w.Entries)
 	e.node.metrics.noteCommitted(now, w)
+	e.memory.noteApplied()
 	e.node.applier.Enqueue(w)
 }
 

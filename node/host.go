@@ -37,6 +37,7 @@ type Host struct {
 	engine    *engine.Engine
 	syncs     histogram
 	snapshots *snapshotter.Shared
+	memory    sharedMemory
 
 	// A private Host has none of these.
 	files            vfs.FS
@@ -88,6 +89,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.files, h.lines, h.log = files, lines, o.Logger.With("peer", string(o.ID))
 	h.pending, h.inboxes = engine.NewBudget(o.MaxPendingBytes), engine.NewBudget(hostInboxBytes)
 	h.appliers = apply.NewWorkers()
+	h.memory.cache = engine.NewBudget(hostCacheBytes)
 	store, err := h.dataDir().OpenHostLog(sizes)
 	if err != nil {
 		lines.Close()

@@ -38,6 +38,7 @@ type loop struct {
 
 	leaderless *leaderless // nil: there is a leader
 	hindrances []hindrance
+	memory     memory
 }
 
 // publishInterval is how old a published status may be while the member is busy.
@@ -67,7 +68,8 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	l.work = nil
 	l.finishResets(now)
 	l.reportLeaderless(now)
-	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now)), nil
+	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now),
+		l.tendMemory(now)), nil
 }
 
 // Fetched implements engine.Member.

@@ -45,12 +45,10 @@ type Node struct {
 	verifier    verifier
 	discarding  sync.WaitGroup // of snapshots
 
-	waiters         sync.Pool    // of *waiter
 	pendingCommands atomic.Int64 // accepted and not completed
 	pendingBytes    atomic.Int64 // of these commands, with their frames
 	line            line
 	busy            atomic.Pointer[busyError]
-	readCalls       sync.Pool    // of *readCall
 	pendingReads    atomic.Int64 // callers in awaitApplied
 	dropped         atomic.Uint64
 	refused         refusals

@@ -180,7 +180,7 @@ func (n *Node) awaitApplied(
 	if n.pendingReads.Add(1) > maxPendingReads {
 		return 0, raft.ErrBusy
 	}
-	r, ok := n.readCalls.Get().(*readCall)
+	r, ok := n.host.memory.readCalls.Get().(*readCall)
 	if !ok {
 		r = newReadCall()
 	}
@@ -204,7 +204,7 @@ func (n *Node) awaitApplied(
 	}
 	until, err = r.Until, r.err
 	r.reset()
-	n.readCalls.Put(r)
+	n.host.memory.readCalls.Put(r)
 	return until, err
 }
 

@@ -110,6 +110,7 @@ func (l *loop) Left(err error) {
 	waiters, late := n.applier.Stop(cause)
 	l.member.End(cause, waiters, late)
 	l.drain(cause)
+	l.releaseCache()
 	l.publishEnd()
 	n.opts.Transport.Unregister(n.opts.Group)
 	if n.fault != nil {

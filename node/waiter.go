@@ -29,11 +29,11 @@ const maxKeptCommand = 16 << 10
 
 // newWaiter returns a waiter with a copy of the command.
 func (n *Node) newWaiter(cmd []byte, options applyOptions) *waiter {
-	w, ok := n.waiters.Get().(*waiter)
+	w, ok := n.host.memory.waiters.Get().(*waiter)
 	if !ok {
-		w = &waiter{call: newCall(), node: n}
+		w = &waiter{call: newCall()}
 	}
-	w.command = w.command[:0]
+	w.node, w.command = n, w.command[:0]
 	if options.session != nil {
 		w.command = options.session.Append(w.command)
 	}
@@ -47,8 +47,8 @@ func (n *Node) newWaiter(cmd []byte, options applyOptions) *waiter {
 func (n *Node) recycle(w *waiter) {
 	w.dropLarge()
 	w.reset()
-	w.options, w.done, w.result, w.err = applyOptions{}, nil, Result{}, nil
-	n.waiters.Put(w)
+	w.node, w.options, w.done, w.result, w.err = nil, applyOptions{}, nil, Result{}, nil
+	n.host.memory.waiters.Put(w)
 }
 
 func (w *waiter) dropLarge() {

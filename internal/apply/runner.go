@@ -183,6 +183,8 @@ func (r *Runner) step() (alive bool) {
 		}
 	}()
 	now.Do(haltable{r.applier})
+	clear(now.Entries)
+	clear(now.restores)
 	r.takePin()
 	r.reportFault()
 	if !shrinks || !now.Empty() {
@@ -226,8 +228,6 @@ func (r *Runner) finish() {
 
 // swap takes the queued work, and reuses the slices of the finished work for the next.
 func (r *Runner) swap() (w Work, shrinks bool) {
-	clear(r.current.Entries)
-	clear(r.current.restores)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.current.Waiters) // under the lock, because Stop reads them

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/engine"
+	"github.com/jraft-go/jraft/internal/shard"
+)
+
+const (
+	// hostCacheBytes bounds the committed entries that all members of a Host keep in memory, for
+	// followers and state machines that lag. The rest is read from the disk again.
+	hostCacheBytes = 128 << 20
+	// minApplyBytes is what a state machine is given at a time when that is used up.
+	minApplyBytes = 64 << 10
+	// cacheUnit is what the budget is charged in, so that most turns need not touch it.
+	cacheUnit = 4 << 10
+	// A member frees its buffers when it has applied nothing for so long. One that is alone in its
+	// Host is in no hurry.
+	shrinkAfter        = time.Second
+	shrinkPrivateAfter = time.Minute
+)
+
+// sharedMemory is the memory that the members of a Host have in common.
+type sharedMemory struct {
+	cache     *engine.Budget // nil: the Host is private
+	waiters   sync.Pool      // of *waiter
+	readCalls sync.Pool      // of *readCall
+}
+
+// memory is what a loop knows of the memory that its member holds.
+type memory struct {
+	charged  int64         // to sharedMemory.cache
+	applied  bool          // the applier has had work since it was shrunk
+	shrinkAt time.Duration // 0: there was no turn since the member was shrunk
+}
+
+// noteApplied postpones the shrinking.
+func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
+
+// tendMemory ends a turn. It returns when the member needs another one, to free its buffers.
+func (l *loop) tendMemory(now time.Duration) time.Duration {
+	m, after := &l.memory, shrinkPrivateAfter
+	if !l.node.host.private {
+		after = shrinkAfter
+		defer l.chargeCache()
+	}
+	if m.shrinkAt == 0 { // even an idle turn leaves lists behind, see core.Core.Take
+		m.shrinkAt = now + after
+	}
+	if now < m.shrinkAt {
+		return m.shrinkAt
+	}
+	l.member.Shrink()
+	if m.applied {
+		l.node.applier.Shrink()
+	}
+	m.applied, m.shrinkAt = false, 0
+	return shard.Never
+}
+
+// chargeCache keeps only entries that somebody still needs, as far as the budget allows. An entry
+// that was received keeps its whole frame alive, with the entries of other groups.
+func (l *loop) chargeCache() {
+	budget, m := l.node.host.memory.cache, &l.memory
+	size := int64(l.core.EvictUnneeded()) / cacheUnit * cacheUnit
+	switch {
+	case size <= m.charged:
+		budget.Release(m.charged - size)
+	case !budget.Take(m.charged, size-m.charged):
+		l.core.EvictCommitted()
+		l.core.SetMaxApplyBytes(minApplyBytes)
+		return
+	}
+	m.charged = size
+	l.core.SetMaxApplyBytes(maxApplyBytes)
+}
+
+// releaseCache returns the share of a member that has ended.
+func (l *loop) releaseCache() { l.node.host.memory.cache.Release(l.memory.charged) }
