@@ -90,6 +90,11 @@ var mayImport = map[string][]string{
 	},
 	"internal/discovery": {"raft", "internal/address"},
 	"internal/policy":    {"raft", "internal/health"},
+	"internal/balance":   {"raft", "internal/health"},
+	"placement": {
+		"raft", "internal/balance",
+		"admin", "node", "fsm", "transport", // only in tests
+	},
 	"autopilot": {
 		"raft", "node", "transport", "internal/discovery", "internal/policy", "internal/health",
 		"internal/address", "internal/datadir", "internal/vfs",

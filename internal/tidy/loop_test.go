@@ -15,7 +15,7 @@ import (
 var pure = []string{
 	"raft", "internal/invariant", "internal/core", "internal/member", "internal/health",
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
-	"internal/discovery", "internal/policy", "internal/beat", "internal/shard",
+	"internal/discovery", "internal/policy", "internal/balance", "internal/beat", "internal/shard",
 }
 
 var worldly = []string{"os", "os/exec", "os/signal", "syscall",

@@ -1,0 +1,109 @@
+package balance
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// electable returns the voters that would keep the leadership: a leader hands over to any voter of
+// a higher priority.
+func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
+	voters := filter(g.Members, func(m Member) bool { return !m.Learner })
+	top := 0
+	for _, m := range voters {
+		top = max(top, m.Priority)
+	}
+	for _, m := range voters {
+		if m.Priority == top && m.ID != except && p.Cluster[m.ID] != nil {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+func (p *planner) lead(g *group, id raft.PeerID) {
+	p.leaders[g.Leader]--
+	p.leaders[id]++
+	g.Leader = id
+}
+
+// spreadLeaders makes the numbers of leaders as even as the replicas allow, with none on except. It
+// plans at most one transfer for each group.
+func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
+	h := handovers{planner: p, except: except, offers: map[pair][]*group{}}
+	for _, g := range groups {
+		switch ids := p.electable(g, except); {
+		case g.Leader != "" && g.Leader != except:
+			h.assign(g, g.Leader)
+		case len(ids) > 0:
+			h.assign(g, slices.MinFunc(ids, func(a, b raft.PeerID) int {
+				return p.leaders[a] - p.leaders[b]
+			}))
+		case !g.displaced:
+			g.skipped = errors.New("no other process that answers has a voter of the highest priority")
+		}
+	}
+	for h.shiftOne() {
+	}
+	for _, g := range groups {
+		if g.Leader != "" && (g.Leader != g.firstLeader || g.displaced) {
+			g.add(StepTransfer, g.firstLeader, g.Leader)
+		}
+	}
+}
+
+// handovers is the graph of possible transfers. A busy process may share no group with an idle one,
+// so leadership is shifted along paths, as in a matching.
+type handovers struct {
+	*planner
+	except raft.PeerID
+	offers map[pair][]*group // groups that from leads, or once did, and to could lead
+}
+
+func (h *handovers) assign(g *group, leader raft.PeerID) {
+	h.lead(g, leader)
+	for _, to := range h.electable(g, h.except) {
+		h.offers[pair{leader, to}] = append(h.offers[pair{leader, to}], g)
+	}
+}
+
+// offer returns a group that can be handed over, or nil.
+func (h *handovers) offer(at pair) *group {
+	for list := h.offers[at]; len(list) > 0; list = h.offers[at] {
+		if g := list[len(list)-1]; g.Leader == at.from {
+			return g
+		}
+		h.offers[at] = list[:len(list)-1]
+	}
+	return nil
+}
+
+// shiftOne takes one leadership from the busiest process that can reach one with at least two less.
+func (h *handovers) shiftOne() bool {
+	order := h.ascending(h.leaders)
+	// The searches share their marks: what a busier process has reached in vain helps no other.
+	via := map[raft.PeerID]raft.PeerID{}
+	for _, source := range slices.Backward(order) {
+		if via[source] != "" {
+			continue
+		}
+		via[source] = source
+		for queue := []raft.PeerID{source}; len(queue) > 0; queue = queue[1:] {
+			for _, to := range order {
+				if via[to] != "" || h.offer(pair{queue[0], to}) == nil {
+					continue
+				}
+				via[to], queue = queue[0], append(queue, to)
+				if h.leaders[source] > h.leaders[to]+1 {
+					for ; to != source; to = via[to] {
+						h.assign(h.offer(pair{via[to], to}), to)
+					}
+					return true
+				}
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,250 @@
+package balance
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The kinds of steps. Package placement documents them.
+const (
+	StepMove     = "move"
+	StepTransfer = "transfer"
+	StepStart    = "start"
+	StepCancel   = "cancel"
+	StepDelete   = "delete"
+)
+
+// Step is one change of one group.
+type Step struct {
+	Kind     string
+	Group    raft.GroupID
+	From, To raft.PeerID
+}
+
+// Skip is a group that a plan leaves alone.
+type Skip struct {
+	Group  raft.GroupID
+	Reason string
+}
+
+// Load is what a process has before and after a plan.
+type Load struct {
+	ID                          raft.PeerID
+	Replicas, Leaders           int
+	ReplicasAfter, LeadersAfter int
+}
+
+// Plan is the result of planning. The steps of one group are adjacent, and in order. It depends on
+// nothing but the reports, so operators who see the same make the same plan.
+type Plan struct {
+	Steps   []Step
+	Skipped []Skip
+	Loads   []Load
+}
+
+// Rebalance evens out the numbers of leaders, and with replicas those of replicas before that.
+func (c Cluster) Rebalance(replicas bool) Plan {
+	p := c.newPlanner()
+	groups := p.admit(p.groups, "")
+	if replicas {
+		p.spreadReplicas(groups)
+		for _, g := range p.groups {
+			p.tidy(g, "")
+		}
+	}
+	p.spreadLeaders(groups, "")
+	return p.plan()
+}
+
+// Drain takes all leaders off a process, and with replicas all that it has.
+func (c Cluster) Drain(id raft.PeerID, replicas bool) Plan {
+	p := c.newPlanner()
+	groups := p.admit(filter(p.groups, func(g *group) bool {
+		if !replicas {
+			return g.Leader == id
+		}
+		return g.Has(id) || !g.certain() && slices.Contains(g.holders, id)
+	}), id)
+	if replicas {
+		groups = filter(groups, func(g *group) bool { return p.evict(g, id) })
+		for _, g := range p.groups {
+			p.tidy(g, id)
+		}
+	}
+	p.spreadLeaders(filter(groups, func(g *group) bool { return g.firstLeader == id }), id)
+	return p.plan()
+}
+
+// Move moves one replica, or finishes doing so.
+func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
+	p := c.newPlanner()
+	groups := filter(p.groups, func(g *group) bool { return g.ID == id })
+	if len(groups) == 0 {
+		return Plan{}, errors.New("no process that answers has the group")
+	}
+	g := groups[0]
+	if len(p.admit(groups, from)) == 0 {
+		return Plan{}, g.skipped
+	}
+	if moved := !g.Has(from) && g.Has(to); !moved {
+		if err := c.CheckMove(&g.Group, from, to); err != nil {
+			return Plan{}, err
+		}
+		p.move(g, from, to)
+	}
+	p.tidy(g, from)
+	if g.Leader == "" {
+		p.spreadLeaders(groups, from)
+	}
+	return p.plan(), nil
+}
+
+// group is a group as it will be after the steps that are planned so far.
+type group struct {
+	Group
+	led         bool // the view is the leader's
+	life        uint64
+	forked      bool // its replicas have different lives
+	firstLeader raft.PeerID
+	displaced   bool          // the first leader's replica moves, so any voter may succeed it
+	holders     []raft.PeerID // the processes that have a replica, members or not
+	steps       []Step
+	skipped     error
+}
+
+// certain reports whether it is known who the members are.
+func (g *group) certain() bool { return g.led && !g.Changing && !g.forked }
+
+func (g *group) add(kind string, from, to raft.PeerID) {
+	g.steps = append(g.steps, Step{kind, g.ID, from, to})
+}
+
+type planner struct {
+	Cluster
+	ids               []raft.PeerID // of the processes, sorted
+	groups            []*group      // sorted
+	replicas, leaders map[raft.PeerID]int
+	loads             []Load
+}
+
+func (c Cluster) newPlanner() *planner {
+	p := &planner{Cluster: c, ids: slices.Sorted(maps.Keys(c)),
+		replicas: map[raft.PeerID]int{}, leaders: map[raft.PeerID]int{}}
+	byID := map[raft.GroupID]*group{}
+	for _, id := range p.ids {
+		p.replicas[id] = 0
+		for _, view := range c[id].Groups {
+			g := byID[view.ID]
+			if g == nil {
+				g = &group{Group: view}
+				byID[view.ID], p.groups = g, append(p.groups, g)
+			}
+			g.holders = append(g.holders, id)
+			if g.life = cmp.Or(g.life, view.Life); view.Life != 0 && view.Life != g.life {
+				g.forked = true
+			}
+			leads := view.Leader == id
+			if leads && (!g.led || view.Term > g.Term) || !g.led && view.Index > g.Index {
+				g.Group, g.led = view, leads
+			}
+		}
+	}
+	slices.SortFunc(p.groups, func(a, b *group) int { return cmp.Compare(a.ID, b.ID) })
+	for _, g := range p.groups {
+		g.Members, g.firstLeader = slices.Clone(g.Members), g.Leader
+		p.leaders[g.Leader]++
+		for _, m := range g.Members {
+			if !m.Incoming() {
+				p.replicas[m.ID]++
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(p.replicas)) {
+		p.loads = append(p.loads, Load{ID: id, Replicas: p.replicas[id], Leaders: p.leaders[id]})
+	}
+	return p
+}
+
+// admit returns the groups that may be changed, and notes why the others may not. The executor
+// waits for those that merely have to settle.
+func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
+	return filter(groups, func(g *group) bool {
+		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
+		switch err := g.CheckHealth(leaving); {
+		case g.forked:
+			g.skipped = errors.New("its replicas belong to different groups of the same name")
+		case g.Leader != "" && p.Cluster[g.Leader] == nil:
+			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
+		case !g.led:
+			g.skipped = errors.New("it has no leader")
+		case g.Changing:
+			g.skipped = errors.New("its members are being changed")
+		case len(lost) > 0:
+			g.skipped = fmt.Errorf("%s has lost its replica, which a rebalance starts first", lost[0])
+		case !errors.Is(err, ErrUnsettled):
+			g.skipped = err
+		}
+		return g.skipped == nil
+	})
+}
+
+// tidy plans what interrupted moves and lost disks have left to do: on one process, or on all.
+func (p *planner) tidy(g *group, only raft.PeerID) {
+	if !g.certain() {
+		return
+	}
+	if id := g.Incoming(); id != "" && (only == "" || id == only) {
+		p.cancel(g)
+	}
+	for _, id := range g.holders {
+		if _, member := g.Member(id); !member && p.Cluster[id].Managed && (only == "" || id == only) {
+			g.add(StepDelete, id, "")
+		}
+	}
+	for _, id := range p.missing(g) {
+		if only == "" && p.Cluster[id].Managed {
+			g.add(StepStart, "", id)
+			g.skipped = nil
+		}
+	}
+}
+
+// missing returns the members whose process answers, and has no replica.
+func (p *planner) missing(g *group) (ids []raft.PeerID) {
+	for _, m := range g.Members {
+		if !m.Incoming() && p.Cluster[m.ID] != nil && !slices.Contains(g.holders, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+func (p *planner) plan() Plan {
+	plan := Plan{Loads: p.loads}
+	for _, g := range p.groups {
+		plan.Steps = append(plan.Steps, g.steps...)
+		if g.skipped != nil {
+			plan.Skipped = append(plan.Skipped, Skip{g.ID, g.skipped.Error()})
+		}
+	}
+	for i := range plan.Loads {
+		l := &plan.Loads[i]
+		l.ReplicasAfter, l.LeadersAfter = p.replicas[l.ID], p.leaders[l.ID]
+	}
+	return plan
+}
+
+// ascending returns the processes, those with the lowest count first.
+func (p *planner) ascending(count map[raft.PeerID]int) []raft.PeerID {
+	return slices.SortedStableFunc(slices.Values(p.ids),
+		func(a, b raft.PeerID) int { return count[a] - count[b] })
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}

@@ -1,0 +1,127 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// patience is how long a step is retried without progress. It covers several elections.
+	patience   = 30 * time.Second
+	firstPause = 10 * time.Millisecond
+	maxPause   = time.Second
+)
+
+// job carries out the steps of one group. It decides each action from what the leader says just
+// before, so it does not matter who took the earlier ones, or whether their answers arrived.
+type job struct {
+	*survey
+	group    raft.GroupID
+	steps    []Step
+	phase    func(string)
+	contacts []raft.PeerID // who may know the leader; the likeliest leader first
+	added    bool          // this step has asked for a learner
+}
+
+func (j *job) run(ctx context.Context, s Step) error {
+	j.added = false
+	err := j.pursue(ctx, s)
+	if err != nil && j.added && ctx.Err() == nil {
+		// If this fails as well, the next plan finds the learner.
+		_ = j.pursue(ctx, Step{Kind: balance.StepCancel, Group: s.Group, To: s.To})
+	}
+	return err
+}
+
+// pursue takes actions until a step is done.
+func (j *job) pursue(ctx context.Context, s Step) error {
+	for progressed, pause := time.Now(), firstPause; ; {
+		g, err := j.inspect(ctx)
+		done := false
+		if err == nil {
+			done, err = j.advance(ctx, s, g)
+		}
+		switch {
+		case err == nil && done:
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			progressed, pause = time.Now(), firstPause
+			continue
+		case errors.Is(err, balance.ErrBehind): // the backlog after a long copy may be long, too
+			progressed = time.Now()
+		case !isTemporary(err) || time.Since(progressed) > patience:
+			return err
+		}
+		j.phase("waiting: " + err.Error())
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		pause = min(2*pause, maxPause)
+	}
+}
+
+func isTemporary(err error) bool {
+	return errors.As(err, new(temporary)) || errors.Is(err, balance.ErrUnsettled)
+}
+
+// inspect returns the view of a leader that a majority has just confirmed, with a committed
+// configuration.
+func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
+	if len(j.contacts) == 0 {
+		return nil, errors.New("no process that answers has the group")
+	}
+	g, asked := &balance.Group{}, j.contacts[0]
+	j.contacts = append(j.contacts[1:], asked)
+	if err := j.post(ctx, asked, "placement/inspect", url.Values{}, g); err != nil {
+		return nil, err
+	}
+	switch j.learn(g); {
+	case g.Leader == "":
+		return nil, temporary{raft.ErrNoLeader}
+	case g.Leader != asked:
+		return nil, temporary{fmt.Errorf("the leader %s has not answered yet", g.Leader)}
+	case g.Changing:
+		return nil, temporary{raft.ErrChangeInProgress}
+	}
+	return g, nil
+}
+
+func (j *job) meet(id raft.PeerID) {
+	if j.urls[id] != nil && !slices.Contains(j.contacts, id) {
+		j.contacts = append(j.contacts, id)
+	}
+}
+
+func (j *job) learn(g *balance.Group) {
+	for _, m := range g.Members {
+		j.meet(m.ID)
+	}
+	if i := slices.Index(j.contacts, g.Leader); i > 0 {
+		j.contacts = slices.Insert(slices.Delete(j.contacts, i, i+1), 0, g.Leader)
+	}
+}
+
+func (j *job) post(ctx context.Context, to raft.PeerID, path string, q url.Values, out any) error {
+	if j.urls[to] == nil {
+		return fmt.Errorf("%s is not among the processes that answer", to)
+	}
+	q.Set("group", string(j.group))
+	q.Set("timeout", (requestTime - time.Second).String()) // the process can say more about the cause
+	u := j.urls[to].JoinPath(path)
+	u.RawQuery = q.Encode()
+	if err := j.send(ctx, http.MethodPost, u, out); err != nil {
+		return fmt.Errorf("%s: %w", to, err)
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+// Package placement spreads the replicas and leaders of many groups over processes that each run a
+// node.Host. It talks to their admin.HostHandler, so it can run in one of them, or anywhere else.
+//
+//	c := placement.Cluster{Addrs: []string{"http://10.0.0.1:8080/raft", ...}}
+//	plan, err := c.Rebalance(ctx) // changes nothing: this is the dry run
+//	...
+//	err = c.Run(ctx, plan, nil)
+//
+// A move never lowers the number of failures that a group tolerates. A run may be interrupted at
+// any point: make a new plan, and run that. Several may run at once, from any machines.
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Cluster names the processes to work on. Its methods may be called concurrently.
+type Cluster struct {
+	// Addrs are the URLs at which the processes have mounted admin.HostHandler, one for each. A process
+	// that is left out gets no replicas and no leaders. A URL may have a user and a password.
+	Addrs []string
+	// Client sends the requests: set it for TLS, or to add a token. Default: [http.DefaultClient].
+	// Redirects are never followed.
+	Client *http.Client
+	// Parallel is how many groups Run changes at a time. Default 4.
+	Parallel int
+}
+
+// Plan is what [Cluster.Run] would do. It may be stored as JSON, and steps may be left out.
+type Plan struct {
+	Steps   []Step `json:"steps"`
+	Skipped []Skip `json:"skipped,omitempty"`
+	Loads   []Load `json:"loads"`
+	// Unreachable says why addresses did not answer. What only those processes have is not in the plan.
+	Unreachable []string `json:"unreachable,omitempty"`
+}
+
+// Step is one change of one group.
+type Step struct {
+	// Kind is one of these. Later releases may add some.
+	//
+	//	move      replaces the replica on From with one on To
+	//	transfer  makes To the leader
+	//	start     starts a replica on To, a member that has lost its data
+	//	cancel    removes the learner that an unfinished move has left on To
+	//	delete    deletes the data of From, which is no longer a member
+	Kind  string       `json:"kind"`
+	Group raft.GroupID `json:"group"`
+	From  raft.PeerID  `json:"from,omitempty"`
+	To    raft.PeerID  `json:"to,omitempty"`
+}
+
+// String returns the step in words.
+func (s Step) String() string {
+	switch s.Kind {
+	case balance.StepMove:
+		return fmt.Sprintf("%s: move the replica from %s to %s", s.Group, s.From, s.To)
+	case balance.StepTransfer:
+		return fmt.Sprintf("%s: make %s the leader", s.Group, s.To)
+	case balance.StepStart:
+		return fmt.Sprintf("%s: start the missing replica on %s", s.Group, s.To)
+	case balance.StepCancel:
+		return fmt.Sprintf("%s: cancel the unfinished move to %s", s.Group, s.To)
+	case balance.StepDelete:
+		return fmt.Sprintf("%s: delete the leftover replica on %s", s.Group, s.From)
+	}
+	return fmt.Sprintf("%s: %s", s.Group, s.Kind)
+}
+
+// Skip is a group that a plan has to leave as it is.
+type Skip struct {
+	Group  raft.GroupID `json:"group"`
+	Reason string       `json:"reason"`
+}
+
+// Load is what a process has now, and after the plan.
+type Load struct {
+	ID            raft.PeerID `json:"id"`
+	Replicas      int         `json:"replicas"`
+	Leaders       int         `json:"leaders"`
+	ReplicasAfter int         `json:"replicas_after"`
+	LeadersAfter  int         `json:"leaders_after"`
+}
+
+// Rebalance plans to give every process the same number of replicas and of leaders, as far as zones
+// and priorities allow. It also cleans up after interrupted moves, and refills a process that has
+// lost its disk. All addresses must answer.
+func (c Cluster) Rebalance(ctx context.Context) (Plan, error) { return c.rebalance(ctx, true) }
+
+// RebalanceLeaders is like Rebalance, but only transfers leadership. No data is copied.
+func (c Cluster) RebalanceLeaders(ctx context.Context) (Plan, error) {
+	return c.rebalance(ctx, false)
+}
+
+func (c Cluster) rebalance(ctx context.Context, replicas bool) (Plan, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	if len(s.unreachable) > 0 {
+		return Plan{}, fmt.Errorf("placement: a rebalance needs an answer from every address: %w",
+			errors.Join(s.unreachable...))
+	}
+	return s.export(s.processes.Rebalance(replicas)), nil
+}
+
+// Drain plans to move all replicas off a process, which may be down. Leave its address out of later
+// rebalances, or they fill it again.
+func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
+	return c.drain(ctx, id, true)
+}
+
+// DrainLeaders plans to move all leaders off a process. Its replicas stay.
+func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error) {
+	return c.drain(ctx, id, false)
+}
+
+func (c Cluster) drain(ctx context.Context, id raft.PeerID, replicas bool) (Plan, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	plan := s.export(s.processes.Drain(id, replicas))
+	if err := plan.checkKnown(id); err != nil {
+		return Plan{}, err
+	}
+	return plan, nil
+}
+
+// Move plans to replace a group's replica on one process with one on another. The new replica gets
+// the role and the priority of the old one.
+func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID) (Plan, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	p, err := s.processes.Move(g, from, to)
+	if err != nil {
+		return Plan{}, errors.Join(
+			fmt.Errorf("placement: can't move %s from %s to %s: %w", g, from, to, err),
+			errors.Join(s.unreachable...))
+	}
+	plan := s.export(p)
+	if err := plan.checkKnown(from); err != nil {
+		return Plan{}, err
+	}
+	return plan, nil
+}
+
+// checkKnown keeps a misspelled id from looking like a process that has nothing left.
+func (p *Plan) checkKnown(id raft.PeerID) error {
+	if id != "" && len(p.Steps) > 0 ||
+		slices.ContainsFunc(p.Loads, func(l Load) bool { return l.ID == id }) {
+		return nil
+	}
+	return fmt.Errorf("placement: %q is no process that answers, and no member of any group: "+
+		"it is misspelled, or drained and stopped", id)
+}
+
+func (s *survey) export(p balance.Plan) Plan {
+	out := Plan{Steps: []Step{}}
+	for _, step := range p.Steps {
+		out.Steps = append(out.Steps, Step(step))
+	}
+	for _, skip := range p.Skipped {
+		out.Skipped = append(out.Skipped, Skip(skip))
+	}
+	for _, load := range p.Loads {
+		out.Loads = append(out.Loads, Load(load))
+	}
+	for _, err := range s.unreachable {
+		out.Unreachable = append(out.Unreachable, err.Error())
+	}
+	return out
+}

@@ -1,0 +1,136 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// advance takes the next action of a step, and reports whether that was the last.
+func (j *job) advance(ctx context.Context, s Step, g *balance.Group) (done bool, err error) {
+	switch s.Kind {
+	case balance.StepMove:
+		return j.move(ctx, g, s.From, s.To)
+	case balance.StepTransfer:
+		return true, j.transfer(ctx, g, s.To)
+	case balance.StepStart:
+		return j.start(ctx, g, s.To)
+	case balance.StepCancel:
+		if g.Incoming() == s.To {
+			j.phase("removing the learner")
+			return false, j.change(ctx, g, url.Values{"remove": {string(s.To)}})
+		}
+		return true, j.delete(ctx, g, s.To)
+	case balance.StepDelete:
+		return true, j.delete(ctx, g, s.From)
+	}
+	return false, errors.New("unknown kind of step")
+}
+
+// move adds the target as a learner, lets it catch up, swaps it for the source in one joint change,
+// and deletes the source's data.
+//
+// Two rules make concurrent and delayed requests safe. A change names the configuration that it was
+// decided on, and fails on any other. And a replica gets a vote only after it has stored that
+// configuration, from when on it refuses every deletion that was decided on an earlier one.
+func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
+	if !g.Has(from) && g.Has(to) {
+		return true, j.delete(ctx, g, from)
+	}
+	if err := j.processes.CheckMove(g, from, to); err != nil {
+		return false, fmt.Errorf("the plan is out of date: %w", err)
+	}
+	if err := g.CheckHealth(from); err != nil {
+		return false, err
+	}
+	switch other := g.Incoming(); other {
+	case "":
+		j.phase("adding a learner")
+		j.added = true
+		return false, j.post(ctx, g.Leader, "placement/add", url.Values{
+			"learner": {string(to) + "=" + j.processes[to].Addr}, "if-index": {fmt.Sprint(g.Index)},
+		}, &struct{}{})
+	case to:
+	default:
+		return false, temporary{fmt.Errorf("another move, to %s, is unfinished", other)}
+	}
+	if joined, err := j.start(ctx, g, to); !joined {
+		return false, err
+	}
+	if err := g.CheckTarget(to); err != nil {
+		return false, err
+	}
+	source, _ := g.Member(from)
+	swap := url.Values{"remove": {string(from)}}
+	swap.Set("priority", fmt.Sprintf("%s=%d", to, source.Priority))
+	if !source.Learner {
+		swap.Set("promote", string(to))
+	}
+	j.phase("changing the members")
+	return false, j.change(ctx, g, swap)
+}
+
+func (j *job) change(ctx context.Context, g *balance.Group, edits url.Values) error {
+	edits.Set("if-index", fmt.Sprint(g.Index))
+	return j.post(ctx, g.Leader, "members", edits, &struct{}{})
+}
+
+// basis names the configuration on which a request to a process was decided.
+func basis(g *balance.Group, id raft.PeerID) url.Values {
+	return url.Values{"id": {string(id)}, "life": {fmt.Sprint(g.Life)},
+		"term": {fmt.Sprint(g.Term)}, "index": {fmt.Sprint(g.Index)}}
+}
+
+// start makes sure that a member's replica runs, and reports whether it has the configuration. The
+// copy may take any time, as long as the leader hears the member.
+func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
+	if _, member := g.Member(id); !member {
+		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
+	}
+	q := basis(g, id)
+	for _, m := range g.Members {
+		if !m.Learner {
+			q.Add("voter", string(m.ID)+"="+m.Addr)
+		}
+	}
+	var c balance.CatchUp
+	switch err := j.post(ctx, id, "placement/start", q, &c); {
+	case err != nil || c.Joined:
+		return err == nil, err
+	case g.Down(id):
+		return false, g.CheckTarget(id)
+	case c.Total > 0:
+		j.phase(fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total))
+	default:
+		j.phase(fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index))
+	}
+	return false, nil
+}
+
+// delete deletes a replica, unless it is a member again. The data of a process that is down stays
+// for a later plan.
+func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) error {
+	if _, member := g.Member(id); member || j.processes[id] == nil || !j.processes[id].Managed {
+		return nil
+	}
+	j.phase("deleting the data on " + string(id))
+	return j.post(ctx, id, "placement/delete", basis(g, id), &struct{}{})
+}
+
+func (j *job) transfer(ctx context.Context, g *balance.Group, to raft.PeerID) error {
+	if g.Leader == to {
+		return nil
+	}
+	if m, ok := g.Member(to); !ok || m.Learner {
+		return fmt.Errorf("the plan is out of date: %s is not a voter", to)
+	}
+	if err := g.CheckHealth(g.Leader); err != nil {
+		return err
+	}
+	j.phase("transferring leadership")
+	return j.post(ctx, g.Leader, "transfer", url.Values{"to": {string(to)}}, &struct{}{})
+}

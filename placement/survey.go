@@ -1,0 +1,151 @@
+package placement
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// requestTime bounds one request, so that a frozen process does not hold up a run. Copying a
+	// replica takes as many requests as it needs.
+	requestTime = 20 * time.Second
+	// maxAnswerBytes has room for the report of a process with several hundred thousand groups.
+	maxAnswerBytes = 256 << 20
+	parallelSurvey = 32
+)
+
+// survey is what the processes have reported, and the way to reach them.
+type survey struct {
+	client      http.Client
+	processes   balance.Cluster
+	urls        map[raft.PeerID]*url.URL
+	unreachable []error
+}
+
+func (c Cluster) survey(ctx context.Context) (*survey, error) {
+	s := &survey{client: *cmp.Or(c.Client, http.DefaultClient), processes: balance.Cluster{},
+		urls: map[raft.PeerID]*url.URL{}}
+	s.client.CheckRedirect = func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}
+	urls, err := parseAddrs(c.Addrs)
+	if err != nil {
+		return nil, err
+	}
+	reports, errs := make([]balance.Process, len(urls)), make([]error, len(urls))
+	forEach(len(urls), parallelSurvey, func(i int) {
+		errs[i] = s.send(ctx, http.MethodGet, urls[i].JoinPath("placement"), &reports[i])
+		if errs[i] == nil && reports[i].ID == "" {
+			errs[i] = errNoHost
+		}
+	})
+	var first *balance.Process
+	for i := range reports {
+		if errs[i] != nil {
+			s.unreachable = append(s.unreachable, fmt.Errorf("%s: %w", urls[i].Redacted(), errs[i]))
+			continue
+		}
+		p := &reports[i]
+		if first = cmp.Or(first, p); p.Cluster != first.Cluster {
+			return nil, fmt.Errorf("placement: %w: %s is in %q, and %s in %q", raft.ErrWrongCluster,
+				first.ID, first.Cluster, p.ID, p.Cluster)
+		}
+		if other := s.urls[p.ID]; other != nil {
+			return nil, fmt.Errorf("placement: both %s and %s answer as %s; need one address for each "+
+				"process", other.Redacted(), urls[i].Redacted(), p.ID)
+		}
+		s.processes[p.ID], s.urls[p.ID] = p, urls[i]
+	}
+	if first == nil {
+		return nil, fmt.Errorf("placement: no process answers: %w", errors.Join(s.unreachable...))
+	}
+	return s, ctx.Err()
+}
+
+func parseAddrs(addrs []string) (urls []*url.URL, err error) {
+	if len(addrs) == 0 {
+		return nil, errors.New("placement: Cluster.Addrs is empty")
+	}
+	for i, addr := range addrs {
+		u, err := url.Parse(strings.TrimSuffix(addr, "/") + "/")
+		if err != nil || u.Host == "" { // the message leaves it out, because it may hold a password
+			return nil, fmt.Errorf("placement: address %d is not a URL such as "+
+				"http://10.0.0.1:8080/raft", i+1)
+		}
+		urls = append(urls, u)
+	}
+	return urls, nil
+}
+
+// forEach calls f with 0 to n-1, in at most limit goroutines.
+func forEach(n, limit int, f func(int)) {
+	next := make(chan int)
+	var workers sync.WaitGroup
+	for range min(n, limit) {
+		workers.Go(func() {
+			for i := range next {
+				f(i)
+			}
+		})
+	}
+	for i := range n {
+		next <- i
+	}
+	close(next)
+	workers.Wait()
+}
+
+var errNoHost = errors.New("the answer is not that of admin.HostHandler")
+
+// temporary is an error after which the executor looks at the group again, and retries.
+type temporary struct{ error }
+
+// Unwrap returns the cause.
+func (t temporary) Unwrap() error { return t.error }
+
+func (s *survey) send(ctx context.Context, method string, u *url.URL, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
+	if err != nil {
+		return err
+	}
+	response, err := s.client.Do(request)
+	if err != nil {
+		return temporary{errors.Unwrap(err)} // without the URL
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
+	if err != nil {
+		return temporary{err}
+	}
+	if response.StatusCode == http.StatusOK {
+		if json.Unmarshal(body, answer) != nil {
+			return errNoHost
+		}
+		return nil
+	}
+	var failure struct{ Error string }
+	err = fmt.Errorf("%w: %s", errNoHost, response.Status)
+	if json.Unmarshal(body, &failure) == nil && failure.Error != "" {
+		err = errors.New(failure.Error)
+	}
+	switch response.StatusCode {
+	case http.StatusNotFound, http.StatusConflict, http.StatusBadGateway,
+		http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return temporary{err}
+	}
+	return err
+}
