@@ -131,6 +131,7 @@ type handler struct {
 	authorize func(*http.Request) error
 	hosts     map[string]bool // nil: any
 	ready     func() error    // nil: nothing else must be ready
+	replicas  Replicas
 }
 
 func readOnly(r *http.Request) error {

@@ -29,9 +29,9 @@ type groupList struct {
 }
 
 type groupRow struct {
-	Group  raft.GroupID    `json:"group"`
-	State  node.GroupState `json:"state"`
-	Leader raft.PeerID     `json:"leader,omitempty"`
+	Group    raft.GroupID    `json:"group"`
+	State    node.GroupState `json:"state"`
+	Leader   raft.PeerID     `json:"leader,omitempty"`
 	Sleeping bool            `json:"sleeping,omitempty"`
 
 	Role        string        `json:"role,omitempty"`

@@ -26,6 +26,8 @@ import (
 //	POST /backup   the response is a backup of all groups, see [node.Host.Backup]
 //	POST /restore  restores all groups of the backup in the body, see [node.Host.Restore]
 //
+// The routes below /placement serve package placement, see [WithReplicas].
+//
 // No GET wakes a sleeping group, except its own /readyz and /status with read=true. The function of
 // [WithAuthorize] finds the group in r.URL.Query().Get("group"); it is never taken from elsewhere.
 func HostHandler(host *node.Host, opts ...Option) http.Handler {
@@ -41,6 +43,7 @@ func HostHandler(host *node.Host, opts ...Option) http.Handler {
 		mux.Handle(pattern, h.byGroup(pattern, own[pattern]))
 	}
 	mux.Handle("GET /groups", h.get(h.listGroups))
+	h.placementRoutes(mux)
 	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js")
 	return sameOrigin(mux)
 }

@@ -47,7 +47,7 @@ type groupCounts struct {
 	Unstarted  int `json:"unstarted"`
 	Leading    int `json:"leading"`
 	Leaderless int `json:"leaderless"`
-	Sleeping     int `json:"sleeping"`
+	Sleeping   int `json:"sleeping"`
 }
 
 type hostHealth struct {

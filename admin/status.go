@@ -81,7 +81,7 @@ type status struct {
 	Role     string       `json:"role"`
 	Leader   raft.PeerID  `json:"leader,omitempty"`
 	Term     raft.Term    `json:"term"`
-	Sleeping   bool         `json:"sleeping,omitempty"`
+	Sleeping bool         `json:"sleeping,omitempty"`
 	Problems []string     `json:"problems"`
 	Log      struct {
 		First     raft.Index `json:"first"`

@@ -72,7 +72,7 @@ var mayImport = map[string][]string{
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {
-		"internal/backupfile", "internal/health", "internal/hosttest",
+		"internal/backupfile", "internal/balance", "internal/health", "internal/hosttest",
 		"raft", "node", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},

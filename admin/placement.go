@@ -1,0 +1,106 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// placementRoutes adds the routes that package placement uses.
+func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
+	k := &keeper{Replicas: h.replicas, host: h.host, busy: map[raft.GroupID]chan struct{}{}}
+	mux.Handle("GET /placement", h.get(k.report))
+	mux.Handle("POST /placement/inspect",
+		h.post(&operation{do: k.inspect, parameters: []string{"group"}}))
+	mux.Handle("POST /placement/add",
+		h.post(&operation{do: k.add, parameters: []string{"group", "learner", "if-index"}}))
+	mux.Handle("POST /placement/start", h.post(&operation{do: k.start,
+		parameters: []string{"group", "id", "life", "term", "index", "voter"}}))
+	mux.Handle("POST /placement/delete", h.post(&operation{do: k.delete,
+		parameters: []string{"group", "id", "life", "term", "index"}}))
+}
+
+// report lists the replicas of this process. It wakes no group.
+func (k *keeper) report(w http.ResponseWriter, _ *http.Request) {
+	s := k.host.Status()
+	p := balance.Process{ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Zone: k.Zone,
+		Managed: k.Start != nil, Groups: []balance.Group{}}
+	for g := range k.host.Stored() {
+		view := balance.Group{ID: g}
+		if n, ok := k.host.Group(g); ok {
+			view = viewOf(n)
+		}
+		p.Groups = append(p.Groups, view)
+	}
+	reply(w, http.StatusOK, p)
+}
+
+func viewOf(n *node.Node) balance.Group {
+	s := n.Status()
+	c := &s.Configuration
+	g := balance.Group{ID: s.Group, Leader: s.Leader.ID, Term: s.Term, Life: c.Life, Index: c.Index,
+		Changing: c.Joint() || c.Index > s.Commit || s.PendingChange != nil}
+	for _, p := range c.Members() {
+		g.Members = append(g.Members,
+			balance.Member{ID: p.ID, Addr: p.Addr, Priority: p.Priority, Learner: !c.IsVoter(p.ID)})
+	}
+	if g.Leader == s.ID {
+		verdict := n.Health()
+		g.Unconfirmed = verdict.Unconfirmed
+		for _, f := range verdict.Problems {
+			g.Problems = append(g.Problems, balance.Problem(f))
+		}
+	}
+	return g
+}
+
+func (k *keeper) running(r *http.Request) (*node.Node, error) {
+	g := raft.GroupID(r.Form.Get("group"))
+	if n, ok := k.host.Group(g); ok {
+		return n, nil
+	}
+	return nil, &refusal{fmt.Errorf("this process does not run the group %q", g), http.StatusNotFound}
+}
+
+// inspect returns this replica's view. A leader has a majority confirm it first.
+func (k *keeper) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	n, err := k.running(r)
+	if err != nil {
+		return nil, err
+	}
+	before := viewOf(n)
+	if before.Leader != k.host.ID() {
+		return before, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	if _, err := n.Read(ctx); err != nil {
+		return nil, err
+	}
+	g := viewOf(n)
+	g.Changing = g.Changing || g.Index != before.Index || g.Term != before.Term
+	return g, nil
+}
+
+// add begins a move: it adds a learner that is marked as incoming.
+func (k *keeper) add(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	n, err := k.running(r)
+	if err != nil {
+		return nil, err
+	}
+	learners, err := message.SplitPeers(r.Form["learner"])
+	index, badIndex := strconv.ParseUint(r.Form.Get("if-index"), 10, 64)
+	if err != nil || len(learners) != 1 || badIndex != nil || index == 0 {
+		return nil, badRequest(errors.New("need one learner=ID=HOST:PORT, and if-index"))
+	}
+	learners[0].Priority = balance.IncomingPriority
+	_, err = n.ChangePeers(ctx, node.AddLearner(learners...), node.IfIndex(raft.Index(index)))
+	return viewOf(n), err
+}

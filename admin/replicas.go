@@ -1,0 +1,215 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Replicas is the application's part in moving replicas between processes. Its functions are called
+// concurrently, but never for the same group.
+type Replicas struct {
+	// Start starts a replica on this process. In the options, Group, Peers and Bootstrap are set: add
+	// a new state machine and the group's other options, and call [node.Host.Start]. An error refuses
+	// the replica.
+	Start func(node.Options) (*node.Node, error)
+	// Deleted, if set, is called after [node.Host.Remove]. It frees the state machine. A crash can
+	// prevent the call: if state machines have files, delete those of groups that are not in
+	// [node.Host.Stored] when the process starts.
+	Deleted func(raft.GroupID) error
+	// Zone names what this process fails together with, such as a rack. No move of a working voter
+	// puts more of its group's voters into one zone. Default: a zone of its own.
+	Zone string
+}
+
+// WithReplicas lets package placement and raftctl start and delete replicas on the process of a
+// [HostHandler], subject to [WithAuthorize]. Give it to one handler of each Host.
+func WithReplicas(r Replicas) Option {
+	return func(h *handler) { h.replicas = r }
+}
+
+// keeper starts and deletes the replicas of a Host.
+type keeper struct {
+	Replicas
+	host *node.Host
+	mu   sync.Mutex
+	busy map[raft.GroupID]chan struct{} // closed when the group's request has ended
+}
+
+// basis is the committed configuration on which a request was decided.
+type basis struct {
+	group raft.GroupID
+	life  uint64
+	term  raft.Term // of the leader that has confirmed it
+	index raft.Index
+}
+
+func (k *keeper) parseBasis(form url.Values) (basis, error) {
+	if k.Start == nil {
+		return basis{}, forbidden(errors.New("the service does not use admin.WithReplicas"))
+	}
+	var errs []error
+	number := func(name string, least uint64) uint64 {
+		n, err := strconv.ParseUint(form.Get(name), 10, 64)
+		if err != nil || n < least {
+			errs = append(errs, fmt.Errorf("%s=%s is not a number from %d up", name, form.Get(name), least))
+		}
+		return n
+	}
+	b := basis{raft.GroupID(form.Get("group")), number("life", 0), raft.Term(number("term", 1)),
+		raft.Index(number("index", 1))}
+	if id := raft.PeerID(form.Get("id")); id != k.host.ID() {
+		errs = append(errs, fmt.Errorf("the request is for %q, and this is %s", id, k.host.ID()))
+	}
+	if err := errors.Join(append(errs, b.group.Validate())...); err != nil {
+		return basis{}, badRequest(err)
+	}
+	return b, nil
+}
+
+// lock keeps start from vouching for a replica that delete has decided on.
+func (k *keeper) lock(ctx context.Context, g raft.GroupID) (unlock func(), err error) {
+	mine := make(chan struct{})
+	for {
+		k.mu.Lock()
+		other := k.busy[g]
+		if other == nil {
+			k.busy[g] = mine
+		}
+		k.mu.Unlock()
+		if other == nil {
+			return func() {
+				k.mu.Lock()
+				defer k.mu.Unlock()
+				delete(k.busy, g)
+				close(mine)
+			}, nil
+		}
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// replica returns the group's replica, which it starts if necessary.
+func (k *keeper) replica(b basis, voters []raft.Peer) (n *node.Node, err error) {
+	n, ok := k.host.Group(b.group)
+	if !ok {
+		n, err = k.Start(node.Options{Group: b.group, Peers: voters, Bootstrap: node.BootstrapNever})
+		if err != nil {
+			return nil, fmt.Errorf("the replica was not started: %w", err)
+		}
+	}
+	if life := n.Status().Configuration.Life; life != 0 && b.life != 0 && life != b.life {
+		return nil, badRequest(errors.New("the replica here belongs to another group of the same " +
+			"name, and is kept; if it is the wrong one, delete it with Host.Remove"))
+	}
+	return n, nil
+}
+
+// catchUpTime is how long start waits before it reports progress.
+const catchUpTime = time.Second
+
+// start starts a replica, and reports whether it has the configuration of the request.
+func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	b, err := k.parseBasis(r.Form)
+	if err != nil {
+		return nil, err
+	}
+	voters, err := message.SplitPeers(r.Form["voter"])
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	unlock, err := k.lock(ctx, b.group)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	n, err := k.replica(b, voters)
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(catchUpTime); ; {
+		s := n.Status()
+		joined := min(s.Configuration.Index, s.Durable, s.Applied) >= b.index
+		if joined || time.Now().After(end) {
+			return balance.CatchUp{Joined: joined, Index: s.Applied, Bytes: s.InstallingBytes,
+				Total: s.Installing.Bytes}, n.Err()
+		}
+		select {
+		case <-time.After(catchUpTime / 200):
+		case <-n.Done():
+			return nil, errors.Join(raft.ErrStopped, n.Err())
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// delete deletes a replica that the configuration of the request lacks, unless it knows better.
+func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	b, err := k.parseBasis(r.Form)
+	if err != nil {
+		return nil, err
+	}
+	unlock, err := k.lock(ctx, b.group)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if !k.stores(b.group) {
+		return map[string]bool{"deleted": false}, nil
+	}
+	if err := k.checkObsolete(b); err != nil {
+		return nil, err
+	}
+	// Once begun, the deletion ends under the lock, also if the client has gone.
+	err = k.host.Remove(context.WithoutCancel(ctx), b.group)
+	if err == nil && k.Deleted != nil {
+		err = k.Deleted(b.group)
+	}
+	return map[string]bool{"deleted": true}, err
+}
+
+// checkObsolete returns an error if the replica may have become a member since the basis.
+func (k *keeper) checkObsolete(b basis) error {
+	n, err := k.replica(b, nil) // only a running replica can say what it knows
+	if errors.Is(err, raft.ErrCorrupt) {
+		return nil // it can't have joined again
+	} else if err != nil {
+		return err
+	}
+	// A log that ends in an earlier term has nothing newer than the basis, however long it is.
+	s := n.Status()
+	c := &s.Configuration
+	_, member := c.Peer(s.ID)
+	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
+		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),
+			http.StatusConflict}
+	}
+	return nil
+}
+
+func (k *keeper) stores(g raft.GroupID) bool {
+	if _, ok := k.host.Group(g); ok {
+		return true
+	}
+	for stored := range k.host.Stored() {
+		if stored == g {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,206 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const placementHelp = `
+
+Name the addresses of all processes. The command may be interrupted at any point, and repeated.`
+
+// planner makes the plan of a command.
+type planner func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error)
+
+func (t *tool) rebalanceCommand() *cobra.Command {
+	var leaders bool
+	c := &cobra.Command{Use: "rebalance", Args: cobra.NoArgs,
+		Short: "Spread the replicas and leaders of all groups evenly over Hosts",
+		Long: `A new process gets its share, one that has lost its disk gets its replicas back, and
+what interrupted moves have left is cleaned up.` + placementHelp}
+	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
+	return t.placing(c,
+		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
+			if leaders {
+				return c.RebalanceLeaders(ctx)
+			}
+			return c.Rebalance(ctx)
+		})
+}
+
+func (t *tool) drainCommand() *cobra.Command {
+	var leaders bool
+	c := &cobra.Command{Use: "drain ID", Args: cobra.ExactArgs(1),
+		Short: "Move all replicas off a Host",
+		Long: `The process may be down. Leave its address out of later rebalances, or they fill it
+again.` + placementHelp}
+	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
+	return t.placing(c,
+		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
+			if leaders {
+				return c.DrainLeaders(ctx, raft.PeerID(args[0]))
+			}
+			return c.Drain(ctx, raft.PeerID(args[0]))
+		})
+}
+
+func (t *tool) moveReplicaCommand() *cobra.Command {
+	c := &cobra.Command{Use: "move-replica GROUP FROM TO", Args: cobra.ExactArgs(3),
+		Short: "Move one replica of a group to another Host",
+		Long: `The new replica catches up before it replaces the old one, whose data is deleted
+last.` + placementHelp}
+	return t.placing(c,
+		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
+			return c.Move(ctx, raft.GroupID(args[0]), raft.PeerID(args[1]), raft.PeerID(args[2]))
+		})
+}
+
+// placed is the JSON of a command that places replicas.
+type placed struct {
+	Changed bool `json:"changed"`
+	placement.Plan
+}
+
+// placing gives a command the body that shows a plan, or runs it.
+func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
+	var yes bool
+	var parallel int
+	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
+	c.Flags().String("group", "", "") // known, so that it is refused with a reason
+	c.Flags().Lookup("group").Hidden = true
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed("group") {
+			return errors.New("--group does not apply: for one group, use move-replica GROUP FROM TO")
+		}
+		if parallel < 1 {
+			return fmt.Errorf("--parallel is %d, need at least 1", parallel)
+		}
+		return nil
+	}
+	c.RunE = action(func(ctx context.Context, args []string) error {
+		cluster := t.placementCluster(parallel)
+		plan, err := makePlan(ctx, cluster, args)
+		switch {
+		case err != nil:
+			return err
+		case len(plan.Steps)+len(plan.Skipped) == 0:
+			return t.print(placed{Plan: plan}, describePlan(plan, false)+"There is nothing to do.")
+		case !yes:
+			return t.print(placed{Plan: plan}, describePlan(plan, true)+
+				"Nothing was changed. To do it, repeat the command with --yes.")
+		}
+		if err := t.runPlan(ctx, cluster, plan); err != nil {
+			return err
+		}
+		return t.print(placed{true, plan}, describePlan(plan, false)+"done.")
+	})
+	return yesFlag(t.limited(c), &yes)
+}
+
+func (c *client) placementCluster(parallel int) placement.Cluster {
+	header := http.Header{}
+	if name, value, ok := strings.Cut(c.header, ":"); ok {
+		header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
+	}
+	cluster := placement.Cluster{Parallel: parallel,
+		Client: &http.Client{Transport: withHeader{c.http.Transport, header}}}
+	for _, addr := range c.addrs {
+		u, _ := url.Parse(addr) // parseAddrs has checked it
+		u.User = c.users[addr]
+		cluster.Addrs = append(cluster.Addrs, u.String())
+	}
+	return cluster
+}
+
+type withHeader struct {
+	next   http.RoundTripper
+	header http.Header
+}
+
+// RoundTrip implements http.RoundTripper.
+func (w withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	maps.Copy(r.Header, w.header)
+	return w.next.RoundTrip(r)
+}
+
+// runPlan shows progress in one line on a terminal, and elsewhere in a line for each step.
+func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan placement.Plan) error {
+	var line atomic.Pointer[string]
+	line.Store(new(string))
+	begun := false
+	stop := t.showProgress(ctx, func(context.Context) string { return *line.Load() })
+	err := c.Run(ctx, plan, func(p placement.Progress) {
+		begun = true
+		count := fmt.Sprintf("[%d/%d]", p.Ended, p.Total)
+		switch {
+		case p.Phase != "":
+			line.Store(new(fmt.Sprintf("%s %s: %s", count, p.Step.Group, p.Phase)))
+		case t.interactive || t.json:
+		case p.Err != nil:
+			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": failed"))
+		default:
+			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": done"))
+		}
+	})
+	stop()
+	const next = "remove the cause, and repeat the command; without --yes it shows what is left"
+	switch {
+	case err == nil:
+		return nil
+	case begun:
+		return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
+	}
+	return failed(err, next)
+}
+
+func describePlan(plan placement.Plan, withSteps bool) string {
+	var b strings.Builder
+	if withSteps {
+		writeFirst(&b, plan.Steps, placement.Step.String)
+	}
+	writeFirst(&b, plan.Skipped, func(s placement.Skip) string {
+		return fmt.Sprintf("%s is skipped: %s", s.Group, s.Reason)
+	})
+	writeFirst(&b, plan.Unreachable, func(why string) string { return "no answer from " + why })
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "PROCESS\tREPLICAS\tLEADERS")
+	change := func(before, after int) string {
+		if before == after {
+			return fmt.Sprint(before)
+		}
+		return fmt.Sprint(before, " -> ", after)
+	}
+	for _, l := range plan.Loads {
+		fmt.Fprintf(table, "%s\t%s\t%s\n", l.ID, change(l.Replicas, l.ReplicasAfter),
+			change(l.Leaders, l.LeadersAfter))
+	}
+	_ = table.Flush() // a strings.Builder never fails
+	return b.String() + "\n"
+}
+
+// writeFirst writes a paragraph with as much of a list as fits on a screen.
+func writeFirst[T any](b *strings.Builder, list []T, line func(T) string) {
+	const most = 20
+	for _, item := range list[:min(len(list), most)] {
+		fmt.Fprintln(b, line(item))
+	}
+	if len(list) > most {
+		fmt.Fprintf(b, "and %d more; --json lists all\n", len(list)-most)
+	}
+	if len(list) > 0 {
+		b.WriteByte('\n')
+	}
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+type stateless struct{}
+
+func (stateless) Apply(raft.Entry) any             { return nil }
+func (stateless) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
+func (stateless) Restore(fsm.SnapshotReader) error { return nil }
+
+// placedHost starts a Host that is the only member of some groups, and wants a token for changes.
+func placedHost(
+	t *testing.T, net *transport.Network, id string, groups ...raft.GroupID,
+) (*node.Host, string) {
+	self := raft.Peer{ID: raft.PeerID(id), Addr: id + ":1"}
+	link := net.Transport(self.Addr)
+	h, err := node.NewHost(node.HostOptions{ID: self.ID, Dir: t.TempDir(), Transport: link,
+		Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	start := func(o node.Options) (*node.Node, error) {
+		o.StateMachine = stateless{}
+		return h.Start(o)
+	}
+	server := httptest.NewServer(admin.HostHandler(h, admin.WithReplicas(admin.Replicas{Start: start}),
+		admin.WithAuthorize(func(r *http.Request) error {
+			if r.Method != http.MethodGet && r.Header.Get("Token") != "secret" {
+				return admin.ErrPassword
+			}
+			return nil
+		})))
+	t.Cleanup(func() {
+		server.Close()
+		require.NoError(t, h.Stop(context.Background()))
+		require.NoError(t, link.Close())
+	})
+	for _, g := range groups {
+		n, err := start(
+			node.Options{Group: g, Peers: []raft.Peer{self}, Bootstrap: node.BootstrapIfEmpty})
+		require.NoError(t, err)
+		_, err = n.Read(t.Context())
+		require.NoError(t, err)
+	}
+	return h, server.URL
+}
+
+func TestPlacement(t *testing.T) {
+	net := transport.NewNetwork(1)
+	a, first := placedHost(t, net, "a", "g1", "g2")
+	b, second := placedHost(t, net, "b")
+	ctl := func(t require.TestingT, code int, line string) string {
+		var out strings.Builder
+		args := append(strings.Fields(line), "--addr", first+","+second)
+		require.Equal(t, code, run(context.Background(), args, &out, &out), &out)
+		return out.String()
+	}
+	shows := func(line, want string) {
+		require.EventuallyWithT(t, func(t *assert.CollectT) { require.Contains(t, ctl(t, 0, line), want) },
+			time.Minute, 20*time.Millisecond)
+	}
+	const do = " --yes --header Token:secret"
+
+	shows("rebalance", `g1: move the replica from a to b
+g1: make b the leader
+
+PROCESS  REPLICAS  LEADERS
+a        2 -> 1    2 -> 1
+b        0 -> 1    0 -> 1
+
+Nothing was changed.`)
+	require.Contains(t, ctl(t, exitUnknown, "rebalance --yes"), "wrong user name or password")
+	require.Contains(t, ctl(t, exitFailed, "drain a --leaders"+do), "no other process")
+	ctl(t, exitFailed, "drain A")
+	ctl(t, exitUsage, "drain a --group g1"+do)
+	ctl(t, exitUsage, "drain a --parallel 0")
+	require.Empty(t, slices.Collect(b.Stored()))
+
+	require.Contains(t, ctl(t, 0, "move-replica g2 a b"+do), "[2/2] g2: make b the leader: done")
+	shows("rebalance", "There is nothing to do.")
+
+	var result placed
+	require.NoError(t, json.Unmarshal([]byte(ctl(t, 0, "drain a --json"+do)), &result))
+	require.True(t, result.Changed)
+	require.Empty(t, slices.Collect(a.Stored()))
+	require.Len(t, slices.Collect(b.Stored()), 2)
+}

@@ -1,0 +1,242 @@
+package placement_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestNewProcessesGetTheirShare(t *testing.T) {
+	withFleet(t, 5, func(t *testing.T, f *fleet) {
+		plan := f.must(f.Rebalance(t.Context()))
+		require.Equal(t, plan, f.must(f.Rebalance(t.Context())), "planning changes nothing")
+
+		f.Parallel = 2
+		active, ended := map[raft.GroupID]bool{}, 0
+		require.NoError(t, f.Run(t.Context(), plan, func(p placement.Progress) {
+			if active[p.Step.Group], ended = true, p.Ended; p.Phase == "" {
+				delete(active, p.Step.Group)
+			}
+			assert.LessOrEqual(t, len(active), f.Parallel)
+		}))
+		require.Len(t, plan.Steps, ended)
+		f.requireWhole()
+		for _, l := range f.must(f.Rebalance(t.Context())).Loads {
+			require.Equal(t, [2]int{3, 1}, [2]int{l.Replicas, l.Leaders}, l.ID)
+		}
+
+		f.run(f.DrainLeaders(t.Context(), "a"))
+		a := f.must(f.RebalanceLeaders(t.Context())).Loads[0]
+		require.Equal(t, placement.Load{ID: "a", Replicas: 3, ReplicasAfter: 3, LeadersAfter: 1}, a)
+	})
+}
+
+// interrupted runs a plan that ends with its nth POST, whose answer is lost.
+func (f *fleet) interrupted(plan placement.Plan, n int) error {
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	return f.through(func(r *http.Request) (*http.Response, error) {
+		response, err := f.serve(r)
+		if r.Method == http.MethodPost {
+			if n--; n == 0 {
+				cancel()
+				return nil, ctx.Err()
+			}
+		}
+		return response, err
+	}).Run(ctx, plan, nil)
+}
+
+func TestMoveCanBeInterruptedAnywhere(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		to := raft.PeerID("d")
+		for n := 1; ; n++ {
+			from := f.leader("g0").Status().ID
+			err := f.interrupted(f.must(f.Move(t.Context(), "g0", from, to)), n)
+			settle()
+			require.Equal(t, 1, f.leader("g0").Health().Spare, n)
+			f.run(f.Move(t.Context(), "g0", from, to))
+			f.requireWhole()
+			require.NotContains(t, f.holders("g0"), from)
+			if to = from; err == nil {
+				require.Greater(t, n, 7)
+				return
+			}
+		}
+	})
+}
+
+func TestRebalanceCleansUpAfterAnInterruptedMove(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		for n := 1; f.holders("g0") == "abc"; n++ {
+			require.Error(t, f.interrupted(f.must(f.Move(t.Context(), "g0", "a", "d")), n))
+			settle()
+			f.run(f.Rebalance(t.Context()))
+			f.requireWhole()
+		}
+	})
+}
+
+// Each request of a move arrives once more, after the replica was moved back.
+func TestDelayedRequestsDoNoHarm(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		var sent []*http.Request
+		require.NoError(t, f.through(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPost {
+				sent = append(sent, r.Clone(t.Context()))
+			}
+			return f.serve(r)
+		}).Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil))
+		settle()
+		f.run(f.Move(t.Context(), "g0", "d", "a"))
+		for _, r := range sent {
+			response, err := f.serve(r)
+			require.NoError(t, err)
+			require.NoError(t, response.Body.Close())
+			require.Contains(t, f.holders("g0"), "abc", r.URL)
+		}
+		settle()
+		f.run(f.Rebalance(t.Context()))
+		f.requireWhole()
+		require.Equal(t, "abc", f.holders("g0"))
+	})
+}
+
+func TestTwoOperatorsRunTheSamePlan(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		plan := f.must(f.Drain(t.Context(), "a"))
+		var operators sync.WaitGroup
+		for range 2 {
+			operators.Go(func() { assert.NoError(t, f.Run(t.Context(), plan, nil)) })
+		}
+		operators.Wait()
+		f.requireWhole()
+		require.Empty(t, f.must(f.Drain(t.Context(), "a")).Steps)
+	})
+}
+
+func TestOperatorsWorkAgainstEachOther(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		var operators sync.WaitGroup
+		for seed := range uint64(3) {
+			r := rand.New(rand.NewPCG(seed, 0))
+			slow := f.through(func(q *http.Request) (*http.Response, error) {
+				if q.Method == http.MethodPost {
+					time.Sleep(time.Duration(r.IntN(8)*r.IntN(40)) * time.Millisecond)
+				}
+				return f.serve(q)
+			})
+			slow.Parallel = 1
+			operators.Go(func() {
+				for range 8 {
+					plan, err := slow.Drain(t.Context(), raft.PeerID('a'+r.Int32N(5)))
+					assert.NoError(t, err)
+					_ = slow.Run(t.Context(), plan, nil) // another operator may have come first
+				}
+			})
+		}
+		operators.Wait()
+		settle()
+		f.run(f.Rebalance(t.Context()))
+		f.requireWhole()
+	})
+}
+
+func TestOnlyTheDeadProcessCanBeDrained(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		old := f.must(f.Move(t.Context(), "g0", "b", "d"))
+		f.stop(f.processes["a"])
+		settle()
+		settle()
+		const reason = "the group is unhealthy: a: "
+		require.ErrorContains(t, f.Run(t.Context(), old, nil), reason)
+		require.ErrorContains(t, f.Run(t.Context(), f.must(f.Drain(t.Context(), "b")), nil), reason)
+		_, err := f.Rebalance(t.Context())
+		require.ErrorContains(t, err, "needs an answer from every address")
+		require.Equal(t, "bc", f.holders("g0"))
+
+		f.run(f.Drain(t.Context(), "a"))
+		f.requireWhole()
+	})
+}
+
+func TestRebalanceRefillsALostDisk(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		f.stop(f.processes["a"])
+		f.boot("a")
+		settle()
+		f.run(f.Rebalance(t.Context()))
+		f.requireWhole()
+	})
+}
+
+func TestFailedMoveIsUndone(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.processes["d"].refusal = errors.New("no room for it")
+		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
+		require.ErrorContains(t, err, "no room for it")
+		f.requireWhole()
+
+		f.net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"e:1"})
+		err = f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "e")), nil)
+		require.ErrorContains(t, err, "has not settled: e: ")
+		f.requireWhole()
+	})
+}
+
+func TestMoveKeepsRoleAndPriority(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		_, err := f.leader("g0").ChangePeers(t.Context(), node.Demote("a"), node.SetPriority("b", 7))
+		require.NoError(t, err)
+		for _, m := range [][2]raft.PeerID{{"a", "d"}, {"b", "e"}} {
+			settle()
+			f.run(f.Move(t.Context(), "g0", m[0], m[1]))
+		}
+		settle()
+		s := f.leader("g0").Status()
+		require.Equal(t, []raft.Peer{peer("d")}, s.Configuration.Learners)
+		require.Equal(t, raft.Peer{ID: "e", Addr: "e:1", Priority: 7}, s.Leader)
+		require.Empty(t, f.must(f.Rebalance(t.Context())).Steps)
+	})
+}
+
+func TestMistakesAreRefused(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		ctx := t.Context()
+		errOf := func(_ placement.Plan, err error) error { return err }
+		twice := f.Cluster
+		twice.Addrs = []string{"http://a", "http://me:secret@a/"}
+		for want, err := range map[string]error{
+			"has the group":           errOf(f.Move(ctx, "g7", "a", "d")),
+			"source is not a member":  errOf(f.Move(ctx, "g0", "e", "d")),
+			"a member already":        errOf(f.Move(ctx, "g0", "a", "b")),
+			"target is not among":     errOf(f.Move(ctx, "g0", "a", "x")),
+			`"x" is no process`:       errOf(f.Move(ctx, "g0", "x", "a")),
+			`"A" is no process`:       errOf(f.Drain(ctx, "A")),
+			`"" is no process`:        errOf(f.Drain(ctx, "")),
+			"me:xxxxx@a/ answer as a": errOf(twice.Rebalance(ctx)),
+			"Addrs is empty":          errOf(placement.Cluster{}.Rebalance(ctx)),
+		} {
+			require.ErrorContains(t, err, want)
+		}
+
+		// Another group of the same name looks like a leftover.
+		_, err := f.processes["d"].start(
+			node.Options{Group: "g0", Peers: []raft.Peer{peer("d")}, Bootstrap: node.BootstrapIfEmpty})
+		require.NoError(t, err)
+		settle()
+		require.ErrorContains(t, f.Run(ctx, f.must(f.Rebalance(ctx)), nil), "of the same name")
+		require.Equal(t, "abcd", f.holders("g0"))
+	})
+}
