@@ -41,15 +41,7 @@ func startClients(g *group, modes ...node.ReadMode) *clients {
 		wg.Go(func() {
 			r := rand.New(rand.NewPCG(*seed, uint64(client)))
 			for ctx.Err() == nil {
-				n := c.calls.Add(1)
-				call := Call{Key: int(n/callsPerKey) + r.IntN(2), Mode: modes[r.IntN(len(modes))]}
-				if role := client % clientsPerMember; role < 2 {
-					call.Write, call.Session = n, role == 1
-					if r.IntN(100) == 0 {
-						call.Padding = make([]byte, r.IntN(200<<10))
-					}
-				}
-				c.call(client, call)
+				c.call(client, drawCall(r, client, c.calls.Add(1), modes))
 				time.Sleep(time.Duration(r.IntN(40)) * time.Millisecond)
 			}
 		})
@@ -57,7 +49,19 @@ func startClients(g *group, modes ...node.ReadMode) *clients {
 	return c
 }
 
-func (c *clients) call(client int, call Call) {
+// drawCall returns the nth call of a run.
+func drawCall(r *rand.Rand, client int, n int64, modes []node.ReadMode) Call {
+	call := Call{Key: int(n/callsPerKey) + r.IntN(2), Mode: modes[r.IntN(len(modes))]}
+	if role := client % clientsPerMember; role < 2 {
+		call.Write, call.Session = n, role == 1
+		if r.IntN(100) == 0 {
+			call.Padding = make([]byte, r.IntN(200<<10))
+		}
+	}
+	return call
+}
+
+func (c *clients) call(client int, call Call) (succeeded bool) {
 	h := c.g.hosts[client/clientsPerMember]
 	op := operation{client: client, write: call.Write, begin: time.Since(c.epoch)}
 	switch err := h.call("Call", call, &op.answer); {
@@ -71,6 +75,7 @@ func (c *clients) call(client int, call Call) {
 	}
 	op.end = time.Since(c.epoch)
 	c.add(call.Key, op)
+	return !op.answer.Failed
 }
 
 // finish stops the clients, reads every register on every member, and checks the history.

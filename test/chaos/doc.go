@@ -11,6 +11,12 @@
 //   - a member ends by itself, or serves too few calls after a round;
 //   - memory, goroutines or descriptors grow on the member that is never killed.
 //
+// TestHosts does the same to processes that each run several groups in a node.Host. Traffic pauses
+// before each fault until groups sleep. Some are then woken during the fault, and the others have
+// to find a leader without any call. TestLongHosts plays every fault, for any length of time:
+//
+//	JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run LongHosts -duration 20m -groups 12
+//
 // A failure keeps the logs and directories of the members, and a picture of a wrong history. It
 // prints the command that repeats its faults; the timing of real processes can't be repeated.
 package chaos

@@ -46,14 +46,20 @@ type host struct {
 }
 
 type process struct {
-	cmd    *exec.Cmd
-	client *rpc.Client
-	addr   string
+	cmd     *exec.Cmd
+	client  *rpc.Client
+	addr    string
+	service string // Member or Members
 }
 
 var errDown = errors.New("the member is down")
 
 func startGroup(t *testing.T, size int, leases bool) *group {
+	return startProcesses(t, size, Settings{Leases: leases})
+}
+
+// startProcesses starts processes that have the settings s in common.
+func startProcesses(t *testing.T, size int, s Settings) *group {
 	dir, err := os.MkdirTemp("", "jraft-chaos-")
 	require.NoError(t, err)
 	g := &group{t: t, dir: dir, rand: rand.New(rand.NewPCG(*seed, uint64(size))), net: netproxy.New()}
@@ -65,9 +71,9 @@ func startGroup(t *testing.T, size int, leases bool) *group {
 	writeCertificates(t, dir, g.peers)
 	for _, p := range g.peers {
 		base := filepath.Join(dir, string(p.ID))
-		g.hosts = append(g.hosts, &host{t: t, name: string(p.ID), settings: Settings{
-			Self: p, Peers: g.peers, Proxies: make(map[string]string), Dir: base, Leases: leases,
-			Cert: base + ".crt", Key: base + ".key", CA: filepath.Join(dir, "ca.crt")}})
+		s.Self, s.Peers, s.Proxies, s.Dir = p, g.peers, make(map[string]string), base
+		s.Cert, s.Key, s.CA = base+".crt", base+".key", filepath.Join(dir, "ca.crt")
+		g.hosts = append(g.hosts, &host{t: t, name: string(p.ID), settings: s})
 	}
 	for _, from := range g.hosts {
 		for _, to := range g.hosts {
@@ -89,8 +95,8 @@ func (g *group) close() {
 		return
 	}
 	g.t.Logf("logs and directories are in %s; repeat the faults with:\n"+
-		"go test ./test/chaos -v -timeout 0 -run '%s' -seed %d -duration %v",
-		g.dir, g.t.Name(), *seed, *duration)
+		"JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run '%s' -seed %d -duration %v -groups %d",
+		g.dir, g.t.Name(), *seed, *duration, *hostedGroups)
 }
 
 // await waits until check has no objection.
@@ -124,7 +130,10 @@ func (h *host) start() {
 	out, err := cmd.StdoutPipe()
 	require.NoError(h.t, err)
 	require.NoError(h.t, cmd.Start())
-	p := &process{cmd: cmd, client: rpc.NewClient(duplex{out, in})}
+	p := &process{cmd: cmd, client: rpc.NewClient(duplex{out, in}), service: "Member"}
+	if h.settings.Groups > 0 {
+		p.service = "Members"
+	}
 	err = p.call("Start", h.settings, &p.addr)
 	h.process.Store(p)
 	require.NoError(h.t, err, "%s does not start", h.name)
@@ -160,7 +169,7 @@ func (p *process) call(method string, argument, result any) error {
 	// A process that hangs writes its goroutines to its log, and ends.
 	hung := time.AfterFunc(patience, func() { _ = p.cmd.Process.Signal(syscall.SIGQUIT) })
 	defer hung.Stop()
-	return p.client.Call("Member."+method, argument, result)
+	return p.client.Call(p.service+"."+method, argument, result)
 }
 
 func (h *host) status() (s Status) {

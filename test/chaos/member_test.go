@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,6 +21,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
@@ -47,7 +49,7 @@ type duplex struct {
 
 // serveMember is the main function of a member's process. It returns when the test has gone.
 func serveMember() {
-	if err := rpc.Register(new(Member)); err != nil {
+	if err := errors.Join(rpc.Register(new(Member)), rpc.Register(new(Members))); err != nil {
 		panic(err)
 	}
 	rpc.ServeConn(duplex{os.Stdin, os.Stdout})
@@ -62,16 +64,22 @@ type Settings struct {
 	Cert, Key, CA string
 	Leases        bool
 	Defaults      bool // of timeouts and snapshots, in place of ones that make much happen
+	Groups        int  // how many a node.Host runs; 0: one, with node.Start
+	Founded       bool // the Host may not found them
 }
 
-func (m *Member) Start(s Settings, listening *string) error {
-	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
-	t, err := grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster(cluster),
+func listen(s Settings, logger *slog.Logger) (transport.Transport, error) {
+	return grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster(cluster),
 		grpctransport.WithLogger(logger),
 		grpctransport.WithTLSFiles(s.Cert, s.Key, s.CA),
 		grpctransport.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", s.Proxies[addr])
 		}))
+}
+
+func (m *Member) Start(s Settings, listening *string) error {
+	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	t, err := listen(s, logger)
 	if err != nil {
 		return err
 	}
@@ -166,11 +174,12 @@ type Status struct {
 	Voters   int
 	Votes    int // voters whose vote counts
 	Snapshot raft.Index
+	Sleeping bool
 }
 
 func (m *Member) Status(_ None, out *Status) error {
 	s := m.node.Status()
-	*out = Status{Text: s.String(), Term: s.Term, Leader: s.Leader.ID,
+	*out = Status{Text: s.String(), Term: s.Term, Leader: s.Leader.ID, Sleeping: s.Sleeping,
 		Voters: len(s.Configuration.Voters),
 		Votes:  len(s.Configuration.Voters) - len(s.NoVote), Snapshot: s.Snapshot.Last.Index}
 	return m.node.Err()
