@@ -23,8 +23,8 @@ import (
 
 // Cluster names the processes to work on. Its methods may be called concurrently.
 type Cluster struct {
-	// Addrs are the URLs at which the processes have mounted admin.HostHandler, one for each. A process
-	// that is left out gets no replicas and no leaders. A URL may have a user and a password.
+	// Addrs are the URLs at which the processes have mounted admin.HostHandler, one for each. A
+	// process that is left out gets no replicas and no leaders. A URL may have a user and a password.
 	Addrs []string
 	// Client sends the requests: set it for TLS, or to add a token. Default: [http.DefaultClient].
 	// Redirects are never followed.
@@ -38,7 +38,7 @@ type Plan struct {
 	Steps   []Step `json:"steps"`
 	Skipped []Skip `json:"skipped,omitempty"`
 	Loads   []Load `json:"loads"`
-	// Unreachable says why addresses did not answer. What only those processes have is not in the plan.
+	// Unreachable says why addresses did not answer. What only those processes have is not planned.
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 

@@ -73,8 +73,8 @@ func TestPlacement(t *testing.T) {
 		return out.String()
 	}
 	shows := func(line, want string) {
-		require.EventuallyWithT(t, func(t *assert.CollectT) { require.Contains(t, ctl(t, 0, line), want) },
-			time.Minute, 20*time.Millisecond)
+		check := func(t *assert.CollectT) { require.Contains(t, ctl(t, 0, line), want) }
+		require.EventuallyWithT(t, check, time.Minute, 20*time.Millisecond)
 	}
 	const do = " --yes --header Token:secret"
 

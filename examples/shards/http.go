@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"time"
+	"unicode/utf8"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	requestTime = 5 * time.Second
+	maxValue    = 1 << 20
+	forwarded   = "Shards-Forwarded" // the header that keeps a request from being forwarded again
+)
+
+var client = &http.Client{Transport: &http.Transport{
+	DialContext: (&net.Dialer{Timeout: time.Second}).DialContext, MaxIdleConnsPerHost: 64,
+}}
+
+func (s *service) handler() http.Handler {
+	mux := http.NewServeMux()
+	for _, method := range []string{"GET", "PUT", "DELETE"} {
+		mux.HandleFunc(method+" /kv/{key}", s.serveKey)
+	}
+	mux.Handle("/raft/", http.StripPrefix("/raft", admin.HostHandler(s.host,
+		admin.WithAuthorize(authorize),
+		admin.WithReplicas(
+			admin.Replicas{Start: s.startShard, Deleted: s.forgetShard, Zone: s.self.Zone}))))
+	return mux
+}
+
+// authorize lets everybody look at the groups, and those with the password change them.
+func authorize(r *http.Request) error {
+	want := os.Getenv("SHARDS_PASSWORD")
+	_, got, _ := r.BasicAuth()
+	if r.Method == http.MethodGet ||
+		want != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) == 1 {
+		return nil
+	}
+	return admin.ErrPassword
+}
+
+type response struct {
+	code int
+	body []byte
+}
+
+// elsewhere says that nothing was done, and that another process should be asked.
+var elsewhere = response{http.StatusMisdirectedRequest, []byte("the shard is not here\n")}
+
+// failure tells a client whether it may retry: after 503 nothing was written, after 504 maybe.
+func failure(err error, maybeWritten bool) response {
+	if maybeWritten {
+		return response{http.StatusGatewayTimeout, []byte(err.Error() + "\n")}
+	}
+	return response{http.StatusServiceUnavailable, []byte(err.Error() + "\n")}
+}
+
+func (s *service) serveKey(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	defer cancel()
+	key := r.PathValue("key")
+	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue))
+	if err != nil || !utf8.ValidString(key) {
+		http.Error(w, "need a key in UTF-8, and a value of at most 1 MiB", http.StatusBadRequest)
+		return
+	}
+	g, answer := s.layout.groupOf(key), elsewhere
+	if sh := s.local(g); sh != nil {
+		answer = sh.serve(ctx, r.Method, key, value)
+	}
+	if answer.code == elsewhere.code && r.Header.Get(forwarded) == "" {
+		answer = s.forward(ctx, g, r, value)
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.WriteHeader(answer.code)
+	_, _ = w.Write(answer.body) // an error means that the client has gone
+}
+
+// serve works on any replica: the library passes writes on to the leader, and confirms reads there.
+func (sh *shard) serve(ctx context.Context, method, key string, value []byte) response {
+	var err error
+	answer := response{code: http.StatusNoContent}
+	switch method {
+	case http.MethodDelete:
+		value = nil
+		fallthrough
+	case http.MethodPut:
+		data, _ := json.Marshal(command{key, value})
+		_, err = sh.node.Apply(ctx, data)
+	default:
+		answer, err = node.Query(ctx, sh.node, func() (response, error) {
+			if value := sh.store.get(key); value != nil {
+				return response{http.StatusOK, value}, nil
+			}
+			return response{code: http.StatusNotFound}, nil
+		})
+	}
+	switch outcome := raft.OutcomeOf(err); {
+	case outcome == raft.Committed:
+		return answer
+	case outcome == raft.NotAppended && !raft.IsTimeout(err) && !errors.Is(err, raft.ErrBusy):
+		return elsewhere // this replica has just moved away, or has failed
+	default:
+		return failure(err, outcome == raft.Unknown)
+	}
+}
+
+// forward asks the process that had the shard last, and then all the others.
+func (s *service) forward(
+	ctx context.Context, g raft.GroupID, r *http.Request, value []byte,
+) response {
+	s.mu.RLock()
+	last := s.routes[g]
+	s.mu.RUnlock()
+	if last != "" {
+		if answer := s.ask(ctx, g, last, r, value); answer.code != elsewhere.code {
+			return answer
+		}
+	}
+	current, err := readLayout(s.layoutFile) // processes may have joined
+	if err != nil {
+		return failure(err, false)
+	}
+	for _, i := range rand.Perm(len(current.Processes)) {
+		if addr := current.Processes[i].HTTP; addr != last && addr != s.self.HTTP {
+			if answer := s.ask(ctx, g, addr, r, value); answer.code != elsewhere.code {
+				return answer
+			}
+		}
+	}
+	return failure(errors.New("no process that answers has the shard "+string(g)), false)
+}
+
+// ask forwards a request to one process, and remembers whether that serves the shard.
+func (s *service) ask(
+	ctx context.Context, g raft.GroupID, addr string, r *http.Request, value []byte,
+) response {
+	answer, err := send(ctx, r.Method, "http://"+addr+r.URL.EscapedPath(), value,
+		http.Header{forwarded: {"1"}})
+	var op *net.OpError
+	if errors.As(err, &op) && op.Op == "dial" || err != nil && r.Method == http.MethodGet {
+		answer = elsewhere
+	} else if err != nil {
+		answer = failure(err, true) // sent twice, it could overwrite a later write
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.routes[g] = addr; answer.code > http.StatusNotFound {
+		delete(s.routes, g)
+	}
+	return answer
+}
+
+func send(ctx context.Context, method, url string, body []byte, h http.Header) (response, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return response{}, err
+	}
+	maps.Copy(request.Header, h)
+	answer, err := client.Do(request)
+	if err != nil {
+		return response{}, err
+	}
+	defer answer.Body.Close()
+	body, err = io.ReadAll(answer.Body)
+	return response{answer.StatusCode, body}, err
+}

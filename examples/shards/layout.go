@@ -1,0 +1,59 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"os"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// layout is the file that all processes share. It stands for your service discovery. It does not
+// say where a shard is: only the shard's own log does.
+type layout struct {
+	Shards    int       `json:"shards"` // never changes, because it decides where keys are
+	Processes []process `json:"processes"`
+}
+
+type process struct {
+	ID   raft.PeerID `json:"id"`
+	Raft string      `json:"raft"` // host:port for the other processes
+	HTTP string      `json:"http"` // host:port for clients and operators
+	Zone string      `json:"zone,omitempty"`
+}
+
+const replicas = 3
+
+func readLayout(path string) (l layout, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return l, err
+	}
+	if err := json.Unmarshal(text, &l); err != nil {
+		return l, fmt.Errorf("%s: %w", path, err)
+	}
+	if l.Shards < 1 || len(l.Processes) < replicas {
+		return l, fmt.Errorf("%s needs at least one shard and %d processes", path, replicas)
+	}
+	return l, nil
+}
+
+// group names a shard. The name includes the number of shards, so a process with a wrong number
+// finds no shard, instead of the wrong one.
+func (l layout) group(shard int) raft.GroupID {
+	return raft.GroupID(fmt.Sprintf("%02d-of-%d", shard, l.Shards))
+}
+
+func (l layout) groupOf(key string) raft.GroupID {
+	return l.group(int(crc32.ChecksumIEEE([]byte(key)) % uint32(l.Shards)))
+}
+
+// founders returns the first voters of a shard: processes that follow each other in the file.
+func (l layout) founders(shard int) (peers []raft.Peer) {
+	for i := range replicas {
+		p := l.Processes[(shard+i)%len(l.Processes)]
+		peers = append(peers, raft.Peer{ID: p.ID, Addr: p.Raft})
+	}
+	return peers
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "serve" { // the demo starts its own program
+		main()
+		return
+	}
+	m.Run()
+}
+
+func TestDemo(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	require.NoError(t, runDemo(t.Context(), &out, []string{"--shards", "4"}), &out)
+	require.Contains(t, out.String(), "n4 has 3 replicas and leads 1")
+	require.Contains(t, out.String(), "Nothing is lost.")
+}
+
+func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
+	t.Parallel()
+	c, err := newCluster(1)
+	require.NoError(t, err)
+	defer os.RemoveAll(c.dir)
+	defer c.close()
+	require.NoError(t, c.extend(4))
+	for _, p := range c.Processes {
+		require.NoError(t, c.start(p, "--bootstrap"))
+	}
+	n4 := c.Processes[3]
+	call := func(method, path, body string) (answer response) {
+		require.NoError(t, retry(t.Context(), func(ctx context.Context) (err error) {
+			answer, err = send(ctx, method, "http://"+n4.HTTP+path, []byte(body), nil)
+			if answer.code >= http.StatusInternalServerError {
+				return errors.New(string(answer.body))
+			}
+			return err
+		}))
+		return answer
+	}
+
+	require.Equal(t, http.StatusNoContent, call("PUT", "/kv/a%2Fb", "").code)
+	require.Equal(t, response{http.StatusOK, []byte{}}, call("GET", "/kv/a%2Fb", ""))
+	require.Equal(t, http.StatusBadRequest, call("PUT", "/kv/%ff", "").code)
+	require.Equal(t, http.StatusUnauthorized, call("POST", "/raft/placement/start", "").code)
+
+	call("PUT", "/kv/k", valueOf("k"))
+	require.NoError(t, verify(t.Context(), c.Processes, []string{"k"}))
+	call("DELETE", "/kv/k", "")
+	require.ErrorContains(t, verify(t.Context(), c.Processes, []string{"k"}), "the key k is lost")
+}

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/grpctransport"
+)
+
+const stopTime = 20 * time.Second // to finish requests, and to hand leadership over
+
+// service is one process.
+type service struct {
+	host       *node.Host
+	self       process
+	layout     layout // as it was at the start
+	layoutFile string
+
+	mu     sync.RWMutex
+	shards map[raft.GroupID]*shard // those with a replica here
+	routes map[raft.GroupID]string // for the others, the process that has answered last
+}
+
+type shard struct {
+	node  *node.Node
+	store *store
+}
+
+// serve runs a process until ctx ends or its Host fails.
+func serve(ctx context.Context, args []string) (err error) {
+	s := &service{shards: map[raft.GroupID]*shard{}, routes: map[raft.GroupID]string{}}
+	flags := flag.NewFlagSet("shards serve", flag.ExitOnError)
+	id := flags.String("id", "", "`name` of this process in the layout")
+	dir := flags.String("dir", "data", "`directory` for the log and snapshots of all its shards")
+	flags.StringVar(&s.layoutFile, "layout", "layout.json", "`file` that lists the processes")
+	bootstrap := flags.Bool("bootstrap", false, "found the shards: for the cluster's first start only")
+	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
+	attached := flags.Bool("attached", false, "stop when the standard input is closed")
+	_ = flags.Parse(args)
+	if s.layout, err = readLayout(s.layoutFile); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(s.layout.Processes, func(p process) bool { return string(p.ID) == *id })
+	if i < 0 {
+		return fmt.Errorf("--id %q is not in %s", *id, s.layoutFile)
+	}
+	s.self = s.layout.Processes[i]
+
+	options := []grpctransport.Option{grpctransport.WithAdvertise(s.self.Raft)}
+	if *secrets != "" {
+		file := func(name string) string { return filepath.Join(*secrets, name) }
+		options = append(options,
+			grpctransport.WithTLSFiles(file("tls.crt"), file("tls.key"), file("ca.crt")))
+	}
+	transport, err := grpctransport.Listen(s.self.Raft, options...)
+	if err != nil {
+		return err
+	}
+	defer transport.Close()
+	s.host, err = node.NewHost(
+		node.HostOptions{ID: s.self.ID, Cluster: "shards", Dir: *dir, Transport: transport})
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Addr: s.self.HTTP, Handler: s.handler(), ReadHeaderTimeout: requestTime}
+	if err = s.startShards(*bootstrap); err == nil {
+		ended := make(chan error, 2)
+		go func() { ended <- server.ListenAndServe() }()
+		if *attached {
+			go func() { _, err := io.Copy(io.Discard, os.Stdin); ended <- err }()
+		}
+		select {
+		case err = <-ended:
+		case <-s.host.Done():
+			err = s.host.Err()
+		case <-ctx.Done():
+		}
+	}
+	end, cancel := context.WithTimeout(context.Background(), stopTime)
+	defer cancel()
+	return errors.Join(err, server.Shutdown(end), s.host.Stop(end))
+}
+
+// startShards starts the replicas that are on disk. Only a process without any founds shards: one
+// that has moved away must not be founded again.
+func (s *service) startShards(bootstrap bool) error {
+	var all []node.Options
+	for g := range s.host.Stored() {
+		all = append(all, node.Options{Group: g})
+	}
+	if bootstrap && len(all) == 0 {
+		for i := range s.layout.Shards {
+			peers := s.layout.founders(i)
+			if slices.Contains(peers, raft.Peer{ID: s.self.ID, Addr: s.self.Raft}) {
+				all = append(all,
+					node.Options{Group: s.layout.group(i), Peers: peers, Bootstrap: node.BootstrapIfEmpty})
+			}
+		}
+	}
+	for _, o := range all {
+		if _, err := s.startShard(o); errors.Is(err, raft.ErrCorrupt) {
+			slog.Error("a replica is damaged: replace it with raftctl move-replica", "error", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startShard starts a replica: a new one, one on disk, or one that an operator moves here.
+func (s *service) startShard(o node.Options) (*node.Node, error) {
+	state := &store{values: values{}}
+	o.StateMachine = state
+	n, err := s.host.Start(o)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shards[o.Group] = &shard{n, state}
+	return n, nil
+}
+
+// forgetShard frees the state of a replica that has moved away.
+func (s *service) forgetShard(g raft.GroupID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.shards, g)
+	return nil
+}
+
+// local returns the replica here, or nil if there is none, or it is arriving or leaving.
+func (s *service) local(g raft.GroupID) *shard {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	sh := s.shards[g]
+	if sh == nil {
+		return nil
+	}
+	if status := sh.node.Status(); status.Removed || !status.Configuration.IsVoter(s.self.ID) {
+		return nil
+	}
+	return sh
+}
