@@ -1,7 +1,15 @@
 package shard
 
+import "time"
+
 // deadlines is a heap of the seats that have a deadline, the earliest first.
-type deadlines[M Member] []*Seat[M]
+type deadlines[M Member] []timed[M]
+
+// timed repeats a seat's deadline, so that a comparison does not cost a cache miss.
+type timed[M Member] struct {
+	deadline time.Duration
+	seat     *Seat[M]
+}
 
 // Len implements heap.Interface.
 func (h deadlines[M]) Len() int { return len(h) }
@@ -12,21 +20,21 @@ func (h deadlines[M]) Less(i, j int) bool { return h[i].deadline < h[j].deadline
 // Swap implements heap.Interface.
 func (h deadlines[M]) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].position, h[j].position = i, j
+	h[i].seat.position, h[j].seat.position = i, j
 }
 
 // Push implements heap.Interface.
 func (h *deadlines[M]) Push(seat any) {
 	t := seat.(*Seat[M])
 	t.position = len(*h)
-	*h = append(*h, t)
+	*h = append(*h, timed[M]{t.deadline, t})
 }
 
 // Pop implements heap.Interface.
 func (h *deadlines[M]) Pop() any {
 	last := len(*h) - 1
-	t := (*h)[last]
-	(*h)[last] = nil
+	t := (*h)[last].seat
+	(*h)[last] = timed[M]{}
 	*h = (*h)[:last]
 	return t
 }

@@ -108,7 +108,7 @@ func (s *Shard[M]) Deadline() time.Duration {
 // It returns how many it served, and the longest time that one of them had waited.
 func (s *Shard[M]) Turn(now time.Duration) (served int, waited time.Duration) {
 	for len(s.deadlines) > 0 && s.deadlines[0].deadline <= now {
-		t := s.deadlines[0]
+		t := s.deadlines[0].seat
 		t.Wake(t.deadline)
 		t.setDeadline(Never)
 	}
@@ -169,6 +169,7 @@ func (t *Seat[M]) setDeadline(at time.Duration) {
 	case at == Never:
 		heap.Remove(h, t.position)
 	default:
+		(*h)[t.position].deadline = at
 		heap.Fix(h, t.position)
 	}
 }
