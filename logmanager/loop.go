@@ -109,7 +109,7 @@ func (s *stream) prepareLoop() {
 
 // prepareSome does a part of what [Segments.Prepare] does, and reports whether more is left.
 func (s *stream) prepareSome() (more bool) {
-	removal := s.retired.remove(s.files, s.dir, s.names)
+	removal := s.retired.remove(s.files, s.dir, s.names, &s.spares)
 	more, err := s.spares.prepare()
 	err = errors.Join(removal, err)
 	if err != nil && !s.preparer.failing && !errors.Is(err, raft.ErrStopped) {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -18,9 +19,12 @@ type segment struct {
 	salt   uint32 // of its batches' heads, see batch
 	name   string // the path
 	size   int64
-	filled int64 // zeros were written up to here; beyond, space is only allocated
+	filled int64 // blocks were written up to here; beyond, space is only allocated
 	file   vfs.File
 	opened bool // it has an opening batch; only a shared log keeps track
+	stale  bool // the file is reused: old bytes may follow the last batch
+
+	uncached atomic.Bool // it was written past the page cache
 
 	// Guarded by stream.retired.
 	readers int
@@ -67,7 +71,7 @@ func parseSegmentName(name, suffix string) (number uint64, ok bool) {
 // segmentMaker creates segments under a temporary name, and publishes them when they are ready.
 //
 // Invariant: a file named log-N.seg has a durable head. Wherever no batch was written it has zeros,
-// for which space is allocated.
+// for which space is allocated, or old bytes if the file is reused.
 type segmentMaker struct {
 	files       vfs.FS
 	dir         string
@@ -83,9 +87,6 @@ type segmentMaker struct {
 // fillBytes is how much of a spare is filled and synced at once: a concurrent write never waits for
 // more.
 const fillBytes = 512 << 10
-
-// zeros is only read, so it takes no memory of its own.
-var zeros [fillBytes]byte
 
 // create creates the next segment. It is smaller than planned if the disk lacks the space, but has
 // at least atLeast bytes.
@@ -125,15 +126,19 @@ func (m *segmentMaker) createWith(size int64) (*segment, error) {
 	s.file = file
 	err = file.Allocate(s.size)
 	if err == nil {
-		_, err = file.WriteAt(encodeSegmentHead(s, m.who, m.version), 0)
-	}
-	if err == nil {
-		err = file.Sync()
+		err = m.writeHead(s)
 	}
 	if err != nil {
 		return nil, storageError("prepare "+s.name, errors.Join(err, m.discard(s)))
 	}
 	return s, nil
+}
+
+func (m *segmentMaker) writeHead(s *segment) error {
+	if _, err := s.file.WriteAt(encodeSegmentHead(s, m.who, m.version), 0); err != nil {
+		return err
+	}
+	return s.file.Sync()
 }
 
 // fill writes zeros to the next part of a spare. It returns false if all of it was filled before.
@@ -145,7 +150,7 @@ func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	if n == 0 {
 		return false, nil
 	}
-	if _, err = s.file.WriteAt(zeros[:n], s.filled); err == nil {
+	if err = vfs.WriteZeros(s.file, s.filled, s.filled+n); err == nil {
 		err = s.file.SyncData()
 	}
 	if err != nil {

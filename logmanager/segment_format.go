@@ -14,6 +14,7 @@ const (
 	segmentMagic   = "JRAFTLOG"
 	segmentVersion = 1
 	segmentHead    = 512 // bytes before the first batch
+	reusedAt       = 507 // in the head
 	saltAt         = 508 // in the head; zeros here are no salt
 
 	batchMagic = 0x3142464a // "JFB1"
@@ -83,6 +84,7 @@ func segmentSalt(salt, number uint64) uint32 {
 //	28  size     uint64  of the file
 //	36  lengths  uint8 of the cluster id, uint8 of the peer id
 //	38  cluster id, peer id, zeros
+//	507 reused   uint8   1: the file was another segment before
 //	508 salt     uint32  of the batches' heads; 0: none
 func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	b := make([]byte, segmentHead)
@@ -94,6 +96,9 @@ func encodeSegmentHead(s *segment, who identity, version uint32) []byte {
 	b[36], b[37] = byte(len(who.cluster)), byte(len(who.peer))
 	copy(b[38:], who.cluster)
 	copy(b[38+len(who.cluster):], who.peer)
+	if s.stale {
+		b[reusedAt] = 1
+	}
 	binary.LittleEndian.PutUint32(b[saltAt:], s.salt)
 	binary.LittleEndian.PutUint32(b[16:], raft.Checksum(b[20:]))
 	return b
@@ -121,7 +126,7 @@ func (s *segment) readHead(b []byte, who identity, version uint32) error {
 	if n := binary.LittleEndian.Uint64(b[28:]); n != uint64(s.size) {
 		return corrupt(name, 28, fmt.Sprintf("the file has %d bytes, its head says %d", s.size, n))
 	}
-	s.salt = binary.LittleEndian.Uint32(b[saltAt:])
+	s.salt, s.stale = binary.LittleEndian.Uint32(b[saltAt:]), b[reusedAt] != 0
 	return nil
 }
 

@@ -43,6 +43,9 @@ func (s *stream) recover() error {
 	if err := s.rewriteEnd(last); err != nil {
 		return err
 	}
+	if err := s.clearStale(); err != nil {
+		return err
+	}
 	if err := s.names.Sync(); err != nil { // the last rename may not be durable
 		return storageError("sync "+s.dir, err)
 	}
@@ -224,10 +227,12 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 //   - In the last segment it is an append that a crash has interrupted, unless a batch of a later
 //     append follows. An append begins only when the one before is durable, so this is damage too.
 //
-// It returns where such an append ends.
+// It returns where such an append ends. Among the old bytes of a reused file, only its sound heads
+// show that.
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
+		seg.stale = false
 		return torn, err
 	}
 	var h batch
@@ -247,17 +252,22 @@ func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err e
 		return 0, corrupt(seg.name, s.end, fmt.Sprintf(
 			"batch %d is damaged, in a segment that was complete", s.sequence+1))
 	}
-	for at := s.end; at < torn; at += alignment {
-		valid, err := w.head(&h, at)
-		if err != nil {
-			return 0, err
+	used := torn
+	if seg.stale {
+		torn = s.end
+	}
+	for at := s.end; ; at += alignment {
+		if at, err = w.nextHead(&h, at, used); err != nil || at >= used {
+			return torn, err
 		}
-		if valid && h.first() > s.sequence+1 {
+		if seg.stale {
+			torn = min(at+batchHead+h.padded(), used)
+		}
+		if h.first() > s.sequence+1 {
 			return 0, corrupt(seg.name, s.end, fmt.Sprintf(
 				"batch %d is damaged, and batch %d was written after it", s.sequence+1, h.sequence))
 		}
 	}
-	return torn, nil
 }
 
 // withoutZeros returns the length of b without the zeros at its end.

@@ -89,14 +89,14 @@ func (r *retired) release(s *segment) bool {
 
 // remove removes the files of the retired segments. If one of them is being read it removes none,
 // because only all of them can go at once.
-func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir) error {
+func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()
 	list, err := r.closeUnread()
 	if len(list) == 0 {
 		return nil
 	}
-	if err := errors.Join(err, removeSegments(files, dir, names, list)); err != nil {
+	if err := errors.Join(err, removeSegments(files, dir, names, list, spares)); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -143,7 +143,7 @@ func (r *retired) close() error {
 //
 // The log must not begin with one of those in between. Therefore the last one is first renamed,
 // durably, to a name that says that the log begins after it, and removed last.
-func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment) error {
+func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {
 		if err := files.Rename(end.name, name); err != nil {
@@ -159,6 +159,9 @@ func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment) er
 			if err := names.Sync(); err != nil {
 				return storageError("sync "+dir, err)
 			}
+		}
+		if p.reuse(s) {
+			continue
 		}
 		if err := files.Remove(s.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return storageError("remove "+s.name, err)

@@ -19,7 +19,8 @@ type spares struct {
 	ready  *segment // the spare, under its temporary name; nil: none
 	closed bool
 
-	room atomic.Int64 // bytes that can follow the current segment, see Segments.Room
+	room    atomic.Int64 // bytes that can follow the current segment, see Segments.Room
+	reusing atomic.Bool  // see reuse
 }
 
 func (p *spares) init(m segmentMaker) {

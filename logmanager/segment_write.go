@@ -274,6 +274,10 @@ func (s *stream) rotate(n int64) error {
 	if err := s.flush(); err != nil {
 		return err
 	}
+	if err := s.clearStale(); err != nil {
+		return err
+	}
+	s.direct.close() // the next segment may need the descriptor
 	need := segmentHead + s.content.openingBytes() + batchHead + n + alignment + closeBytes
 	if s.version == sharedVersion {
 		need += s.content.openingBytes() // with many groups, a segment must not be all opening
@@ -353,16 +357,15 @@ func (s *Segments) publish() {
 	s.dirty = s.dirty[:0]
 }
 
-// sync writes and syncs the buffer. A write can lack space although the segment has all of its own:
-// file systems that copy on write, such as btrfs and ZFS, put it elsewhere. It can be repeated,
-// unlike a sync.
+// sync makes the buffer durable.
 func (s *stream) sync() error {
 	seg := s.last()
-	if _, err := seg.file.WriteAt(s.buf, s.end); err != nil {
-		return retryable(storageError("write "+seg.name, err))
+	done, err := s.writeDirect(seg)
+	if err == nil && !done {
+		err = s.writeCached(seg)
 	}
-	if err := seg.file.SyncData(); err != nil {
-		return storageError("sync "+seg.name, err)
+	if err != nil {
+		return err
 	}
 	s.end += int64(len(s.buf))
 	s.buf = s.buf[:0]
@@ -370,6 +373,19 @@ func (s *stream) sync() error {
 		s.buf = nil
 	}
 	s.back = 0
+	return nil
+}
+
+// writeCached writes and syncs the buffer. A write can lack space although the segment has all of
+// its own: file systems that copy on write, such as btrfs and ZFS, put it elsewhere. It can be
+// repeated, unlike a sync.
+func (s *stream) writeCached(seg *segment) error {
+	if _, err := seg.file.WriteAt(s.buf, s.end); err != nil {
+		return retryable(storageError("write "+seg.name, err))
+	}
+	if err := seg.file.SyncData(); err != nil {
+		return storageError("sync "+seg.name, err)
+	}
 	return nil
 }
 

@@ -122,6 +122,9 @@ func TestSharedEqualsModel(t *testing.T) {
 			if seed%2 == 0 {
 				l.files.UseWindowsRules()
 			}
+			if seed%3 == 0 {
+				l.files.UseDirectWrites(1024)
+			}
 			for i := range 300 {
 				id := raft.GroupID(fmt.Sprint("quiet", rng.IntN(3)))
 				if rng.IntN(10) == 0 {

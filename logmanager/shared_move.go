@@ -24,10 +24,13 @@ const (
 // budget is what is left of a step.
 type budget struct{ bytes, extents int }
 
+func (b *budget) spent() bool { return b.bytes <= 0 || b.extents <= 0 }
+
 // moveSome adds one step of the planned moves to the buffer, which is empty.
 func (s *Shared) moveSome() error {
 	left := budget{int(min(stepBytes, s.spares.maker.most/4)), stepExtents}
-	for p := &s.plan; len(p.moves) > 0 && left.bytes > 0 && left.extents > 0; {
+	s.prefetchMoves(left)
+	for p := &s.plan; len(p.moves) > 0 && !left.spent(); {
 		if s.move.group == nil {
 			g := p.moves[0]
 			if g.unreadable || s.needs(g) > 0 {
@@ -53,6 +56,22 @@ func (s *Shared) moveSome() error {
 		}
 	}
 	return nil
+}
+
+// prefetchMoves starts the reads of a step.
+func (s *Shared) prefetchMoves(left budget) {
+	for _, g := range s.plan.moves {
+		if left.spent() {
+			return
+		}
+		copied := g.base.Index
+		if g == s.move.group {
+			copied = s.move.copy.last.Index
+		}
+		if s.needs(g) == 0 {
+			s.prefetch(&g.groupLog, s.segments, copied+1, g.last.Index, &left)
+		}
+	}
 }
 
 func (m *move) begin(g *sharedGroup, after raft.LogID) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,6 +25,9 @@ func (s *Shared) Read(
 				lo, l.base.Index+1, raft.ErrCompacted)
 		}
 		r := reader{maxBytes: maxBytes, next: lo, hi: min(hi, l.last.Index), entries: dst}
+		if lo < r.hi {
+			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
+		}
 		err := s.collect(&r, &l, segments)
 		if err == nil {
 			return r.entries, nil
@@ -32,6 +36,29 @@ func (s *Shared) Read(
 			return dst, err
 		}
 		// A segment was retired meanwhile. The next view says whether the entries were moved.
+	}
+}
+
+// prefetchExtents bounds the reads that one call of Read starts ahead of time.
+const prefetchExtents = 4096
+
+// prefetch starts to read the entries from lo to hi that were written past the page cache. They may
+// be scattered, and the disk is much faster with all requests at once.
+func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
+	var number, covered uint32 // the last request ends there
+	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
+		x := l.extents[n]
+		left.bytes, left.extents = left.bytes-int(x.bytes), left.extents-1
+		seg := segments[x.in(segments)]
+		if !seg.uncached.Load() || x.segment == number && x.at < covered ||
+			s.retired.acquire(s.files, seg) != nil {
+			continue
+		}
+		number, covered = x.segment, l.reach(n, hi)
+		vfs.Prefetch(seg.file, int64(x.at), int64(covered-x.at))
+		if s.retired.release(seg) {
+			s.preparer.notify()
+		}
 	}
 }
 

@@ -38,6 +38,7 @@ type stream struct {
 	failed    error      // why no write is possible
 	done      step       // how far an interrupted Write has come
 	mayRetire bool       // the first segment may no longer be needed
+	direct    direct
 
 	buf  []byte // the append being made
 	head int    // where the open batch begins in buf; -1: none is open
@@ -106,7 +107,7 @@ func (s *stream) push(seg *segment) {
 }
 
 func (s *stream) prepare() error {
-	removal := s.retired.remove(s.files, s.dir, s.names)
+	removal := s.retired.remove(s.files, s.dir, s.names, &s.spares)
 	for {
 		if more, err := s.spares.prepare(); !more || err != nil {
 			return errors.Join(removal, err)
@@ -121,6 +122,9 @@ func (s *stream) close() error {
 	var err error
 	if s.failed == nil && !s.clean && s.sequence > 0 {
 		err = s.writeClose()
+	}
+	if s.failed == nil && err == nil {
+		err = s.clearStale()
 	}
 	s.failed = fmt.Errorf("log store: %w", raft.ErrStopped)
 	return errors.Join(err, s.release())
@@ -137,6 +141,7 @@ func (s *stream) check() error {
 func (s *stream) release() error {
 	err := errors.Join(s.spares.close(), s.retired.close())
 	s.preparer.close()
+	s.direct.close()
 	for _, seg := range s.segments {
 		err = errors.Join(err, s.retired.closeLive(seg))
 	}

@@ -75,7 +75,7 @@ func (w watermark) before(x watermark) bool {
 }
 
 // raise writes and syncs a watermark, unless it is the same as the newest. If there is no space for
-// it, the older one remains, which is true as well; see [stream.sync].
+// it, the older one remains, which is true as well; see [stream.writeCached].
 func (m *markFile) raise(w watermark) error {
 	if !m.newest.before(w) {
 		return nil

@@ -1,6 +1,9 @@
 package logmanager
 
-import "fmt"
+import (
+	"encoding/binary"
+	"fmt"
+)
 
 // window is a part of a segment in memory.
 type window struct {
@@ -51,6 +54,21 @@ func (w *window) head(h *batch, at int64) (bool, error) {
 	}
 	b, err := w.read(at, batchHead)
 	return err == nil && h.decode(b, w.segment), err
+}
+
+// nextHead finds the first valid head from at on, and returns its offset: end or more if none
+// begins before end.
+func (w *window) nextHead(h *batch, at, end int64) (int64, error) {
+	for at < end && w.segment.size-at >= batchHead {
+		if valid, err := w.head(h, at); valid || err != nil {
+			return at, err
+		}
+		at += alignment
+		for b := w.data[at-w.from:]; len(b) >= alignment && binary.LittleEndian.Uint32(b) != batchMagic; {
+			b, at = b[alignment:], at+alignment
+		}
+	}
+	return end, nil
 }
 
 // lastNonZero returns where the last byte that is not zero ends, or at if all from there on are.

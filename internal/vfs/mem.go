@@ -31,6 +31,7 @@ type Mem struct {
 	maxOpen  int              // limit of open files, locks included; negative: none
 	capacity int64            // of the disk in bytes; negative: no limit
 	windows  bool             // see UseWindowsRules
+	block    int64            // see UseDirectWrites
 }
 
 // NewMem returns an empty file system. Its crashes draw from rng.

@@ -159,7 +159,7 @@ func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := NewMem(m.rng)
-	c.windows = m.windows
+	c.windows, c.block = m.windows, m.block
 	seen := map[*memNode]*memNode{}
 	c.root = m.root.clone(seen)
 	return c

@@ -185,13 +185,7 @@ func (o osFile) Allocate(size int64) error {
 	if err = allocate(o.f, size); !errors.Is(err, errors.ErrUnsupported) {
 		return wrapFileError(err)
 	}
-	zeros := make([]byte, min(size-old, 256<<10))
-	for at := old; at < size; at += int64(len(zeros)) {
-		if _, err := o.WriteAt(zeros[:min(size-at, int64(len(zeros)))], at); err != nil {
-			return err
-		}
-	}
-	return nil
+	return WriteZeros(o, old, size)
 }
 
 func (o osFile) Sync() error { return wrapFileError(o.f.Sync()) }

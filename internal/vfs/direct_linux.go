@@ -1,0 +1,82 @@
+//go:build amd64 || arm64
+
+package vfs
+
+import (
+	"errors"
+	"math/bits"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// directBlock is a multiple of the sector size of nearly every disk. Others refuse the first write.
+const directBlock = 4096
+
+// OpenDirect accepts ext4 and XFS, also below a container's overlay. File systems that copy on
+// write gain nothing from overwrites, and those on a network have their own rules for the cache.
+func (osFS) OpenDirect(name string) (DirectFile, error) {
+	const ext4, xfs, overlay = 0xef53, 0x58465342, 0x794c7630
+	var system syscall.Statfs_t
+	if err := syscall.Statfs(name, &system); err != nil {
+		return nil, pathError("statfs", name, err)
+	}
+	if system.Type != ext4 && system.Type != xfs && system.Type != overlay {
+		return nil, errors.ErrUnsupported
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
+	if err != nil {
+		return nil, wrapDirectError(err)
+	}
+	return osDirect{f}, nil
+}
+
+func wrapDirectError(err error) error {
+	if errors.Is(err, syscall.EINVAL) {
+		return errors.ErrUnsupported
+	}
+	return wrapFileError(err)
+}
+
+type osDirect struct{ f *os.File }
+
+func (d osDirect) Close() error { return wrapFileError(d.f.Close()) }
+
+func (osDirect) BlockBytes() int64 { return directBlock }
+
+// blockBuffers are aligned to a block. They are shared, so that an idle log holds none.
+var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (d osDirect) WriteBlocks(offset, size int64, head, data []byte) error {
+	buffer := blockBuffers.Get().(*[]byte)
+	defer blockBuffers.Put(buffer)
+	if int64(len(*buffer)) < size {
+		b := make([]byte, 1<<bits.Len64(uint64(size-1))+directBlock)
+		*buffer = b[-uintptr(unsafe.Pointer(&b[0]))%directBlock:]
+	}
+	b := (*buffer)[:size]
+	n := copy(b, head)
+	n += copy(b[n:], data)
+	clear(b[n:])
+	if _, err := d.f.WriteAt(b, offset); err != nil {
+		return wrapDirectError(err)
+	}
+	return nil
+}
+
+func (o osFile) prefetch(offset, size int64) {
+	const willNeed = 3 // POSIX_FADV_WILLNEED
+	_ = call(o.f, "fadvise", func(fd int) error {
+		_, _, _ = syscall.Syscall6(syscall.SYS_FADVISE64, // a hint: the read reports errors
+			uintptr(fd), uintptr(offset), uintptr(size), willNeed, 0, 0)
+		return nil
+	})
+}
+
+func (o osFile) zeroRange(offset, size int64) error {
+	const mode = 0x10 // FALLOC_FL_ZERO_RANGE
+	return wrapFileError(call(o.f, "fallocate", func(fd int) error {
+		return syscall.Fallocate(fd, mode, offset, size)
+	}))
+}

@@ -1,0 +1,127 @@
+package logmanager_test
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reusingLife returns a log that has just begun to overwrite an old segment.
+func reusingLife(t *testing.T, o logmanager.SegmentOptions) *sharedLife {
+	l := newSharedLife(t, o)
+	l.files.UseDirectWrites(1024)
+	for range 6 {
+		l.churn(1, 3000)
+		l.reclaim()
+	}
+	l.churn(1, 600)
+	return l
+}
+
+func TestOldBytesAreNoInterruptedWrite(t *testing.T) {
+	var said bytes.Buffer
+	o := segmentsOf(4096)
+	o.Logger = slog.New(slog.NewTextHandler(&said, nil))
+	l := reusingLife(t, o)
+	last := l.segmentNames()[len(l.segmentNames())-1]
+	torn := l.files.Clone()
+	require.NoError(t, l.restart())
+	l.check()
+	require.Empty(t, said.String())
+
+	l.files = torn
+	require.NoError(t, l.files.FlipBit("log/"+last, 1000, 0))
+	require.NoError(t, l.restart())
+	require.Contains(t, said.String(), "removed the last write")
+}
+
+func TestGoldenReusedSegment(t *testing.T) {
+	l := reusingLife(t, segmentsOf(4096))
+	l.openGolden("testdata/v2-reused")
+	l.write(l.next("busy", 10))
+	l.check()
+	require.NoError(t, l.Close())
+}
+
+func TestWhenFilesAreReused(t *testing.T) {
+	creates := func(l *sharedLife) bool {
+		before := l.files.Count(vfs.OpCreate)
+		l.reclaim()
+		return l.files.Count(vfs.OpCreate) > before
+	}
+	o := segmentsOf(4096)
+	require.False(t, creates(reusingLife(t, o)))
+
+	l := reusingLife(t, options())
+	l.files.SetSpace(4096)
+	require.True(t, creates(l), "a smaller one, when space is short")
+
+	o.Salt = 0
+	require.True(t, creates(reusingLife(t, o)), "without a salt, a command could pass for a batch")
+}
+
+func TestDirectWriteFails(t *testing.T) {
+	for _, refusal := range []error{errors.ErrUnsupported, vfs.ErrNoSpace} {
+		l := reusingLife(t, segmentsOf(4096))
+		l.files.Fail(vfs.OpWrite, 1, refusal)
+		for range 5 {
+			l.write(l.next("g", 900))
+		}
+		require.NoError(t, l.restart())
+		l.check()
+	}
+	l, broken := reusingLife(t, segmentsOf(4096)), errors.New("I/O error")
+	l.files.Fail(vfs.OpSyncData, 1, broken)
+	require.ErrorIs(t, l.Write([]logmanager.Write{l.next("g", 1)}), broken)
+	require.ErrorIs(t, l.Write(nil), broken, "it is final")
+}
+
+// TestOverwritesOnDisk: while a reader keeps the end of the log in the page cache, each write can
+// be read at once. A closed log has no old bytes left.
+func TestOverwritesOnDisk(t *testing.T) {
+	dir, o := t.TempDir(), segmentsOf(2<<20)
+	s, err := logmanager.OpenSegments(vfs.OS(), dir, o)
+	require.NoError(t, err)
+	var last atomic.Uint64
+	var done atomic.Bool
+	var reader sync.WaitGroup
+	stop := func() { done.Store(true); reader.Wait() }
+	defer stop()
+	reader.Go(func() {
+		for ok := true; ok && !done.Load(); {
+			_, err := s.Read("g", raft.Index(last.Load()), raft.Index(last.Load()), 1, nil)
+			ok = errors.Is(err, raft.ErrCompacted) || assert.NoError(t, err)
+		}
+	})
+	for _, large := range []int{1900 << 10, 900 << 10, 1900 << 10, 1900 << 10, 1900 << 10, 300 << 10} {
+		for _, size := range []int{large, 1, 100, 5000, 100, 20_000} {
+			i := raft.Index(last.Load() + 1)
+			one := []raft.Entry{entry(0, i, strings.Repeat("x", size))}
+			require.NoError(t, s.Write([]logmanager.Write{{Group: "g", Entries: one, Compact: i - 1}}))
+			last.Add(1)
+			read, err := s.Read("g", i, i, 1, nil)
+			require.NoError(t, err)
+			require.True(t, same(one[0], read[0]))
+		}
+		require.NoError(t, s.Prepare())
+	}
+	stop()
+	require.NoError(t, s.Close())
+	data, err := os.ReadFile(filepath.Join(dir, "log-00000006.seg"))
+	require.NoError(t, err)
+	require.Less(t, len(bytes.TrimRight(data, "\x00")), 400<<10)
+	require.NotEmpty(t, scanned(t, dir))
+}
