@@ -100,8 +100,9 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, errors.Join(err, store.Close())
 	}
 	h.store, h.closeLog = store, store.Close
+	synced := h.dataDir().SyncGroups() == nil // otherwise the group with the problem reports it
 	for _, id := range store.Groups() {
-		h.groups[id] = &hosted{stored: true}
+		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
 	h.sweep()
 	// Half of the processors are left to the transport and the state machines.

@@ -23,6 +23,7 @@ var (
 type hosted struct {
 	node     *Node // that runs or has failed; nil: none
 	stored   bool  // in the log, or on its way there
+	synced   bool  // see datadir.Dir.Synced
 	claimed  bool  // by a call of Start or Remove
 	takenOut bool  // the last member had Status.Removed when it ended
 }
@@ -58,7 +59,9 @@ func (h *Host) Start(o Options) (*Node, error) {
 	}
 	n := h.newNode(o)
 	n.store = h.store
-	if err := n.start(); err != nil {
+	dir := n.opts.dataDir(n.log)
+	dir.Files, dir.Hosted, dir.Synced = h.files, true, before.synced
+	if err := n.start(dir); err != nil {
 		return nil, fmt.Errorf("%w (group %s)", err, o.Group)
 	}
 	return n, nil
@@ -128,7 +131,7 @@ func (h *Host) adopt(n *Node, run func()) error {
 		return h.refusal
 	}
 	g := h.groups[n.opts.Group]
-	g.node, g.stored = n, true
+	g.node, g.stored, g.synced = n, true, false
 	run()
 	return nil
 }

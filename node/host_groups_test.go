@@ -18,6 +18,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -63,6 +64,39 @@ func TestHostStartsGroupsWithoutWaitingForTheDisk(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, groups, b.store.Groups())
 		require.EqualValues(t, 1, b.engine.Stats().Syncs)
+	})
+}
+
+func TestHostSyncsSnapshotFoldersBeforeItStartsGroups(t *testing.T) {
+	inRack(t, 1, func(t *testing.T, r *rack) {
+		b, groups := r.boxes[0], r.found(numberedGroups(10)...)
+		syncsOf := func(f func()) int {
+			before := b.disk.Count(vfs.OpSyncDir)
+			f()
+			time.Sleep(5 * time.Second)
+			return int(b.disk.Count(vfs.OpSyncDir) - before)
+		}
+		snapshot := func(g raft.GroupID) raft.LogID {
+			b.add(g)
+			meta, err := b.node(g).Snapshot(t.Context())
+			require.NoError(t, err)
+			return meta.Last
+		}
+		for _, g := range groups {
+			snapshot(g)
+		}
+		b.halt()
+		require.Greater(t, syncsOf(b.open), len(groups))
+		for _, g := range groups {
+			require.Zero(t, syncsOf(func() { b.start(g, BootstrapDefault) }))
+		}
+		require.NoError(t, b.node(groups[0]).Stop(t.Context()))
+		require.Equal(t, 1, syncsOf(func() { b.start(groups[0], BootstrapDefault) }))
+
+		last := snapshot(groups[1])
+		b.losePower()
+		b.reopen()
+		require.Equal(t, last, b.node(groups[1]).Status().Snapshot.Last)
 	})
 }
 

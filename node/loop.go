@@ -30,8 +30,8 @@ type loop struct {
 
 	published time.Duration // when the status was published last
 	stale     bool          // the status may have changed since then
-	notable   bool          // in more than its indexes, so it does not wait for booked
-	booked    time.Duration // see Host.bookPublication
+	notable   bool          // in more than its indexes, so it does not queue with other members
+	booked    time.Duration // when it is published next, if that is after published
 	logged    logged
 
 	clockCheckAt time.Duration // see reportClocks
@@ -85,13 +85,13 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	if !l.stale {
 		return shard.Never
 	}
-	if at := l.published + publishInterval; now < at {
-		return at
-	}
 	if l.booked <= l.published {
-		l.booked = l.node.host.bookPublication(now)
+		l.booked = max(l.node.host.bookPublication(now), l.published+publishInterval)
 	}
-	if now < l.booked && !l.notable {
+	if l.notable {
+		l.booked = l.published + publishInterval
+	}
+	if now < l.booked {
 		return l.booked
 	}
 	l.notable = false

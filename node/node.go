@@ -38,6 +38,7 @@ type Node struct {
 	ledger     *apply.Ledger
 	storeInUse sync.RWMutex // keeps the store open for ReadLog
 
+	over        atomic.Bool // says what ending does, without a cache miss in each turn
 	inbox       inbox
 	applier     *apply.Runner
 	snapshotter *snapshotter.Snapshotter

@@ -36,8 +36,12 @@ func Start(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	if o.Dir != "" && datadir.IsHost(o.Dir) {
+		return nil, fmt.Errorf("raft: %w: %s is the directory of a Host; open it with NewHost",
+			raft.ErrFormat, o.Dir)
+	}
 	n := newPrivate(o)
-	if err := n.start(); err != nil {
+	if err := n.start(n.opts.dataDir(n.log)); err != nil {
 		if closeLog := n.host.closeLog; closeLog != nil {
 			err = errors.Join(err, closeLog())
 		}
@@ -70,11 +74,11 @@ func (h *Host) newNode(given Options) *Node {
 }
 
 // start opens the stores and runs the member.
-func (n *Node) start() error {
+func (n *Node) start(dir datadir.Dir) error {
 	if !n.host.private {
 		n.links = n.host.beater.table.Join(n.opts.Group)
 	}
-	err := n.openStores()
+	err := n.openStores(dir)
 	if err == nil {
 		err = n.boot()
 	}
@@ -86,13 +90,7 @@ func (n *Node) start() error {
 	return nil
 }
 
-func (n *Node) openStores() error {
-	dir := n.opts.dataDir(n.log)
-	if n.host.private && dir.Path != "" && datadir.IsHost(dir.Path) {
-		return fmt.Errorf("raft: %w: %s is the directory of a Host; open it with NewHost",
-			raft.ErrFormat, dir.Path)
-	}
-	dir.Files, dir.Hosted = n.host.files, !n.host.private
+func (n *Node) openStores(dir datadir.Dir) error {
 	dir.Covered = func(id raft.GroupID) raft.Index { return n.covered(dir, id) }
 	if n.store == nil {
 		s, err := dir.OpenLog()

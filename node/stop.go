@@ -44,18 +44,17 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 
 // Err returns why the member failed. It is nil while the member runs, and after Stop.
 func (n *Node) Err() error {
-	select {
-	case <-n.ending:
-		return n.fault
-	default:
+	if !n.over.Load() {
 		return nil
 	}
+	return n.fault
 }
 
 // end makes the member end. With a fault it has failed. Only the first call counts.
 func (n *Node) end(fault error) {
 	n.endOnce.Do(func() {
 		n.fault = fault
+		n.over.Store(true)
 		close(n.ending)
 		n.cancel(n.ended())
 		n.inbox.poke()
@@ -64,9 +63,7 @@ func (n *Node) end(fault error) {
 
 // ended returns the error that calls fail with; nil: the member runs.
 func (n *Node) ended() error {
-	select {
-	case <-n.ending:
-	default:
+	if !n.over.Load() {
 		return nil
 	}
 	return endedBy(n.fault)

@@ -37,6 +37,8 @@ type Dir struct {
 	Files vfs.FS
 	// Hosted means that Path is a [GroupPath]: it is made when it is needed, and has no lock.
 	Hosted bool
+	// Synced means that no snapshot was published there since [Dir.SyncGroups].
+	Synced bool
 }
 
 func (d Dir) files() vfs.FS {
@@ -86,6 +88,11 @@ func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
 	if d.Hosted {
 		dir = filepath.ToSlash(dir)
 		files = vfs.Lazy(files, dir)
+	}
+	if d.Synced {
+		p := &presynced{FS: files, dir: dir}
+		defer p.open.Store(true)
+		files = p
 	}
 	s, err := snapshot.Open(files, dir, snapshot.Options{
 		Cluster: d.Member.Cluster, Group: d.Member.Group, Peer: d.Member.ID,

@@ -1,0 +1,54 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+)
+
+// parallelSyncs is enough for a disk to serve many of them with one flush.
+const parallelSyncs = 64
+
+// SyncGroups makes the names of all snapshots in the directory of a Host durable: a process may
+// have been killed before it did. Each store would do that when it is opened, but thousands of
+// syncs, one after the other, take too long. See Dir.Synced.
+func (d Dir) SyncGroups() error {
+	groups := filepath.Join(d.Path, groupsDir)
+	names, err := d.files().List(groups)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, min(len(names), parallelSyncs))
+	var syncing sync.WaitGroup
+	for w := range errs {
+		syncing.Go(func() {
+			for i := w; i < len(names) && errs[w] == nil; i += len(errs) {
+				err := d.files().SyncDir(filepath.Join(groups, names[i], snapshotDir))
+				if !errors.Is(err, fs.ErrNotExist) {
+					errs[w] = err
+				}
+			}
+		})
+	}
+	syncing.Wait()
+	return errors.Join(errs...)
+}
+
+// presynced is a file system that does not sync dir again until the store in it is open.
+type presynced struct {
+	vfs.FS
+	dir  string
+	open atomic.Bool
+}
+
+// SyncDir implements vfs.FS.
+func (p *presynced) SyncDir(dir string) error {
+	if dir == p.dir && !p.open.Load() {
+		return nil
+	}
+	return p.FS.SyncDir(dir)
+}
