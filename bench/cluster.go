@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/netproxy"
@@ -74,19 +75,24 @@ func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 	return peer{ID: p.id, Addr: addr}, err
 }
 
-func startMember(system, id string, o options) (*process, error) {
+func startMember(system, id string, o options, more ...string) (*process, error) {
 	dir := filepath.Join(o.dir, system+"-"+id)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	args := []string{memberCommand, "-system", system, "-id", id, "-dir", dir}
-	if system == nameJraft && o.cpuProfile != "" {
-		args = append(args, "-cpuprofile", o.cpuProfile+"."+id)
+	args := append([]string{memberCommand, "-id", id, "-dir", dir}, more...)
+	if system == nameBaseline {
+		return startProgram(o.baseline, id, append(args, "-system", nameJraft)...)
 	}
-	if system == nameJraft && o.memProfile != "" {
-		args = append(args, "-memprofile", o.memProfile+"."+id)
+	_, ours := wires[system]
+	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
+	if ours && o.cpuProfile != "" {
+		args = append(args, "-cpuprofile", o.cpuProfile+suffix)
 	}
-	return startProcess(id, args...)
+	if ours && o.memProfile != "" {
+		args = append(args, "-memprofile", o.memProfile+suffix)
+	}
+	return startProcess(id, append(args, "-system", system)...)
 }
 
 // startProcess runs this program with other arguments, and waits until it reports its address.
@@ -95,7 +101,11 @@ func startProcess(id string, args ...string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &process{id: id, command: exec.Command(self, args...)}
+	return startProgram(self, id, args...)
+}
+
+func startProgram(program, id string, args ...string) (p *process, err error) {
+	p = &process{id: id, command: exec.Command(program, args...)}
 	p.command.Stderr = os.Stderr
 	p.in, err = p.command.StdinPipe()
 	if err != nil {
@@ -194,6 +204,9 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 
 func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, err error) {
 	m = measurement{Type: typeCell, System: c.system, Leader: leader.id, Cell: one}
+	if kind := forwarded[one.Kind]; kind != "" {
+		one.Kind, o.follower = kind, true
+	}
 	host := leader
 	if o.follower {
 		host = c.members[(slices.Index(c.members, leader)+1)%len(c.members)]

@@ -33,7 +33,9 @@ const (
 	dragonboatTimeout = 10 * time.Second
 )
 
-func (s *dragonboats) listen(_, dir string) (string, error) {
+func (s *dragonboats) listen(_, dir string) (string, error) { return s.open(dir, &s.log) }
+
+func (s *dragonboats) open(dir string, log config.LogDBFactory) (string, error) {
 	for _, name := range []string{
 		"config", "dragonboat", "logdb", "raft", "rsm", "settings", "tan",
 	} {
@@ -53,24 +55,28 @@ func (s *dragonboats) listen(_, dir string) (string, error) {
 	s.host, err = dragonboat.NewNodeHost(config.NodeHostConfig{
 		NodeHostDir: dir, RaftAddress: s.addr, RTTMillisecond: 20,
 		Expert: config.ExpertConfig{
-			LogDBFactory: &s.log, LogDB: config.GetTinyMemLogDBConfig(),
+			LogDBFactory: log, LogDB: config.GetTinyMemLogDBConfig(),
 		},
 	})
 	return s.addr, err
 }
 
 func (s *dragonboats) start(peers []peer) error {
+	s.session = s.host.GetNoOPSession(dragonboatShard)
+	return s.startShard(dragonboatShard, peers, &s.machine, false)
+}
+
+func (s *dragonboats) startShard(shard uint64, peers []peer, m *machine, quiesce bool) error {
 	all := map[uint64]dragonboat.Target{}
 	for i, p := range peers {
 		all[uint64(i+1)] = p.Addr
 	}
 	s.replica = uint64(slices.IndexFunc(peers, func(p peer) bool { return p.Addr == s.addr }) + 1)
-	s.session = s.host.GetNoOPSession(dragonboatShard)
 	return s.host.StartReplica(all, false,
 		func(_, _ uint64) statemachine.IStateMachine {
-			return dragonboatMachine{machine: &s.machine}
+			return dragonboatMachine{machine: m}
 		},
-		config.Config{ReplicaID: s.replica, ShardID: dragonboatShard, CheckQuorum: true,
+		config.Config{ReplicaID: s.replica, ShardID: shard, CheckQuorum: true, Quiesce: quiesce,
 			ElectionRTT: 50, HeartbeatRTT: 5})
 }
 
@@ -80,18 +86,25 @@ func (s *dragonboats) leads() bool {
 }
 
 func (s *dragonboats) apply(cmd []byte) error {
-	request, err := s.host.Propose(s.session, cmd, dragonboatTimeout)
+	return completed(s.host.Propose(s.session, cmd, dragonboatTimeout))
+}
+
+func (s *dragonboats) read() error {
+	return completed(s.host.ReadIndex(dragonboatShard, dragonboatTimeout))
+}
+
+// completed waits for the outcome of a request.
+func completed(request *dragonboat.RequestState, err error) error {
 	if err != nil {
 		return err
 	}
 	defer request.Release()
 	if result := <-request.ResultC(); !result.Completed() {
-		return fmt.Errorf("dragonboat did not complete a command: %+v", result)
+		return fmt.Errorf("dragonboat did not complete a request: %+v", result)
 	}
 	return nil
 }
 
-func (s *dragonboats) read() error   { return errNoReads }
 func (s *dragonboats) syncs() uint64 { return s.log.saved.Load() }
 
 func (s *dragonboats) stop() error {

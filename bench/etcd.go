@@ -41,10 +41,12 @@ type etcd struct {
 	quit     chan struct{}
 	ending   sync.WaitGroup
 
-	// Of the loop. Commands are committed in the order in which a leader has appended them.
+	// Of the loop. Commands are committed in the order in which they were proposed, because only one
+	// member has clients.
 	waiting []chan error
 	term    uint64 // in which waiting were appended
 	kept    uint64 // the log in memory begins here
+	reads   etcdReads
 
 	leading atomic.Bool
 	saved   atomic.Uint64
@@ -53,6 +55,7 @@ type etcd struct {
 type etcdInbox struct {
 	messages  []*raftpb.Message
 	proposals []etcdProposal
+	readers   []chan error
 }
 
 type etcdProposal struct {
@@ -116,8 +119,7 @@ func (s *etcd) start(peers []peer) (err error) {
 	s.raft, err = eraft.NewRawNode(&eraft.Config{
 		ID: s.id, ElectionTick: etcdElection, HeartbeatTick: 1, Storage: s.memory,
 		MaxSizePerMsg: etcdMessage, MaxInflightMsgs: etcdInFlight, CheckQuorum: true, PreVote: true,
-		DisableProposalForwarding: true,
-		Logger:                    &eraft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		Logger: &eraft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 	if err == nil && s.id == 1 {
 		err = s.raft.Campaign()
@@ -129,7 +131,6 @@ func (s *etcd) start(peers []peer) (err error) {
 }
 
 func (s *etcd) leads() bool   { return s.leading.Load() }
-func (s *etcd) read() error   { return errNoReads }
 func (s *etcd) syncs() uint64 { return s.saved.Load() }
 
 var etcdCalls = sync.Pool{New: func() any { return make(chan error, 1) }}
@@ -214,6 +215,8 @@ func (s *etcd) step() {
 		}
 		s.waiting = append(s.waiting, p.done)
 	}
+	s.reads.next = append(s.reads.next, in.readers...)
+	s.reads.advance(s.raft, nil)
 }
 
 // drain does what raft asks for. A leader writes to its disk while the followers write to theirs;
@@ -242,6 +245,7 @@ func (s *etcd) drain() error {
 			s.send(ready.Messages)
 		}
 		s.raft.Advance(ready)
+		s.reads.advance(s.raft, ready.ReadStates)
 		if err := s.compact(); err != nil {
 			return err
 		}
@@ -253,7 +257,8 @@ func (s *etcd) drain() error {
 func (s *etcd) follow() {
 	now := s.raft.BasicStatus()
 	s.leading.Store(now.RaftState == eraft.StateLeader)
-	if now.GetTerm() != s.term || now.RaftState != eraft.StateLeader {
+	if now.GetTerm() != s.term || now.Lead == eraft.None {
+		s.reads.answer(errNotLeader)
 		for _, done := range s.waiting {
 			done <- errNotLeader
 		}

@@ -85,7 +85,7 @@ const (
 
 func (s *hashicorp) leads() bool            { return s.raft.State() == hraft.Leader }
 func (s *hashicorp) apply(cmd []byte) error { return s.raft.Apply(cmd, 0).Error() }
-func (s *hashicorp) read() error            { return errNoReads }
+func (s *hashicorp) read() error            { return s.raft.VerifyLeader().Error() }
 func (s *hashicorp) syncs() uint64          { return s.log.stored.Load() }
 
 func (s *hashicorp) stop() error {

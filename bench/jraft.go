@@ -2,63 +2,53 @@ package main
 
 import (
 	"context"
-	"path/filepath"
+	"encoding/json"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/vfs"
-	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport/grpctransport"
+	"github.com/jraft-go/jraft/transport"
 )
 
-// jraft is this library with its defaults: package node, the segment store and the gRPC transport.
+// jraft is this library with its defaults, so it takes snapshots and compacts its log.
 type jraft struct {
+	wire      wire
 	id        raft.PeerID
 	dir       string
 	leases    bool
-	files     *countingFS
-	store     *logmanager.Segments
-	transport *grpctransport.Transport
+	transport transport.Transport
 	node      *node.Node
 	machine
 }
 
 const benchCluster = "bench"
 
-func (s *jraft) listen(id, dir string) (string, error) {
+func (s *jraft) listen(id, dir string) (addr string, err error) {
 	s.id, s.dir = raft.PeerID(id), dir
-	var err error
-	s.transport, err = grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster(benchCluster))
-	if err != nil {
+	if s.transport, err = s.wire.listen(anyPort, id); err != nil {
 		return "", err
 	}
 	return s.transport.Addr(), nil
 }
 
 func (s *jraft) start(peers []peer) (err error) {
-	var voters []raft.Peer
-	for _, p := range peers {
-		voters = append(voters, raft.Peer{ID: raft.PeerID(p.ID), Addr: p.Addr})
-	}
-	// The same store that node opens by default, with its syncs counted.
-	s.files = &countingFS{FS: vfs.OS()}
-	s.store, err = logmanager.StartSegments(s.files, filepath.Join(s.dir, "log"),
-		logmanager.SegmentOptions{Cluster: benchCluster, Peer: s.id})
-	if err != nil {
-		return err
-	}
 	s.node, err = node.Start(node.Options{
-		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters,
-		StateMachine: jraftMachine{machine: &s.machine}, Transport: s.transport, Store: s.store,
-		Snapshot: node.SnapshotPolicy{Entries: -1, Bytes: -1}, LeaseReads: s.leases,
+		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters(peers),
+		StateMachine: jraftMachine{&s.machine}, Transport: s.transport, LeaseReads: s.leases,
 	})
 	return err
 }
 
+func voters(peers []peer) (all []raft.Peer) {
+	for _, p := range peers {
+		all = append(all, raft.Peer{ID: raft.PeerID(p.ID), Addr: p.Addr})
+	}
+	return all
+}
+
 func (s *jraft) leads() bool   { return s.node.Status().Role == node.Leader }
-func (s *jraft) syncs() uint64 { return s.files.syncs.Load() }
+func (s *jraft) syncs() uint64 { return s.node.Metrics().Sync.Count }
 
 func (s *jraft) apply(cmd []byte) error {
 	_, err := s.node.Apply(context.Background(), cmd)
@@ -83,22 +73,27 @@ func (s *jraft) stop() error {
 			return err
 		}
 	}
-	if s.store != nil {
-		if err := s.store.Close(); err != nil {
-			return err
-		}
-	}
 	return s.transport.Close()
 }
 
 // jraftMachine is machine as this library wants it.
-type jraftMachine struct {
-	fsm.StateMachine // no snapshots are taken
-	*machine
-}
+type jraftMachine struct{ *machine }
 
 // Apply implements fsm.StateMachine.
 func (m jraftMachine) Apply(e raft.Entry) any {
 	m.add(e.Data)
 	return nil
+}
+
+// Snapshot implements fsm.StateMachine.
+func (m jraftMachine) Snapshot() (fsm.Saver, error) {
+	state, err := json.Marshal(m.digest())
+	return fsm.Bytes(state), err
+}
+
+// Restore implements fsm.StateMachine.
+func (m jraftMachine) Restore(r fsm.SnapshotReader) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return json.NewDecoder(r).Decode(&m.now)
 }

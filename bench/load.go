@@ -33,10 +33,14 @@ type client struct {
 	ops     atomic.Uint64
 	_       [56]byte
 	written uint64
+	failed  uint64    // see errCounted
 	writes  histogram // of phaseMeasured
 	reads   histogram
 	err     error // why it stopped
 }
+
+// errCounted is a failure that belongs to the result. Any other ends the measurement.
+var errCounted = errors.New("the request has failed")
 
 func startLoad(s system, c cell, overTime bool, spread time.Duration) *load {
 	l := &load{cell: c, system: s, spread: spread, over: make(chan struct{})}
@@ -81,7 +85,10 @@ func (l *load) run(c *client, seed uint64) {
 			c.err = l.system.apply(command)
 		}
 		took := time.Since(begin)
-		if c.err != nil {
+		if errors.Is(c.err, errCounted) {
+			c.failed, c.err = c.failed+1, nil
+			continue
+		} else if c.err != nil {
 			return
 		}
 		c.ops.Add(1)

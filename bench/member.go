@@ -35,10 +35,14 @@ const (
 	opLoad    = "load"    // starts the clients, and answers once they are warm
 	opMeasure = "measure" // answers with the sample; the clients have ended
 	opUsage   = "usage"
-	opPeak    = "peak"  // see memoryWatch
-	opFlood   = "flood" // see jraft.flood
-	opAlone   = "alone" // see jraft.alone
-	opAdd     = "add"   // see jraft.add
+	opPeak    = "peak"   // see memoryWatch
+	opFlood   = "flood"  // see jraft.flood
+	opAlone   = "alone"  // see jraft.alone
+	opAdd     = "add"    // see jraft.add
+	opCensus  = "census" // see sharded.census
+	opWeigh   = "weigh"
+	opSweep   = "sweep" // see sharded.sweep
+	opPress   = "press" // see sharded.press
 	opStop    = "stop"
 )
 
@@ -57,6 +61,7 @@ type answer struct {
 
 	Timeline []slot        `json:"timeline,omitempty"` // of opMeasure
 	Took     time.Duration `json:"took,omitempty"`     // of opAdd
+	Hosted   hosted        `json:"hosted,omitzero"`    // see sharded.do
 
 	// Of jraft, for -overload.
 	Term    uint64   `json:"term,omitempty"`    // of opState
@@ -69,6 +74,8 @@ type answer struct {
 type memberOptions struct {
 	system, id, dir        string
 	cpuProfile, memProfile string
+	groups                 int
+	addr                   string
 }
 
 // member is a member's process.
@@ -85,6 +92,9 @@ type member struct {
 
 func runMember(o memberOptions, in io.Reader, out io.Writer) error {
 	s, err := newSystem(o.system)
+	if o.groups > 0 {
+		s, err = newSharded(o)
+	}
 	if err != nil {
 		return err
 	}
@@ -168,6 +178,9 @@ func (m *member) do(r request) (a answer, err error) {
 	case opStop:
 		err = errors.Join(m.endProfiles(), m.system.stop())
 	default:
+		if s, ok := m.system.(*sharded); ok {
+			return s.do(r)
+		}
 		err = fmt.Errorf("unknown request %q", r.Op)
 	}
 	return a, err
@@ -178,6 +191,7 @@ func (m *member) note() {
 	m.done += m.load.ops()
 	for _, c := range m.load.clients {
 		m.written += c.written
+		m.unknown += c.failed
 		if c.err != nil {
 			m.unknown++
 		}

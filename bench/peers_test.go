@@ -43,23 +43,24 @@ func requirePicture(t *testing.T, file string, texts ...string) {
 func TestEveryLibraryReplicates(t *testing.T) {
 	docs, lines := documents(t), filepath.Join(t.TempDir(), "lines")
 	require.NoError(t, run([]string{
-		"-peers", "-cells", "128x1,1024x16", "-rounds", "1", "-time", "200ms", "-warm", "50ms",
+		"-peers", "-cells", "128x1,1024x16,r1,f128x4,fr4", "-baseline", os.Args[0],
+		"-rounds", "1", "-time", "200ms", "-warm", "50ms",
 		"-dir", t.TempDir(), "-json", lines, "-write", docs,
 	}, strings.NewReader(""), io.Discard, io.Discard))
 
 	all, err := readLines(lines)
 	require.NoError(t, err)
-	require.Len(t, keys(all), 2*len(peerSystems))
+	require.Len(t, keys(all), 9+7+8+5+5, "the systems that serve each cell")
 	for _, m := range only(all, func(m measurement) bool { return m.Type == typeCell }) {
 		require.Positive(t, m.OpsPerSecond, m.System)
-		require.Positive(t, m.SyncsPerOp, m.System)
+		require.True(t, m.SyncsPerOp > 0 || m.Cell.onlyReads(), m.System)
 	}
 	text, err := os.ReadFile(filepath.Join(docs, "PERFORMANCE.md"))
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^above\n<!-- peers -->\nMeasured .*\| 1 KiB x 16 \|.*`+
 		`<!-- /peers -->\nbetween\n.*\nbelow\n$`, string(text))
 	require.NotContains(t, string(text), "old")
-	requirePicture(t, filepath.Join(docs, "images", "peers.svg"), peerSystems[:4]...)
+	requirePicture(t, filepath.Join(docs, "images", "peers.svg"), peerSystems[:5]...)
 }
 
 func TestLatenciesAreShownBeforeAndAfter(t *testing.T) {
@@ -115,7 +116,7 @@ func TestTheReportSaysWhereOthersAreBetter(t *testing.T) {
 			sample: sample{OpsPerSecond: ops, P50: 5, P99: 7}, CPUMillisPerOp: 1, HeapBytes: 9})
 	}
 	require.Equal(t, "\nWhere `jraft` loses:\n\n"+
-		"- `etcd` has more writes per second: 128 B x 1 (1.50 x).\n", p.losses())
+		"- `etcd` has more operations per second: 128 B x 1 (1.50 x).\n", p.losses())
 	p.systems = []string{nameJraft, nameIdeal}
 	require.Contains(t, p.losses(), "no other library was better")
 }

@@ -12,7 +12,13 @@ const (
 	kindRead  = "read"
 	kindLease = "lease" // reads with node.Lease
 	kindMixed = "mixed" // nine reads to one write
+
+	kindFollowerWrite = "follower write"
+	kindFollowerRead  = "follower read"
 )
+
+// forwarded says what clients in a follower's process do.
+var forwarded = map[string]string{kindFollowerWrite: kindWrite, kindFollowerRead: kindRead}
 
 // cell is a kind of load. Each client sends the next request when the last one is answered.
 type cell struct {
@@ -28,9 +34,11 @@ func (c cell) String() string {
 	return fmt.Sprintf("%s %s x %d", c.Kind, formatSize(c.Bytes), c.Clients)
 }
 
-func (c cell) onlyReads() bool { return c.Kind == kindRead || c.Kind == kindLease }
+func (c cell) onlyReads() bool {
+	return c.Kind == kindRead || c.Kind == kindLease || c.Kind == kindFollowerRead
+}
 
-// label is String without "write", for tables that have nothing else.
+// label is String without "write", which most rows would repeat.
 func (c cell) label() string { return strings.TrimPrefix(c.String(), kindWrite+" ") }
 
 func formatSize(bytes int) string {
@@ -39,9 +47,6 @@ func formatSize(bytes int) string {
 	}
 	return fmt.Sprintf("%d B", bytes)
 }
-
-// onOwn reports whether the cell is measured for jraft only.
-func (c cell) onOwn() bool { return c.Kind != kindWrite }
 
 const defaultCells = "128x1,128x16,128x64,128x256,128x1024,16x1024,1024x1024,16384x64," +
 	"r1,r64,r256,m128x64"
@@ -71,6 +76,12 @@ func parseCell(text string) (cell, error) {
 	if m, ok := strings.CutPrefix(text, "m"); ok {
 		c.Kind, rest = kindMixed, m
 	}
+	if f, ok := strings.CutPrefix(text, "f"); ok {
+		c.Kind, rest = kindFollowerWrite, f
+	}
+	if f, ok := strings.CutPrefix(text, "fr"); ok {
+		c.Kind, rest = kindFollowerRead, "0x"+f
+	}
 	bytes, clients, ok := strings.Cut(rest, "x")
 	var errs [2]error
 	c.Bytes, errs[0] = strconv.Atoi(bytes)
@@ -79,7 +90,8 @@ func parseCell(text string) (cell, error) {
 	if bad || c.Clients < 1 || c.Clients > 1<<16 {
 		return cell{}, fmt.Errorf("%q is not a cell; "+
 			"examples are 128x64 (writes of 128 bytes by 64 clients), "+
-			"r64 (64 readers), l64 (the same by lease) and m128x64 (nine reads to one write)", text)
+			"r64 (64 readers), l64 (the same by lease), m128x64 (nine reads to one write), "+
+			"f128x64 and fr64 (on a follower)", text)
 	}
 	return c, nil
 }

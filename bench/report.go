@@ -11,10 +11,17 @@ import (
 )
 
 // peerCells are what all libraries are measured with.
-const peerCells = "128x1,128x16,128x64,128x1024,1024x1024,16384x64"
+const peerCells = "128x1,128x16,128x64,128x1024,1024x1024,16384x64,r1,r64,f128x64,fr64"
+
+// tlsCells are those of them that are also measured with TLS.
+var tlsCells = []cell{
+	{kindWrite, 128, 1}, {kindWrite, 128, 1024}, {kindWrite, 16 << 10, 64}, {kindRead, 0, 1},
+}
 
 // peerSystems begins with ours. The last one is what the others are a share of.
-var peerSystems = []string{nameJraft, nameHashicorp, nameEtcd, nameDragonboat, nameIdeal}
+var peerSystems = []string{
+	nameJraft, nameTCP, nameHashicorp, nameEtcd, nameDragonboat, nameTLS, nameTCPTLS, nameIdeal,
+}
 
 // modules are what the names of other libraries stand for.
 var modules = map[string][]string{
@@ -96,35 +103,41 @@ type comparison struct {
 }
 
 func compare(o options, all []measurement, c circumstances) section {
-	p := comparison{all, o.cells, o.systems}
-	groups := make([]group, len(p.cells))
+	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
+		return wires[s].tls || s == nameBaseline // these show in ratios only
+	})}
+	var groups []group
 	bars := slices.DeleteFunc(slices.Clone(p.systems), func(s string) bool { return s == nameIdeal })
-	for i, one := range p.cells {
-		groups[i].label = one.label()
+	for _, one := range p.cells {
+		g := group{label: one.label()}
 		for _, s := range bars {
-			groups[i].values = append(groups[i].values, p.ratio(one, s, nameIdeal, opsPerSecond))
+			g.values = append(g.values, p.ratio(one, s, nameIdeal, opsPerSecond))
+		}
+		if supports(nameIdeal, one) {
+			groups = append(groups, g)
 		}
 	}
 	title := "Writes per second, as a share of ideal: higher is better"
 	return section{name: "peers", picture: drawBars(title, bars, groups), text: c.String() +
 		versions(p.systems) +
 		"\n![" + title + "](images/peers.svg)\n" +
-		p.table("Writes per second, and the share of `ideal`", func(one cell, system string) string {
+		p.table("Operations per second, and the share of `ideal`", func(one cell, system string) string {
 			text := thousands(p.median(one, system, opsPerSecond))
-			if system != nameIdeal {
-				text += fmt.Sprintf(" (%.2f)", p.ratio(one, system, nameIdeal, opsPerSecond))
+			if r := p.ratio(one, system, nameIdeal, opsPerSecond); r != 0 && system != nameIdeal {
+				text += fmt.Sprintf(" (%.2f)", r)
 			}
 			return text
 		}) +
+		p.leads() +
 		p.table("Latency, median and p99, in ms", func(one cell, system string) string {
 			return fmt.Sprintf("%.2f, %.1f", p.median(one, system, p50)/1000,
 				p.median(one, system, p99)/1000)
 		}) +
-		p.table("CPU time of all members per write, in us, and how much of the machine's "+
+		p.table("CPU time of all members per operation, in us, and how much of the machine's "+
 			"they used", func(one cell, system string) string {
 			return fmt.Sprintf("%.0f, %.0f %%", p.median(one, system, cpu), 100*p.busy(one, system))
 		}) +
-		p.table("Syncs of all members for a write", func(one cell, system string) string {
+		p.table("Syncs of all members per operation", func(one cell, system string) string {
 			return fmt.Sprintf("%.3f", p.median(one, system, syncs))
 		}) +
 		p.table("Heap of all members at the end, garbage included, in MB",
@@ -158,7 +171,10 @@ func (p comparison) table(title string, value func(cell, string) string) string 
 	for _, one := range p.cells {
 		fmt.Fprintf(&b, "| %s |", one.label())
 		for _, system := range p.systems {
-			fmt.Fprintf(&b, " %s |", value(one, system))
+			if supports(system, one) {
+				b.WriteString(" " + value(one, system))
+			}
+			b.WriteString(" |")
 		}
 		b.WriteByte('\n')
 	}

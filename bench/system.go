@@ -13,7 +13,7 @@ type peer struct {
 
 // system is one member of a replicated system, in a process of its own. To measure another library,
 // implement system and add it to newSystem. The methods are called in this order; apply and read
-// concurrently, and only on the leader.
+// concurrently, and as far as supports allows.
 type system interface {
 	// listen opens a port for the other members, on loopback.
 	listen(id, dir string) (addr string, err error)
@@ -32,6 +32,10 @@ type system interface {
 
 const (
 	nameJraft       = "jraft"
+	nameTCP         = "jraft-tcp"
+	nameTLS         = "jraft-tls"
+	nameTCPTLS      = "jraft-tcp-tls"
+	nameBaseline    = "baseline" // jraft, in the program of -baseline
 	nameIdeal       = "ideal"
 	nameIdealAppend = "ideal-append"
 	nameHashicorp   = "hashicorp"
@@ -47,14 +51,27 @@ var (
 	errNoReads   = errors.New("this system has no reads")
 )
 
+// supports reports whether a system can serve a cell.
+func supports(name string, c cell) bool {
+	switch name {
+	case nameIdeal, nameIdealAppend:
+		return c.Kind == kindWrite
+	case nameHashicorp:
+		return c.Kind != kindLease && forwarded[c.Kind] == ""
+	case nameEtcd, nameDragonboat:
+		return c.Kind != kindLease
+	}
+	return true
+}
+
 func newSystem(name string) (system, error) {
 	switch name {
 	case nameIdeal:
 		return &ideal{disk: &ring{}}, nil
 	case nameIdealAppend:
 		return &ideal{disk: &grown{}}, nil
-	case nameJraft:
-		return &jraft{}, nil
+	case nameJraft, nameTCP, nameTLS, nameTCPTLS:
+		return &jraft{wire: wires[name]}, nil
 	case nameHashicorp:
 		return &hashicorp{}, nil
 	case nameEtcd:

@@ -15,13 +15,46 @@ func (p comparison) busy(c cell, system string) float64 {
 	})
 }
 
+// bestPeer returns the other library with the most operations per second in a cell.
+func (p comparison) bestPeer(c cell) (best string) {
+	for _, s := range p.systems {
+		if modules[s] != nil && p.median(c, s, opsPerSecond) > p.median(c, best, opsPerSecond) {
+			best = s
+		}
+	}
+	return best
+}
+
+// leads shows how this library does against the best other one, against the baseline, and with TLS.
+func (p comparison) leads() string {
+	var b strings.Builder
+	b.WriteString("\nRatios of operations per second:\n\n| bytes x clients | best peer | " +
+		"jraft to it | jraft-tcp to it | jraft to the baseline | jraft, TLS to none | " +
+		"jraft-tcp, TLS to none |\n" + strings.Repeat("|---", 7) + "|\n")
+	for _, one := range p.cells {
+		best := p.bestPeer(one)
+		fmt.Fprintf(&b, "| %s | %s |", one.label(), best)
+		for _, pair := range [][2]string{
+			{nameJraft, best}, {nameTCP, best}, {nameJraft, nameBaseline},
+			{nameTLS, nameJraft}, {nameTCPTLS, nameTCP},
+		} {
+			if r := p.ratio(one, pair[0], pair[1], opsPerSecond); r != 0 {
+				fmt.Fprintf(&b, " %.2f", r)
+			}
+			b.WriteString(" |")
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
 // bounds compares the latency of a single client with what the machine allows.
 func (p comparison) bounds() string {
 	var b strings.Builder
 	limits := only(p.all, func(m measurement) bool { return m.Type == typeLimits })
 	parts := median(limits, func(m measurement) float64 { return m.Free.Overwrite + m.IdleRoundTrip })
 	for _, one := range p.cells {
-		if one.Clients == 1 {
+		if one.Clients == 1 && one.Kind == kindWrite {
 			fmt.Fprintf(&b, "\nAt %s a write of `%s` takes %.0f us. One sync on the shared disk and one "+
 				"round trip take %.0f us.\n", one.label(), nameJraft, p.median(one, nameJraft, p50), parts)
 		}
@@ -40,10 +73,10 @@ func (p comparison) losses() string {
 		f      func(measurement) float64
 		higher bool // is better
 	}{
-		{"more writes per second", opsPerSecond, true},
+		{"more operations per second", opsPerSecond, true},
 		{"a lower median latency", p50, false},
 		{"a lower p99", p99, false},
-		{"less CPU time per write", cpu, false},
+		{"less CPU time per operation", cpu, false},
 		{"a smaller heap", heap, false},
 	} {
 		for _, system := range p.systems {

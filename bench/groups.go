@@ -1,0 +1,265 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+)
+
+const groupsWithin = 2 * time.Minute
+
+// pressCell is the load of the one busy group.
+var pressCell = cell{kindWrite, 16 << 10, 64}
+
+// fleet is three processes with a member of every group, on its way through the steps of -groups.
+type fleet struct {
+	cluster
+	o      options
+	peers  []peer
+	result groupsResult
+
+	written, unknown uint64 // writes that no running process counts
+}
+
+// groupsResult is what one fleet has shown.
+type groupsResult struct {
+	System string `json:"system"`
+	Groups int    `json:"groups"`
+	Round  int    `json:"round"`
+
+	Led             time.Duration `json:"led_ns"`
+	WritesPerSecond float64       `json:"writes_per_s"`
+	P99             float64       `json:"p99_us"` // of the slowest process
+	CPUPerWrite     float64       `json:"cpu_us_per_write"`
+	Failed          uint64        `json:"failed"`
+	IdleCores       float64       `json:"idle_cores"`
+	Goroutines      int           `json:"goroutines"`
+	LiveBytes       uint64        `json:"live_bytes"`
+
+	// Of this library only.
+	Failover      time.Duration `json:"failover_ns"`
+	Restart       time.Duration `json:"restart_ns"`
+	PressedBytes  uint64        `json:"pressed_bytes"`
+	PeakDiskBytes int64         `json:"peak_disk_bytes"`
+}
+
+// measureFleet takes a new fleet through all steps, and removes its data.
+func measureFleet(o options, system string, groups int) (_ groupsResult, err error) {
+	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+		return groupsResult{}, err
+	}
+	f := &fleet{cluster: cluster{system: system}, o: o}
+	f.result.System, f.result.Groups = system, groups
+	defer func() { err = errors.Join(err, f.end(), os.RemoveAll(o.dir)) }()
+	steps := []func() error{f.start, f.load, f.agree, f.rest}
+	if _, ours := wires[system]; ours {
+		steps = append(steps, f.kill, f.restart, f.press, f.agree)
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return f.result, fmt.Errorf("%w (so far: %+v)", err, f.result)
+		}
+	}
+	return f.result, nil
+}
+
+// end ends the processes. They stop their groups first only if they have a profile to write.
+func (f *fleet) end() error {
+	return together(len(f.members), func(i int) (err error) {
+		if f.o.cpuProfile != "" || f.o.memProfile != "" {
+			_, err = f.members[i].ask(request{Op: opStop})
+		}
+		return errors.Join(err, f.members[i].end())
+	})
+}
+
+// add starts the next process.
+func (f *fleet) add(addr string) error {
+	p, err := startMember(f.system, fmt.Sprint("n", len(f.members)+1), f.o,
+		"-groups", strconv.Itoa(f.result.Groups), "-addr", addr)
+	if err == nil {
+		f.members = append(f.members, p)
+	}
+	return err
+}
+
+func (f *fleet) askAll(r request) ([]answer, error) {
+	answers := make([]answer, len(f.members))
+	return answers, together(len(answers), func(i int) (err error) {
+		answers[i], err = f.members[i].ask(r)
+		return err
+	})
+}
+
+// await asks all processes again and again, until check accepts their answers.
+func (f *fleet) await(op string, check func([]answer) error) ([]answer, error) {
+	for began := time.Now(); ; <-time.After(20*time.Millisecond + time.Since(began)/20) {
+		answers, err := f.askAll(request{Op: op})
+		if err != nil {
+			return nil, err
+		}
+		if err = check(answers); err == nil || time.Since(began) > groupsWithin {
+			return answers, err
+		}
+	}
+}
+
+// census waits until every process knows the leader of every group.
+func (f *fleet) census() ([]answer, error) {
+	return f.await(opCensus, func(answers []answer) error {
+		led, leaderless := 0, 0
+		for _, a := range answers {
+			led, leaderless = led+a.Hosted.Led, leaderless+a.Hosted.Leaderless
+		}
+		if leaderless > 0 || led != f.result.Groups {
+			return fmt.Errorf("%d members lead, and %d know no leader", led, leaderless)
+		}
+		return nil
+	})
+}
+
+// agree waits until all processes have applied the same, and no less than was acknowledged.
+func (f *fleet) agree() error {
+	_, err := f.await(opState, func(states []answer) error {
+		states[0].Written += f.written
+		states[0].Unknown += f.unknown
+		return compareStates(states)
+	})
+	return err
+}
+
+func (f *fleet) start() error {
+	began := time.Now()
+	for i := range members {
+		if err := f.add(anyPort); err != nil {
+			return err
+		}
+		f.peers = append(f.peers, peer{ID: f.members[i].id, Addr: f.members[i].addr})
+	}
+	_, err := f.askAll(request{Op: opStart, Peers: f.peers})
+	if err == nil {
+		_, err = f.census()
+	}
+	f.result.Led = time.Since(began)
+	return err
+}
+
+// load gives each process clients in proportion to the groups that it leads.
+func (f *fleet) load() error {
+	census, err := f.census()
+	if err != nil {
+		return err
+	}
+	err = together(members, func(i int) error {
+		c := f.o.cells[0]
+		c.Clients = (c.Clients*census[i].Hosted.Led + f.result.Groups/2) / f.result.Groups
+		_, err := f.members[i].ask(request{Op: opLoad, Cell: c, For: f.o.warm, Forward: true})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	used, err := f.usageOf(func() error {
+		answers, err := f.askAll(request{Op: opMeasure, For: f.o.time, Forward: true})
+		for _, a := range answers {
+			f.result.WritesPerSecond += a.Sample.OpsPerSecond
+			f.result.P99 = max(f.result.P99, a.Sample.P99)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	f.result.CPUPerWrite = float64(used.CPUNanos) / 1000 / float64(max(used.Ops, 1))
+	states, err := f.askAll(request{Op: opState})
+	for _, a := range states {
+		f.result.Failed += a.Unknown
+	}
+	return err
+}
+
+func (f *fleet) usageOf(step func() error) (usage, error) {
+	before, err := f.usage()
+	if err == nil {
+		err = step()
+	}
+	if err != nil {
+		return usage{}, err
+	}
+	after, err := f.usage()
+	after.subtract(before)
+	return after, err
+}
+
+// rest measures what the groups cost once they are asleep.
+func (f *fleet) rest() error {
+	asleep := 6 * time.Second
+	if f.system == nameDragonboat {
+		asleep = 25 * time.Second // it waits for twenty election timeouts
+	}
+	<-time.After(cmp.Or(f.o.idle, asleep))
+	began := time.Now()
+	used, err := f.usageOf(func() error { <-time.After(f.o.time); return nil })
+	if err != nil {
+		return err
+	}
+	f.result.IdleCores = float64(used.CPUNanos) / float64(time.Since(began))
+	answers, err := f.askAll(request{Op: opWeigh})
+	for _, a := range answers {
+		f.result.Goroutines += a.Hosted.Goroutines
+		f.result.LiveBytes += a.Hosted.LiveBytes
+	}
+	return err
+}
+
+// kill kills the last process while the groups sleep, and has the first one write to every group.
+func (f *fleet) kill() error {
+	victim := f.members[members-1]
+	state, err := victim.ask(request{Op: opState})
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := victim.command.Process.Kill(); err != nil {
+		return err
+	}
+	_ = victim.end() // reports the signal
+	f.members = f.members[:members-1]
+	a, err := f.members[0].ask(request{Op: opSweep, Cell: f.o.cells[0]})
+	f.result.Failover = time.Since(began)
+	f.written, f.unknown = state.Written+a.Hosted.Written, state.Unknown+a.Hosted.Failed
+	return err
+}
+
+// restart starts it again on its data, and waits until it has caught up in every group.
+func (f *fleet) restart() error {
+	began := time.Now()
+	if err := f.add(f.peers[members-1].Addr); err != nil {
+		return err
+	}
+	_, err := f.members[members-1].ask(request{Op: opStart, Peers: f.peers})
+	if err == nil {
+		err = f.agree()
+	}
+	f.result.Restart = time.Since(began)
+	return err
+}
+
+// press keeps one group busy beside the idle ones.
+func (f *fleet) press() error {
+	census, err := f.census()
+	if err != nil {
+		return err
+	}
+	p := f.members[slices.IndexFunc(census, func(a answer) bool { return a.Hosted.Led > 0 })]
+	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 3 * f.o.time})
+	f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
+	f.result.Failed += a.Hosted.Failed
+	f.result.PressedBytes = a.Hosted.Written * uint64(pressCell.Bytes)
+	f.result.PeakDiskBytes = a.Hosted.PeakDiskBytes
+	return err
+}

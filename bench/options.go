@@ -1,0 +1,167 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// options are those of the command.
+type options struct {
+	systems    []string
+	cells      []cell
+	rounds     int
+	warm, time time.Duration
+	dir        string
+	json       string
+	cpuProfile string
+	memProfile string
+	delay      time.Duration // of a round trip between two members
+	follower   bool          // the clients are in a follower's process
+	leases     bool
+	regions    bool
+	overload   bool
+	peers      bool
+	timeline   bool
+	groups     []int
+	idle       time.Duration
+	baseline   string
+	before     string
+	write      string
+	command    string // what the report says it was measured with
+}
+
+func parseOptions(args []string, usage io.Writer) (o options, err error) {
+	f := flag.NewFlagSet("bench", flag.ContinueOnError)
+	f.SetOutput(usage)
+	cells := f.String("cells", defaultCells, "what to measure: BYTESxCLIENTS (writes), "+
+		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write), "+
+		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower)")
+	systems := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
+		"what to compare")
+	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
+	f.DurationVar(&o.time, "time", 2*time.Second, "how long to measure each cell")
+	f.DurationVar(&o.warm, "warm", 500*time.Millisecond, "how long to load the group before that")
+	f.StringVar(&o.dir, "dir", "", "`directory` for data, on the disk to measure; "+
+		"default: the temporary directory")
+	f.StringVar(&o.json, "json", "", "write each measurement as a line of JSON to this file; "+
+		"-: to standard output, instead of the table")
+	f.StringVar(&o.cpuProfile, "cpuprofile", "", "CPU profile of each member of "+
+		nameJraft+"; the member's id is added to the name")
+	f.StringVar(&o.memProfile, "memprofile", "", "profile of the allocations of each member of "+
+		nameJraft+"; the member's id is added to the name")
+	f.DurationVar(&o.delay, "delay", 0, "round trip between two members, added by a proxy; "+
+		nameJraft+" only")
+	f.BoolVar(&o.follower, "follower", false, "run the clients in a follower's process; "+
+		nameJraft+" only")
+	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+" in this `program`, which is "+
+		"bench as built with another version")
+	o.defineReports(f)
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	if err := o.complete(f); err != nil {
+		return o, err
+	}
+	if f.NArg() > 0 || o.rounds < 1 || o.time <= 0 || o.warm < 0 {
+		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
+	}
+	if o.peers && o.timeline || o.write != "" && !o.peers && !o.timeline && !o.regions && o.groups == nil {
+		return o, errors.New("-write needs either -peers or -timeline, not both, or -regions, or -groups")
+	}
+	if o.cells, err = parseCells(*cells); err != nil {
+		return o, err
+	}
+	o.leases = slices.ContainsFunc(o.cells, func(c cell) bool { return c.Kind == kindLease })
+	if o.delay < 0 || (o.delay > 0 || o.follower) && *systems != nameJraft {
+		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
+			", and -delay can't be negative")
+	}
+	if o.systems, err = parseSystems(*systems); o.baseline != "" {
+		o.systems = append(o.systems, nameBaseline)
+	}
+	return o, err
+}
+
+// defineReports defines the flags that ask for something else than the table.
+func (o *options) defineReports(f *flag.FlagSet) {
+	f.BoolVar(&o.regions, "regions", false, "instead, count the round trips of reads and writes, and "+
+		"add a far voter: at 40 and 150 ms, or at -delay")
+	f.BoolVar(&o.overload, "overload", false, "instead, offer "+nameJraft+" ten times what it can "+
+		"take, and fail if it does not keep its promises")
+	f.BoolVar(&o.peers, "peers", false, "compare with other libraries: other defaults for "+
+		"-systems and -cells, and a report instead of the table")
+	f.BoolVar(&o.timeline, "timeline", false, "show the latency of writes over time: one round of "+
+		"a minute of "+timelineCell+" in "+nameJraft+", if nothing else is asked for")
+	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
+		"from the `file` that its -json has written")
+	f.StringVar(&o.write, "write", "", "with -peers, -timeline, -regions or -groups: write the "+
+		"report and its picture into PERFORMANCE.md in this `directory`")
+	f.Func("groups", "instead, start, load, idle, kill and restart three processes with so many "+
+		"groups: a `list` like 1000,10000", o.parseGroups)
+	f.DurationVar(&o.idle, "idle", 0, "with -groups: how long they rest before their cost is "+
+		"measured; default: as long as each library needs to fall asleep")
+}
+
+// complete notes the command, and sets the flags that have other defaults in a report.
+func (o *options) complete(f *flag.FlagSet) error {
+	given := map[string]bool{}
+	o.command = "go run ."
+	f.Visit(func(one *flag.Flag) {
+		given[one.Name] = true
+		switch one.Name {
+		case "dir", "json", "before": // paths say nothing to other readers
+		case "baseline":
+			o.command += " -baseline " + filepath.Base(o.baseline)
+		case "groups":
+			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
+		case "peers", "timeline", "regions", "follower":
+			o.command += " -" + one.Name
+		default:
+			o.command += " -" + one.Name + " " + one.Value.String()
+		}
+	})
+	var defaults map[string]string
+	switch {
+	case o.peers:
+		defaults = map[string]string{"systems": strings.Join(peerSystems, ","), "cells": peerCells}
+	case o.timeline:
+		defaults = map[string]string{
+			"systems": nameJraft, "cells": timelineCell, "rounds": "1", "time": "1m",
+		}
+	case o.groups != nil:
+		defaults = map[string]string{
+			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
+			"cells":   "128x4096", "time": "4s", "warm": "2s",
+		}
+	case o.regions:
+		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
+	case o.delay > 0 || o.follower:
+		defaults = map[string]string{"systems": nameJraft}
+	}
+	for name, value := range defaults {
+		if !given[name] {
+			if err := f.Set(name, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (o *options) parseGroups(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		n, err := strconv.Atoi(strings.TrimSpace(text))
+		if err != nil || n < 1 {
+			return fmt.Errorf("%q is not a number of groups", text)
+		}
+		o.groups = append(o.groups, n)
+	}
+	return nil
+}

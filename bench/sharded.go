@@ -1,0 +1,172 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"log"
+	"math/rand/v2"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// sharded is the system of -groups. Each write goes to a random one of the groups that this process
+// led at the last census.
+type sharded struct {
+	host
+	dir      string
+	machines []machine
+	led      []int
+	complain sync.Once
+}
+
+// hosted is what a process of -groups reports.
+type hosted struct {
+	Leaderless, Led int
+	Goroutines      int
+	LiveBytes       uint64 // of heap and stacks
+
+	Written, Failed uint64 // by a sweep or a press
+	PeakDiskBytes   int64
+}
+
+func newSharded(o memberOptions) (*sharded, error) {
+	s := &sharded{dir: o.dir, machines: make([]machine, o.groups)}
+	if w, ours := wires[o.system]; ours {
+		s.host = &jraftHost{wire: w, addr: o.addr}
+	} else if o.system == nameDragonboat {
+		s.host = &dragonboatHost{}
+	} else {
+		return nil, fmt.Errorf("%s runs one group only", o.system)
+	}
+	return s, nil
+}
+
+func (s *sharded) start(peers []peer) error {
+	for g := range s.machines {
+		if err := s.startGroup(g, peers, &s.machines[g]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sharded) leads() bool   { return len(s.led) > 0 }
+func (s *sharded) read() error   { return errNoReads }
+func (s *sharded) syncs() uint64 { return 0 } // not reported
+
+func (s *sharded) apply(cmd []byte) error {
+	if err := s.applyTo(s.led[rand.IntN(len(s.led))], cmd); err != nil {
+		s.complain.Do(func() { log.Println("the first write that failed:", err) })
+		return errCounted
+	}
+	return nil
+}
+
+// digest is equal in two processes if that of each group is.
+func (s *sharded) digest() (all digest) {
+	for g := range s.machines {
+		d := s.machines[g].digest()
+		all = digest{all.Commands + d.Commands, all.Bytes + d.Bytes, 31*all.Sum + d.Sum}
+	}
+	return all
+}
+
+func (s *sharded) do(r request) (a answer, err error) {
+	switch r.Op {
+	case opCensus:
+		a.Hosted = s.census()
+	case opWeigh:
+		a.Hosted = weigh()
+	case opSweep:
+		a.Hosted, err = s.sweep(r.Cell)
+	case opPress:
+		a.Hosted, err = s.press(r.Cell, r.For)
+	default:
+		err = fmt.Errorf("unknown request %q", r.Op)
+	}
+	return a, err
+}
+
+// census notes which groups this process leads. No load may run.
+func (s *sharded) census() (h hosted) {
+	s.led = s.led[:0]
+	for g := range s.machines {
+		if known, here := s.leader(g); !known {
+			h.Leaderless++
+		} else if here {
+			s.led = append(s.led, g)
+		}
+	}
+	h.Led = len(s.led)
+	return h
+}
+
+// weigh reports the memory that the process needs.
+func weigh() hosted {
+	runtime.GC()
+	runtime.GC() // empties the pools
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return hosted{Goroutines: runtime.NumGoroutine(), LiveBytes: m.HeapAlloc + m.StackInuse}
+}
+
+// sweep returns when every group has taken a write, whoever leads it.
+func (s *sharded) sweep(c cell) (hosted, error) {
+	var next, failed atomic.Uint64
+	cmd, groups, end := make([]byte, c.Bytes), uint64(len(s.machines)), time.Now().Add(groupsWithin)
+	err := together(c.Clients, func(int) error {
+		for g := next.Add(1); g <= groups; {
+			if err := s.applyTo(int(g-1), cmd); err == nil {
+				g = next.Add(1)
+			} else if failed.Add(1); (<-time.After(10 * time.Millisecond)).After(end) {
+				return err
+			}
+		}
+		return nil
+	})
+	return hosted{Written: groups, Failed: failed.Load()}, err
+}
+
+// press writes to one group for a time, and watches the size of the directory.
+func (s *sharded) press(c cell, d time.Duration) (h hosted, err error) {
+	if !s.leads() {
+		return h, errNotLeader
+	}
+	s.led = s.led[:1]
+	l := startLoad(s, c, false, 0)
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		l.await(100 * time.Millisecond)
+		h.PeakDiskBytes = max(h.PeakDiskBytes, diskBytes(s.dir))
+	}
+	err = l.end()
+	for _, c := range l.clients {
+		h.Written, h.Failed = h.Written+c.written, h.Failed+c.failed
+	}
+	return h, err
+}
+
+// diskBytes adds up the sizes of the files. Those that vanish meanwhile don't count.
+func diskBytes(dir string) (sum int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			sum += info.Size()
+		}
+		return nil
+	})
+	return sum
+}
+
+// together calls f for 0 to n-1 concurrently, and returns the first error.
+func together(n int, f func(int) error) error {
+	errs := make([]error, n)
+	var running sync.WaitGroup
+	for i := range n {
+		running.Go(func() { errs[i] = f(i) })
+	}
+	running.Wait()
+	return cmp.Or(errs...)
+}
