@@ -1,9 +1,11 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -49,6 +51,35 @@ func TestHostLosesOneGroupToABadWrite(t *testing.T) {
 		require.ErrorContains(t, b.node("bad").Err(), "refused a write")
 		b.expect(1, "a", "c")
 	})
+}
+
+func TestHostLosesOneGroupToDamage(t *testing.T) {
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		b, cmd := r.boxes[0], []byte("a command to be damaged")
+		r.found("bad", "good")
+		require.NoError(t, b.try("bad", cmd))
+		b.add("good")
+		time.Sleep(time.Second)
+		b.halt()
+		files, err := filepath.Glob(filepath.Join(b.options.Dir, "log", "*"))
+		require.NoError(t, err)
+		for _, name := range files {
+			data, err := os.ReadFile(name)
+			require.NoError(t, err)
+			if at := bytes.Index(data, cmd); at >= 0 {
+				data[at]++
+				require.NoError(t, os.WriteFile(name, data, 0o600))
+			}
+		}
+
+		b.open()
+		b.start("good", BootstrapDefault)
+		_, err = b.Start(r.member("bad", BootstrapDefault))
+		require.ErrorIs(t, err, raft.ErrCorrupt)
+		require.NoError(t, b.Remove(t.Context(), "bad"))
+		b.start("bad", BootstrapDefault)
+		b.expect(1, "bad", "good")
+	}, onRealDisk)
 }
 
 func TestHostServesOtherGroupsBesideStuckOnes(t *testing.T) {
@@ -190,7 +221,7 @@ func TestLongHostDiskStaysBounded(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("runs 10,000 groups; set JRAFT_LONG=1")
 	}
-	testBusyBesideIdle(t, 9999, 4<<20)
+	testBusyBesideIdle(t, 9999, 2<<20)
 }
 
 // testBusyBesideIdle writes 50 segments in one group.

@@ -314,7 +314,7 @@ func BenchmarkHostApply(b *testing.B) {
 	cmd, before := make([]byte, 128), r.boxes[0].engine.Stats()
 	b.ReportAllocs()
 	b.ResetTimer()
-	for range 1024 {
+	for range 4096 {
 		clients.Go(func() {
 			for i := int(begun.Add(1)); i <= b.N; i = int(begun.Add(1)) {
 				if _, err := leaders[i%len(leaders)].Apply(context.Background(), cmd); err != nil {
