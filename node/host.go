@@ -87,7 +87,8 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	o.Logger = lines.Logger()
 	h := newHost(o)
 	h.files, h.lines, h.log = files, lines, o.Logger.With("peer", string(o.ID))
-	h.pending, h.inboxes = engine.NewBudget(o.MaxPendingBytes), engine.NewBudget(hostInboxBytes)
+	h.pending = engine.NewBudget(o.MaxPendingBytes)
+	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes)) // any command must fit
 	h.appliers = apply.NewWorkers()
 	h.memory.cache = engine.NewBudget(hostCacheBytes)
 	store, err := h.dataDir().OpenHostLog(sizes)
