@@ -47,14 +47,16 @@ type Step struct {
 	// Kind is one of these. Later releases may add some.
 	//
 	//	move      replaces the replica on From with one on To
+	//	add       adds a voter on To, unless the group has Voters of them by then
 	//	transfer  makes To the leader
 	//	start     starts a replica on To, a member that has lost its data
 	//	cancel    removes the learner that an unfinished move has left on To
 	//	delete    deletes the data of From, which is no longer a member
-	Kind  string       `json:"kind"`
-	Group raft.GroupID `json:"group"`
-	From  raft.PeerID  `json:"from,omitempty"`
-	To    raft.PeerID  `json:"to,omitempty"`
+	Kind   string       `json:"kind"`
+	Group  raft.GroupID `json:"group"`
+	From   raft.PeerID  `json:"from,omitempty"`
+	To     raft.PeerID  `json:"to,omitempty"`
+	Voters int          `json:"voters,omitempty"`
 }
 
 // String returns the step in words.
@@ -62,6 +64,8 @@ func (s Step) String() string {
 	switch s.Kind {
 	case balance.StepMove:
 		return fmt.Sprintf("%s: move the replica from %s to %s", s.Group, s.From, s.To)
+	case balance.StepAdd:
+		return fmt.Sprintf("%s: add a voter on %s", s.Group, s.To)
 	case balance.StepTransfer:
 		return fmt.Sprintf("%s: make %s the leader", s.Group, s.To)
 	case balance.StepStart:
@@ -132,6 +136,20 @@ func (c Cluster) drain(ctx context.Context, id raft.PeerID, replicas bool) (Plan
 		return Plan{}, err
 	}
 	return plan, nil
+}
+
+// Replicate plans to add voters to every group that has fewer than that, as after a recovery from
+// the loss of a majority. It removes none.
+func (c Cluster) Replicate(ctx context.Context, voters int) (Plan, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	if voters < 1 || voters > len(s.processes) {
+		return Plan{}, fmt.Errorf("placement: can't have %d voters, need 1 to %d: as many as there are "+
+			"processes that answer", voters, len(s.processes))
+	}
+	return s.export(s.processes.Replicate(voters)), nil
 }
 
 // Move plans to replace a group's replica on one process with one on another. The new replica gets

@@ -181,6 +181,21 @@ func TestRebalanceRefillsALostDisk(t *testing.T) {
 	})
 }
 
+func TestReplicateAddsNoMoreThanWanted(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		_, err := f.leader("g0").ChangePeers(t.Context(), node.Remove("b", "c"))
+		require.NoError(t, err)
+		settle()
+		other := f.Cluster
+		other.Addrs = []string{"http://a", "http://d", "http://e"}
+		late := f.must(other.Replicate(t.Context(), 3))
+		require.Len(t, late.Steps, 2)
+		f.run(f.Replicate(t.Context(), 3))
+		f.run(late, nil)
+		f.requireWhole()
+	})
+}
+
 func TestFailedMoveIsUndone(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.processes["d"].refusal = errors.New("no room for it")
@@ -226,6 +241,7 @@ func TestMistakesAreRefused(t *testing.T) {
 			`"A" is no process`:       errOf(f.Drain(ctx, "A")),
 			`"" is no process`:        errOf(f.Drain(ctx, "")),
 			"me:xxxxx@a/ answer as a": errOf(twice.Rebalance(ctx)),
+			"need 1 to 5":             errOf(f.Replicate(ctx, 6)),
 			"Addrs is empty":          errOf(placement.Cluster{}.Rebalance(ctx)),
 		} {
 			require.ErrorContains(t, err, want)

@@ -15,6 +15,8 @@ func (j *job) advance(ctx context.Context, s Step, g *balance.Group) (done bool,
 	switch s.Kind {
 	case balance.StepMove:
 		return j.move(ctx, g, s.From, s.To)
+	case balance.StepAdd:
+		return j.add(ctx, g, s.To, s.Voters)
 	case balance.StepTransfer:
 		return true, j.transfer(ctx, g, s.To)
 	case balance.StepStart:
@@ -44,6 +46,37 @@ func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) 
 	if err := j.processes.CheckMove(g, from, to); err != nil {
 		return false, fmt.Errorf("the plan is out of date: %w", err)
 	}
+	if ready, err := j.prepare(ctx, g, from, to); !ready {
+		return false, err
+	}
+	source, _ := g.Member(from)
+	swap := url.Values{"remove": {string(from)}}
+	swap.Set("priority", fmt.Sprintf("%s=%d", to, source.Priority))
+	if !source.Learner {
+		swap.Set("promote", string(to))
+	}
+	j.phase("changing the members")
+	return false, j.change(ctx, g, swap)
+}
+
+// add is a move without a source.
+func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters int) (bool, error) {
+	if g.Has(to) || len(g.Voters()) >= voters {
+		return true, nil
+	}
+	if err := j.processes.CheckAdd(g, to); err != nil {
+		return false, fmt.Errorf("the plan is out of date: %w", err)
+	}
+	if ready, err := j.prepare(ctx, g, "", to); !ready {
+		return false, err
+	}
+	j.phase("changing the members")
+	return false, j.change(ctx, g,
+		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
+}
+
+// prepare works towards an incoming learner that has caught up, and reports whether there is one.
+func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if err := g.CheckHealth(from); err != nil {
 		return false, err
 	}
@@ -64,14 +97,7 @@ func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) 
 	if err := g.CheckTarget(to); err != nil {
 		return false, err
 	}
-	source, _ := g.Member(from)
-	swap := url.Values{"remove": {string(from)}}
-	swap.Set("priority", fmt.Sprintf("%s=%d", to, source.Priority))
-	if !source.Learner {
-		swap.Set("promote", string(to))
-	}
-	j.phase("changing the members")
-	return false, j.change(ctx, g, swap)
+	return true, nil
 }
 
 func (j *job) change(ctx context.Context, g *balance.Group, edits url.Values) error {
@@ -92,10 +118,8 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
 	}
 	q := basis(g, id)
-	for _, m := range g.Members {
-		if !m.Learner {
-			q.Add("voter", string(m.ID)+"="+m.Addr)
-		}
+	for _, m := range g.Voters() {
+		q.Add("voter", string(m.ID)+"="+m.Addr)
 	}
 	var c balance.CatchUp
 	switch err := j.post(ctx, id, "placement/start", q, &c); {

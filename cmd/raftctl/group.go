@@ -24,7 +24,7 @@ type status struct {
 	Role     string   `json:"role"`
 	Leader   string   `json:"leader"`
 	Term     uint64   `json:"term"`
-	Sleeping   bool     `json:"sleeping"`
+	Sleeping bool     `json:"sleeping"`
 	Problems []string `json:"problems"`
 	Log      struct {
 		Last, Durable, Committed, Applied uint64

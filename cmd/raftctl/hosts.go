@@ -50,7 +50,7 @@ type host struct {
 	Groups  *struct {
 		Running    int `json:"running"`
 		Leading    int `json:"leading"`
-		Sleeping     int `json:"sleeping"`
+		Sleeping   int `json:"sleeping"`
 		Leaderless int `json:"leaderless"`
 		Failed     int `json:"failed"`
 		Unstarted  int `json:"unstarted"`
@@ -71,7 +71,7 @@ type replica struct {
 	Group       raft.GroupID `json:"group"`
 	State       string       `json:"state"`
 	Leader      string       `json:"leader,omitempty"`
-	Sleeping      bool         `json:"sleeping,omitempty"`
+	Sleeping    bool         `json:"sleeping,omitempty"`
 	Life        string       `json:"life,omitempty"`
 	Term        uint64       `json:"term"`
 	Applied     uint64       `json:"applied"`

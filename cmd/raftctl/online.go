@@ -17,7 +17,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
 		t.verifyCommand(), t.groupsCommand(),
-		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(),
+		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
 	}
 	for _, c := range all {
 		c.GroupID = online

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"text/tabwriter"
@@ -64,6 +65,23 @@ last.` + placementHelp}
 	return t.placing(c,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			return c.Move(ctx, raft.GroupID(args[0]), raft.PeerID(args[1]), raft.PeerID(args[2]))
+		})
+}
+
+func (t *tool) replicateCommand() *cobra.Command {
+	var voters int
+	c := &cobra.Command{Use: "replicate VOTERS",
+		Short: "Add voters to all groups of Hosts that have fewer",
+		Long:  "Use it after dir recover, or to go from three voters to five." + placementHelp,
+		Args: func(_ *cobra.Command, args []string) (err error) {
+			if voters, err = strconv.Atoi(strings.Join(args, " ")); err != nil {
+				return errors.New("need one argument, the number of voters")
+			}
+			return nil
+		}}
+	return t.placing(c,
+		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
+			return c.Replicate(ctx, voters)
 		})
 }
 
@@ -150,13 +168,13 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan placement.
 			line.Store(new(fmt.Sprintf("%s %s: %s", count, p.Step.Group, p.Phase)))
 		case t.interactive || t.json:
 		case p.Err != nil:
-			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": failed"))
+			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": "+p.Err.Error()))
 		default:
 			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": done"))
 		}
 	})
 	stop()
-	const next = "remove the cause, and repeat the command; without --yes it shows what is left"
+	const next = "repeat the command, which is safe; without --yes it shows what is left, and why"
 	switch {
 	case err == nil:
 		return nil

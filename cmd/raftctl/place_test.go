@@ -88,6 +88,8 @@ b        0 -> 1    0 -> 1
 Nothing was changed.`)
 	require.Contains(t, ctl(t, exitUnknown, "rebalance --yes"), "wrong user name or password")
 	require.Contains(t, ctl(t, exitFailed, "drain a --leaders"+do), "no other process")
+	shows("replicate 2", "g2: add a voter on b")
+	ctl(t, exitUsage, "replicate two")
 	ctl(t, exitFailed, "drain A")
 	ctl(t, exitUsage, "drain a --group g1"+do)
 	ctl(t, exitUsage, "drain a --parallel 0")

@@ -10,7 +10,7 @@ import (
 // electable returns the voters that would keep the leadership: a leader hands over to any voter of
 // a higher priority.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
-	voters := filter(g.Members, func(m Member) bool { return !m.Learner })
+	voters := g.Voters()
 	top := 0
 	for _, m := range voters {
 		top = max(top, m.Priority)

@@ -81,6 +81,11 @@ func (g *Group) Has(id raft.PeerID) bool {
 	return ok && !m.Incoming()
 }
 
+// Voters returns the members that have a vote.
+func (g *Group) Voters() []Member {
+	return filter(g.Members, func(m Member) bool { return !m.Learner })
+}
+
 // Incoming returns the target of the unfinished move, if there is one.
 func (g *Group) Incoming() raft.PeerID {
 	if i := slices.IndexFunc(g.Members, Member.Incoming); i >= 0 {
@@ -170,17 +175,27 @@ var (
 // executor asks again before each change.
 func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	source, _ := g.Member(from)
-	switch {
-	case !g.Has(from):
+	if !g.Has(from) {
 		return errNoSource
+	}
+	if err := c.CheckAdd(g, to); err != nil {
+		return err
+	}
+	if !source.Learner && !g.Down(from) && c.neighbors(g, to, from) > c.neighbors(g, from, from) {
+		return errZone
+	}
+	return nil
+}
+
+// CheckAdd returns why a process can't get a replica of the group, or nil.
+func (c Cluster) CheckAdd(g *Group, to raft.PeerID) error {
+	switch {
 	case g.Has(to):
 		return errIsMember
 	case c[to] == nil:
 		return errNoTarget
 	case !c[to].Managed:
 		return errUnmanaged
-	case !source.Learner && !g.Down(from) && c.neighbors(g, to, from) > c.neighbors(g, from, from):
-		return errZone
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 // The kinds of steps. Package placement documents them.
 const (
 	StepMove     = "move"
+	StepAdd      = "add"
 	StepTransfer = "transfer"
 	StepStart    = "start"
 	StepCancel   = "cancel"
@@ -24,6 +25,7 @@ type Step struct {
 	Kind     string
 	Group    raft.GroupID
 	From, To raft.PeerID
+	Voters   int
 }
 
 // Skip is a group that a plan leaves alone.
@@ -80,6 +82,22 @@ func (c Cluster) Drain(id raft.PeerID, replicas bool) Plan {
 	return p.plan()
 }
 
+// Replicate adds voters to the groups that have fewer than that.
+func (c Cluster) Replicate(voters int) Plan {
+	p := c.newPlanner()
+	short := func(g *group) bool { return len(g.Voters()) < voters }
+	for _, g := range p.admit(filter(p.groups, short), "") {
+		check := func(to raft.PeerID) error { return c.CheckAdd(&g.Group, to) }
+		for short(g) && g.skipped == nil {
+			if to, ok := p.choose(g, "", check); ok {
+				p.join(g, Member{ID: to})
+				g.steps = append(g.steps, Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters})
+			}
+		}
+	}
+	return p.plan()
+}
+
 // Move moves one replica, or finishes doing so.
 func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	p := c.newPlanner()
@@ -121,7 +139,7 @@ type group struct {
 func (g *group) certain() bool { return g.led && !g.Changing && !g.forked }
 
 func (g *group) add(kind string, from, to raft.PeerID) {
-	g.steps = append(g.steps, Step{kind, g.ID, from, to})
+	g.steps = append(g.steps, Step{Kind: kind, Group: g.ID, From: from, To: to})
 }
 
 type planner struct {

@@ -112,6 +112,11 @@ func (w *world) run(t *testing.T, steps []Step) {
 			if g.Leader == s.From {
 				g.Leader = s.To
 			}
+		case StepAdd:
+			require.True(t, !g.Has(s.To) && len(g.Problems) == 0, s)
+			require.Contains(t, []raft.PeerID{"", s.To}, g.Incoming(), s)
+			remove(s.To)
+			g.Members, w.data[replica{g.ID, s.To}] = append(g.Members, Member{ID: s.To}), true
 		case StepTransfer:
 			require.True(t, g.Has(s.To) && !to.Learner && len(g.Problems) == 0, s)
 			for _, m := range g.Members {
@@ -200,6 +205,18 @@ func TestDrainLeavesOnlyWhatItNames(t *testing.T) {
 	})
 }
 
+func TestReplicateReachesItsNumberOrSaysWhy(t *testing.T) {
+	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
+		w.complicate(r)
+		plan := w.cluster().Replicate(5)
+		w.run(t, plan.Steps)
+		for id, g := range w.groups {
+			named := slices.ContainsFunc(plan.Skipped, func(s Skip) bool { return s.Group == id })
+			require.Equal(t, len(g.Voters()) != 5, named, id)
+		}
+	})
+}
+
 func TestOnlyTheMemberThatIsDownMayMove(t *testing.T) {
 	w := newWorld(rand.New(rand.NewPCG(0, 0)), 4, 3, 1)
 	w.groups["g0"].Problems = []Problem{{"n0", health.Silent, "is silent"}}
@@ -207,7 +224,7 @@ func TestOnlyTheMemberThatIsDownMayMove(t *testing.T) {
 	require.EqualError(t, err, "the group is unhealthy: n0: is silent")
 	plan, err := w.cluster().Move("g0", "n0", "n3")
 	require.NoError(t, err)
-	require.Equal(t, []Step{{StepMove, "g0", "n0", "n3"}}, plan.Steps)
+	require.Equal(t, []Step{{Kind: StepMove, Group: "g0", From: "n0", To: "n3"}}, plan.Steps)
 }
 
 func BenchmarkRebalance(b *testing.B) {

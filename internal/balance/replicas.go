@@ -9,21 +9,26 @@ import (
 
 // move plans a move that CheckMove allows. The target inherits the role and priority of the source.
 func (p *planner) move(g *group, from, to raft.PeerID) {
-	if id := g.Incoming(); id != "" && id != to {
-		p.cancel(g)
-	}
 	m, _ := g.Member(from)
 	m.ID = to
+	p.join(g, m)
 	g.drop(from)
-	g.drop(to)
-	g.Members, g.holders = append(g.Members, m), append(g.holders, to)
 	g.add(StepMove, from, to)
 	p.replicas[from]--
-	p.replicas[to]++
 	if g.Leader == from {
 		g.displaced = true
 		p.lead(g, "")
 	}
+}
+
+// join makes way for a new member, and counts it. A group has one incoming learner at a time.
+func (p *planner) join(g *group, m Member) {
+	if id := g.Incoming(); id != "" && id != m.ID {
+		p.cancel(g)
+	}
+	g.drop(m.ID)
+	g.Members, g.holders = append(g.Members, m), append(g.holders, m.ID)
+	p.replicas[m.ID]++
 }
 
 func (p *planner) cancel(g *group) {
@@ -36,16 +41,25 @@ func (g *group) drop(id raft.PeerID) {
 	g.holders = slices.DeleteFunc(g.holders, func(other raft.PeerID) bool { return other == id })
 }
 
-// evict moves a replica to the best process, and reports whether there is one: the zone with the
-// fewest voters counts most, then a copy that has begun, then the fewest replicas.
+// evict moves a replica to the best process, and reports whether there is one.
 func (p *planner) evict(g *group, from raft.PeerID) bool {
-	targets := filter(p.ids, func(to raft.PeerID) bool {
-		return p.CheckMove(&g.Group, from, to) == nil
-	})
+	to, ok := p.choose(g, from, func(to raft.PeerID) error { return p.CheckMove(&g.Group, from, to) })
+	if ok {
+		p.move(g, from, to)
+	}
+	return ok
+}
+
+// choose returns the best process that check allows, or skips the group. The zone with the fewest
+// voters counts most, then a copy that has begun, then the fewest replicas.
+func (p *planner) choose(
+	g *group, from raft.PeerID, check func(raft.PeerID) error,
+) (raft.PeerID, bool) {
+	targets := filter(p.ids, func(to raft.PeerID) bool { return check(to) == nil })
 	if len(targets) == 0 {
 		g.skipped = errors.New("no process can take the replica: each is a member already, is in a " +
 			"zone with more of its voters, or does not use admin.WithReplicas")
-		return false
+		return "", false
 	}
 	cost := func(to raft.PeerID) []int {
 		load := p.replicas[to]
@@ -54,10 +68,9 @@ func (p *planner) evict(g *group, from raft.PeerID) bool {
 		}
 		return []int{p.neighbors(&g.Group, to, from), load}
 	}
-	p.move(g, from, slices.MinFunc(targets, func(a, b raft.PeerID) int {
+	return slices.MinFunc(targets, func(a, b raft.PeerID) int {
 		return slices.Compare(cost(a), cost(b))
-	}))
-	return true
+	}), true
 }
 
 // improves reports whether moving a voter is allowed, and brings two processes closer together.
