@@ -174,3 +174,27 @@ func BenchmarkIdleMember(b *testing.B) {
 		b.ReportMetric(float64(used.heap)/(3*groups), "B/used-replica")
 	}
 }
+
+// BenchmarkBusyGroups measures a command on three Hosts, while each of 1,000 groups has one at a
+// time.
+func BenchmarkBusyGroups(b *testing.B) {
+	members, command := newScales(b).start(1000, nil), make([]byte, 128)
+	free := make(chan *Node, len(members))
+	for _, n := range members {
+		if n.Status().Role == Leader {
+			free <- n
+		}
+	}
+	leaders := len(free)
+	b.ReportAllocs()
+	for b.Loop() {
+		n := <-free
+		n.Submit(command, func(_ Result, err error) {
+			assert.NoError(b, err)
+			free <- n
+		})
+	}
+	for range leaders {
+		<-free
+	}
+}

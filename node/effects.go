@@ -93,15 +93,17 @@ func (l *loop) connectVoters(c *raft.Configuration) {
 	if !ok {
 		return
 	}
-	var others []raft.Peer
-	for _, p := range slices.Concat(c.Voters, c.Outgoing) {
-		if p.ID != o.ID && c.IsVoter(o.ID) {
-			others = append(others, l.peer(c, p.ID))
+	others := make([]raft.Peer, 0, 8) // on the stack: mostly, nothing has changed
+	for _, voters := range [...][]raft.Peer{c.Voters, c.Outgoing} {
+		for _, p := range voters {
+			if p.ID != o.ID && c.IsVoter(o.ID) {
+				others = append(others, l.peer(c, p.ID))
+			}
 		}
 	}
 	if !slices.Equal(others, l.connected) {
-		l.connected = others
-		t.KeepConnected(o.Group, others)
+		l.connected = slices.Concat(others)
+		t.KeepConnected(o.Group, l.connected)
 	}
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
@@ -47,6 +48,7 @@ func (l *loop) statusOf(e evidence) *Status {
 	if w := l.leaderless; w != nil {
 		s.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard)}
 	}
+	s.Peers = slices.Grow(s.Peers, len(c.Peers))
 	for i := range c.Peers {
 		p, seen := &c.Peers[i], &e.facts.Seen.Peers[i]
 		timeout := l.node.electionTimeout()

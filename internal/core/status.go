@@ -97,6 +97,7 @@ func (c *Core) Status() Status {
 			s.Changing = &target
 		}
 	}
+	s.Peers = slices.Grow(s.Peers, len(c.peers()))
 	for _, p := range c.peers() {
 		messages, bytes := p.Inflight()
 		s.Peers = append(s.Peers, PeerStatus{
