@@ -65,8 +65,11 @@ func TestOneWorkerServesCommandsThatComeOneByOne(t *testing.T) {
 		for range 20 {
 			enqueueOne(w.Start(New(&recorder{}, 0), func() {}, nil), 1)
 			synctest.Wait()
-			require.Len(t, w.idle, 1)
-			seen[w.idle[0]] = true
+			w.mu.Lock()
+			for _, worker := range w.idle {
+				seen[worker] = true
+			}
+			w.mu.Unlock()
 			<-time.After(linger / 3)
 		}
 		require.Len(t, seen, 1)

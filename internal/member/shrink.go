@@ -16,17 +16,5 @@ func (m *Member[C]) Shrink() {
 	trim(&m.Applied.waiting)
 }
 
-// Shrink frees the spare room of the lists.
-func (in *Inputs[C]) Shrink() {
-	trim(&in.Fetched)
-	trim(&in.Installed)
-	trim(&in.Messages)
-	trim(&in.Streams)
-	trim(&in.Commands)
-	trim(&in.Admin)
-	trim(&in.Reads)
-	in.proposals = nil
-}
-
 // trim moves a list to an array of its own size. An empty one becomes nil.
 func trim[S ~[]T, T any](list *S) { *list = slices.Concat(*list) }
