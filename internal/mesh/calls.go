@@ -115,9 +115,12 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	// notices the deadline itself. So the call gets a context without one.
 	callCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	timeout := time.AfterFunc(t.o.Times.Call-time.Since(began), func() {
+	waited := time.Since(began)
+	timeout := time.AfterFunc(t.o.Times.Call-waited, func() {
 		cancel(errSilent)
-		p.calls.close(errSilent) // the connection may be half open
+		if waited < t.o.Times.Connect { // otherwise the peer has not had its full time
+			p.calls.close(errSilent) // the connection may be half open
+		}
 	})
 	defer timeout.Stop()
 	defer context.AfterFunc(ctx, func() { cancel(ctx.Err()) })()

@@ -52,15 +52,11 @@ func TestCallsOfManyGroupsWaitTheirTurn(t *testing.T) {
 	onWAN(t, time.Millisecond, func(t *testing.T, w *wan) {
 		a, b := w.open("A"), w.open("B")
 		meshtest.Serving(t, b, meshtest.ChunkOf(10))
-		slow := meshtest.ServerFunc(func(context.Context, *transport.Request) ([]byte, error) {
-			time.Sleep(time.Second)
-			return nil, nil
-		})
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		for g := range 300 {
 			m := memberOf(g, "B")
-			require.NoError(t, b.Register(m, slow))
+			require.NoError(t, b.Register(m, servingAfter(time.Second)))
 			wg.Go(func() {
 				r := meshtest.RequestTo(m.Group)
 				r.Kind = transport.AdminRequest
@@ -84,4 +80,37 @@ func TestAnIdleStreamEndsInAnOrderlyWay(t *testing.T) {
 		require.Empty(t, w.Conns("A", "B"))
 		require.Zero(t, b.resets.Load()+b.breaks.Load())
 	})
+}
+
+func TestWaitingCountsAgainstTheTimeOfACall(t *testing.T) {
+	onWAN(t, 0, func(t *testing.T, w *wan) {
+		a, b, groups := w.open("A"), w.open("B"), 0
+		var wg sync.WaitGroup
+		call := func(kind transport.RequestKind, calls int, takes time.Duration, want error) {
+			for range calls {
+				groups++
+				m := memberOf(groups, "B")
+				require.NoError(t, b.Register(m, servingAfter(takes)))
+				wg.Go(func() {
+					r := meshtest.RequestTo(m.Group)
+					r.Kind = kind
+					_, err := a.Call(t.Context(), wanAddr("B"), r)
+					assert.ErrorIs(t, err, want)
+				})
+			}
+			time.Sleep(time.Second)
+		}
+		call(transport.AdminRequest, mesh.MaxCalls/2, 10*time.Second, nil)
+		call(transport.AdminRequest, mesh.MaxCalls/2, 25*time.Second, transport.ErrUnreachable)
+		call(transport.AdminRequest, 1, 0, raft.ErrBusy)
+		call(transport.SnapshotRequest, 1, 29*time.Second, nil) // it outlasts those that time out
+		wg.Wait()
+	})
+}
+
+func servingAfter(d time.Duration) meshtest.ServerFunc {
+	return func(context.Context, *transport.Request) ([]byte, error) {
+		time.Sleep(d)
+		return nil, nil
+	}
 }
