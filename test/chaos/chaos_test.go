@@ -41,18 +41,18 @@ func TestChaos(t *testing.T) {
 	for i, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()
-			runChaos(t, size, *seed%2 == uint64(i))
+			runChaos(t, size, *seed%2 == uint64(i), *seed/2%2 == uint64(i))
 		})
 	}
 }
 
-func runChaos(t *testing.T, size int, leases bool) {
-	t.Logf("seed %d, leases: %v", *seed, leases)
+func runChaos(t *testing.T, size int, leases, tcp bool) {
+	t.Logf("seed %d, leases: %v, tcptransport: %v", *seed, leases, tcp)
 	modes := []node.ReadMode{node.ReadIndex}
 	if leases {
 		modes = append(modes, node.Lease)
 	}
-	g := startGroup(t, size, leases)
+	g := startProcesses(t, size, Settings{Leases: leases, TCP: tcp})
 	c := startClients(g, modes...)
 	g.awaitRecovery()
 	before := g.hosts[0].usage()

@@ -1,5 +1,6 @@
-// Package chaos tests groups of three and five real processes under mixed faults. They use gRPC,
-// mutual TLS and real disks, and reach each other through a proxy on loopback.
+// Package chaos tests groups of three and five real processes under mixed faults. One uses gRPC and
+// the other TCP, as the seed decides. They have mutual TLS and real disks, and reach each other
+// through a proxy on loopback.
 //
 //	go test ./test/chaos                                         # some 20 seconds
 //	go test ./test/chaos -v -timeout 0 -run Chaos -duration 20m  # any length

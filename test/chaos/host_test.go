@@ -60,8 +60,9 @@ func TestLongHosts(t *testing.T) {
 // during the fault, and sleeping ones that have to recover without any call.
 func runHosts(t *testing.T, fewest int, atLeast time.Duration) {
 	require.GreaterOrEqual(t, *hostedGroups, 3, "-groups")
-	t.Logf("seed %d", *seed)
-	g := startProcesses(t, 3, Settings{Groups: *hostedGroups})
+	tcp := *seed%2 == 0
+	t.Logf("seed %d, tcptransport: %v", *seed, tcp)
+	g := startProcesses(t, 3, Settings{Groups: *hostedGroups, TCP: tcp})
 	for _, h := range g.hosts {
 		h.settings.Founded = true
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
+	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 
 const (
@@ -63,18 +64,24 @@ type Settings struct {
 	Dir           string
 	Cert, Key, CA string
 	Leases        bool
+	TCP           bool // tcptransport, in place of grpctransport
 	Defaults      bool // of timeouts and snapshots, in place of ones that make much happen
 	Groups        int  // how many a node.Host runs; 0: one, with node.Start
 	Founded       bool // the Host may not found them
 }
 
 func listen(s Settings, logger *slog.Logger) (transport.Transport, error) {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", s.Proxies[addr])
+	}
+	if s.TCP {
+		return tcptransport.Listen("127.0.0.1:0", tcptransport.WithCluster(cluster),
+			tcptransport.WithLogger(logger), tcptransport.WithTLSFiles(s.Cert, s.Key, s.CA),
+			tcptransport.WithDialer(dial))
+	}
 	return grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster(cluster),
-		grpctransport.WithLogger(logger),
-		grpctransport.WithTLSFiles(s.Cert, s.Key, s.CA),
-		grpctransport.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", s.Proxies[addr])
-		}))
+		grpctransport.WithLogger(logger), grpctransport.WithTLSFiles(s.Cert, s.Key, s.CA),
+		grpctransport.WithDialer(dial))
 }
 
 func (m *Member) Start(s Settings, listening *string) error {
