@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -26,6 +27,10 @@ type HostStatus struct {
 
 	PendingBytes int64 // of all groups, see [Status]
 	PendingReads int
+	// Lag is for how long the oldest unfinished work of the Host has waited for the CPU or the disk.
+	Lag time.Duration
+	// LogBytes is the size of the shared log, and LiveLogBytes that of the entries that groups need.
+	LogBytes, LiveLogBytes int64
 
 	// Fault is why the whole Host has failed. It is nil while it runs, and after Stop.
 	Fault error
@@ -44,8 +49,10 @@ func (s HostStatus) String() string {
 // Status counts the groups. It wakes none, sends no message, and does not wait. Its time grows with
 // the number of groups: call it for each scrape, not for each request.
 func (h *Host) Status() HostStatus {
+	usage := h.store.Usage()
 	out := HostStatus{
 		ID: h.opts.ID, Cluster: h.opts.Cluster, Addr: h.opts.Transport.Addr(), Fault: h.Err(),
+		Lag: h.engine.Lag(), LogBytes: usage.Bytes, LiveLogBytes: usage.LiveBytes,
 	}
 	for _, n := range h.everyGroup() {
 		switch {

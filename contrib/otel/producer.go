@@ -20,3 +20,10 @@ func NewProducer(members ...*node.Node) metric.Producer {
 	}
 	return bridge.NewMetricProducer(bridge.WithGatherer(r))
 }
+
+// NewHostProducer returns the metrics of a Host. Their number does not grow with its groups.
+func NewHostProducer(h *node.Host) metric.Producer {
+	r := prometheus.NewRegistry()
+	r.MustRegister(raftprom.NewHostCollector(h))
+	return bridge.NewMetricProducer(bridge.WithGatherer(r))
+}

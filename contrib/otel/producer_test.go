@@ -10,6 +10,7 @@ import (
 
 	raftotel "github.com/jraft-go/jraft/contrib/otel"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -39,9 +40,13 @@ func TestProducer(t *testing.T) {
 		}
 		members = append(members, n)
 	}
+	require.Equal(t, map[string]uint64{"a": 10, "b": 10}, commits(t, raftotel.NewProducer(members...)))
+}
 
+// commits returns how many commands were committed, by group.
+func commits(t *testing.T, p metric.Producer) map[string]uint64 {
 	// In a program the reader belongs to an exporter, as that of metric.NewPeriodicReader does.
-	reader := metric.NewManualReader(metric.WithProducer(raftotel.NewProducer(members...)))
+	reader := metric.NewManualReader(metric.WithProducer(p))
 	provider := metric.NewMeterProvider(metric.WithReader(reader))
 	defer provider.Shutdown(context.Background())
 	var out metricdata.ResourceMetrics
@@ -58,5 +63,14 @@ func TestProducer(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, map[string]uint64{"a": 10, "b": 10}, counts)
+	return counts
+}
+
+func TestHostProducer(t *testing.T) {
+	c := hosttest.New(t, "n1")
+	for _, g := range []raft.GroupID{"a", "b"} {
+		c.Found(g, "n1")
+		c.Apply("n1", g, "command")
+	}
+	require.Equal(t, map[string]uint64{"*": 2}, commits(t, raftotel.NewHostProducer(c.Hosts["n1"])))
 }

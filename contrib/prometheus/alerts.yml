@@ -124,3 +124,36 @@ groups:
           summary: Commands of group {{ $labels.group }} fail, or take more than a second.
           description: The causes and the durations in the dashboard show what has changed.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
+  # RaftCertificate and RaftCommandsFail cover them, too: once for all groups, with group="*".
+  - name: jraft-host
+    rules:
+      - alert: RaftGroupsUnavailable
+        expr: max by (cluster, namespace, job, raft_cluster, peer) (jraft_host_groups{state="unavailable"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} groups take no commands on {{ $labels.peer }}.'
+          description: Run "raftctl members" for the causes, and "raftctl groups --problems" for the groups.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftGroupsLeftOver
+        expr: max by (cluster, namespace, job, raft_cluster, peer, state) (jraft_host_groups{state=~"unstarted|removed"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} stores {{ $value }} groups that are {{ $labels.state }}.'
+          description: Have the program start them, or delete them. "raftctl groups --problems" lists them.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftHostFailed
+        expr: max by (cluster, namespace, job, raft_cluster, peer) (jraft_problem{group="*",problem="failed"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: All groups of {{ $labels.peer }} have ended, because what they share has failed.
+          description: Run "raftctl members" for the cause. Check the disk, then restart the process.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md

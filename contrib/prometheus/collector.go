@@ -1,6 +1,6 @@
 // Package prometheus exports the metrics of a member to Prometheus. Register a [Collector] for each
-// member, and serve the registry as usual. Beside it there are rules for alerts (alerts.yml) and a
-// dashboard for Grafana (dashboard.json).
+// member, or one [NewHostCollector] for a Host, and serve the registry as usual. Beside it there
+// are rules for alerts (alerts.yml) and a dashboard for Grafana (dashboard.json).
 package prometheus
 
 import (
@@ -9,26 +9,52 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // Collector reads the metrics of one member when it is scraped. Between scrapes it costs nothing.
 // It implements prometheus.Collector.
 type Collector struct {
 	node  *node.Node
-	descs map[string]*prometheus.Desc
+	descs *descs
 }
 
 // NewCollector returns the collector of a member. All its metrics have the labels raft_cluster,
 // group and peer, so the members of several groups can be in one registry. When a member is started
 // again in the same process, unregister the collector of the old one first.
 func NewCollector(n *node.Node) *Collector {
-	c := &Collector{node: n, descs: map[string]*prometheus.Desc{}}
 	s := n.Status()
-	// Not "cluster": many installations give that label to every target.
-	own := prometheus.Labels{"raft_cluster": s.Cluster, "group": string(s.Group), "peer": string(s.ID)}
-	describe := func(name, help string, labels ...string) {
-		c.descs[name] = prometheus.NewDesc(name, help, labels, own)
+	return &Collector{n, newDescs(s.Cluster, s.Group, s.ID)}
+}
+
+// descs describes the metrics of one collector.
+type descs struct {
+	own    prometheus.Labels
+	byName map[string]*prometheus.Desc
+}
+
+func (d *descs) add(name, help string, labels ...string) {
+	d.byName[name] = prometheus.NewDesc(name, help, labels, d.own)
+}
+
+func (d *descs) metric(
+	name string, kind prometheus.ValueType, value float64, labels ...string,
+) prometheus.Metric {
+	return prometheus.MustNewConstMetric(d.byName[name], kind, value, labels...)
+}
+
+// Describe implements prometheus.Collector.
+func (d *descs) Describe(out chan<- *prometheus.Desc) {
+	for _, desc := range d.byName {
+		out <- desc
 	}
+}
+
+func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
+	// Not "cluster": many installations give that label to every target.
+	own := prometheus.Labels{"raft_cluster": cluster, "group": string(group), "peer": string(id)}
+	d := &descs{own, map[string]*prometheus.Desc{}}
+	describe := d.add
 	for i := range values {
 		describe(values[i].name, values[i].help)
 	}
@@ -46,7 +72,7 @@ func NewCollector(n *node.Node) *Collector {
 	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
 	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
 	describe(finding, "1 for each problem and warning in the member's verdict.", "member", "kind")
-	return c
+	return d
 }
 
 // The metrics that need more than a line.
@@ -132,42 +158,24 @@ var durations = []struct {
 }
 
 // Describe implements prometheus.Collector.
-func (c *Collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range c.descs {
-		out <- d
-	}
-}
+func (c *Collector) Describe(out chan<- *prometheus.Desc) { c.descs.Describe(out) }
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	s, m := c.node.Status(), c.node.Metrics()
 	send := func(name string, kind prometheus.ValueType, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
+		out <- c.descs.metric(name, kind, value, labels...)
 	}
 	for i := range values {
 		v := &values[i]
 		send(v.name, v.kind, v.value(&s, &m))
 	}
-	for i := range durations {
-		h := durations[i].histogram(&m)
-		buckets := make(map[float64]uint64, len(h.Buckets))
-		for _, b := range h.Buckets {
-			buckets[b.Max.Seconds()] = b.Count
-		}
-		out <- prometheus.MustNewConstHistogram(c.descs[durations[i].name], h.Count, h.Sum.Seconds(),
-			buckets)
-	}
-	if m.LogRoom >= 0 {
-		send(logRoom, prometheus.GaugeValue, float64(m.LogRoom))
-	}
+	c.descs.collectWork(out, &m)
 	for name, has := range map[string]bool{
 		"failed": s.Fault != nil, "blocked": s.Blocked != nil, "disk-full": s.DiskFull,
 		"lacks-state": s.LacksState, "removed": s.Removed, "certificate": !s.CertificateExpires.IsZero(),
 	} {
 		send(problem, prometheus.GaugeValue, number(has), name)
-	}
-	for cause, count := range m.FailedCommands {
-		send(failedCommands, prometheus.CounterValue, float64(count), cause)
 	}
 	for i := range s.Peers {
 		p := &s.Peers[i]
@@ -177,10 +185,29 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	c.collectHealth(out)
 }
 
+// collectWork sends the durations, the failed commands and the room.
+func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
+	for i := range durations {
+		h := durations[i].histogram(m)
+		buckets := make(map[float64]uint64, len(h.Buckets))
+		for _, b := range h.Buckets {
+			buckets[b.Max.Seconds()] = b.Count
+		}
+		out <- prometheus.MustNewConstHistogram(d.byName[durations[i].name], h.Count, h.Sum.Seconds(),
+			buckets)
+	}
+	if m.LogRoom >= 0 {
+		out <- d.metric(logRoom, prometheus.GaugeValue, float64(m.LogRoom))
+	}
+	for cause, count := range m.FailedCommands {
+		out <- d.metric(failedCommands, prometheus.CounterValue, float64(count), cause)
+	}
+}
+
 func (c *Collector) collectHealth(out chan<- prometheus.Metric) {
 	h := c.node.Health()
 	send := func(name string, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(c.descs[name], prometheus.GaugeValue, value, labels...)
+		out <- c.descs.metric(name, prometheus.GaugeValue, value, labels...)
 	}
 	send(healthy, number(h.OK()))
 	if h.Leads {

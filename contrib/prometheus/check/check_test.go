@@ -76,9 +76,12 @@ func (expiring) CertificateExpires() time.Time { return time.Now().Add(time.Hour
 
 func defaults(*node.Options) {}
 
-// rules returns the alerts. Limits that take millions of entries to reach are lower: groups of
+// rules returns the alerts for one group.
+func rules(t *testing.T) []rulefmt.Rule { return ruleGroups(t)[0].Rules }
+
+// ruleGroups returns all alerts. Limits that take millions of entries to reach are lower: groups of
 // rafttest take a snapshot after 50 small entries already.
-func rules(t *testing.T) []rulefmt.Rule {
+func ruleGroups(t *testing.T) []rulefmt.RuleGroup {
 	text, err := os.ReadFile("../alerts.yml")
 	require.NoError(t, err)
 	for limit, lower := range map[string]string{"67108864": "4096", "100000": "50"} {
@@ -88,7 +91,7 @@ func rules(t *testing.T) []rulefmt.Rule {
 	parsed, errs := rulefmt.Parse(text, false, model.UTF8Validation, language,
 		promslog.NewNopLogger())
 	require.Empty(t, errs)
-	return parsed.Groups[0].Rules
+	return parsed.Groups
 }
 
 // firing returns the alerts that fire at the end of the history.
