@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,9 +114,9 @@ func (t *tool) downloadAll(ctx context.Context, stale bool, except []string, w i
 	if err != nil {
 		return err
 	}
-	if silent != "" {
-		fmt.Fprintf(t.messages, "warning: no answer from %s: a group that only runs there is missing\n",
-			printable(silent))
+	if unheard := cmp.Or(strings.Join(v.unasked(), ", "), silent); unheard != "" {
+		fmt.Fprintf(t.messages, "warning: no answer from %s: a group that runs only there is not in "+
+			"the backup\n", printable(unheard))
 	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(groups)))()

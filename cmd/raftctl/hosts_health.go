@@ -157,10 +157,11 @@ func (c *client) survey(ctx context.Context) (surveyed, error) {
 		reached[g.Group] = g.Applied
 	}
 	for deadline := time.Now().Add(confirmTime); err == nil; v, err = c.lookAtHosts(ctx) {
-		v.judge(reached)
-		open := v.States[verdicts.Unconfirmed]
-		if open == 0 || open+v.States[verdicts.OK] < len(v.groups) || len(v.Silent) > 0 ||
-			len(v.unasked()) > 0 || time.Now().After(deadline) {
+		working := v.States[verdicts.OK] + v.States[verdicts.Unconfirmed]
+		if working < len(v.groups) || len(v.Silent)+len(v.unasked()) > 0 {
+			break // a moment would not help
+		}
+		if v.judge(reached); v.States[verdicts.Unconfirmed] == 0 || time.Now().After(deadline) {
 			break
 		}
 		select {

@@ -81,7 +81,10 @@ func TestHostsOnline(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "group ..: n1: the group is stored")
 	ctlUntil(t, 0, "n1:unstarted", "groups", "--problems", "--state", "degraded")
 	require.NoError(t, c.Hosts["n1"].Remove(t.Context(), ".."))
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "group ..: n1: ")
+	ctl(t, exitFailed, "members", "--check")
+
+	c.Stop("n2")
+	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
 }
 
 func TestBackupOfHostsAndTheWayBack(t *testing.T) {
@@ -139,6 +142,12 @@ func TestDirectoryOfAHost(t *testing.T) {
 		_, err := c.Member("n3", "..").Snapshot(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, ctl(t, exitFailed, "dir", "status", dir), "stop it first")
+		for range 3 { // the log gets a second segment
+			c.Apply("n3", "A", strings.Repeat("x", 500<<10))
+		}
+		_, err = c.Member("n3", "A").Snapshot(t.Context())
+		require.NoError(t, err)
+		time.Sleep(time.Second)
 		c.Stop("n3")
 
 		ctlUntil(t, 0, "n3 of cluster shop, with 3 groups", "dir", "verify", dir)
@@ -151,6 +160,8 @@ func TestDirectoryOfAHost(t *testing.T) {
 		}
 		require.Contains(t, ctl(t, exitFailed, "dir", "export", dir, "file"), "--group")
 
+		spoil(t, filepath.Join(dir, "log", "*.seg"), "first A")
+		ctlUntil(t, exitDamage, "no group needs these entries", "dir", "verify", dir)
 		spoil(t, filepath.Join(dir, "log", "*.seg"), "first a")
 		ctlUntil(t, exitDamage, "DAMAGE    group a: ", "dir", "verify", dir)
 		ctl(t, 0, "dir", "verify", dir, "-g", "A")
