@@ -197,6 +197,24 @@ func TestVerdictOfAHost(t *testing.T) {
 	})
 }
 
+func TestLookingWakesNoGroup(t *testing.T) {
+	withHosts(t, func(t *testing.T, c hosts) {
+		for path := range strings.FieldsSeq("status readyz groups status?group=a members?group=a") {
+			c.ask(200, "GET /"+path)
+			c.Hosts["n1"].Metrics()
+			time.Sleep(100 * time.Millisecond)
+			require.Equal(t, len(oddGroups), c.Hosts["n1"].Status().Sleeping, path)
+		}
+		require.Zero(t, c.Hosts["n1"].Metrics().Read.Count)
+
+		c.ask(200, "GET /status?group=a&read=true")
+		require.EqualValues(t, 1, c.Hosts["n1"].Metrics().Read.Count)
+		c.Apply("n1", "a", "wake up")
+		time.Sleep(100 * time.Millisecond)
+		require.Equal(t, len(oddGroups)-1, c.Hosts["n1"].Status().Sleeping)
+	})
+}
+
 func TestBackupOfAHostAndTheWayBack(t *testing.T) {
 	withHosts(t, func(t *testing.T, old hosts) {
 		large := strings.Repeat("x", 600<<10) // two of them are streamed, and not held in memory

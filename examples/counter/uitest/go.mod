@@ -5,6 +5,13 @@ go 1.26.0
 require (
 	github.com/chromedp/cdproto v0.160.1
 	github.com/chromedp/chromedp v0.24.0
+	github.com/jraft-go/jraft v0.0.0-20261225055435-d08125886238
 )
 
-require github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
+require (
+	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
+	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
+	golang.org/x/time v0.16.0 // indirect
+)
+
+replace github.com/jraft-go/jraft => ../../../

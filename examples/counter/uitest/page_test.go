@@ -1,5 +1,5 @@
-// Package uitest uses the page of "counter --ui" in a real browser. It is a module of its own, so
-// that nobody else gets its dependencies.
+// Package uitest uses the page of "counter --ui" and that of a Host in a real browser. It is a
+// module of its own, so that nobody else gets its dependencies.
 package uitest
 
 import (
@@ -54,8 +54,8 @@ func TestKillTheLeader(t *testing.T) {
 	await(t, ctx, "a correct counter", `document.querySelector("#check").className === "" &&
 		document.querySelector("#lost").textContent + document.querySelector("#twice").textContent === "00"`)
 
-	photograph(t, ctx, "light")
-	photograph(t, ctx, "dark")
+	photograph(t, ctx, "page", "light")
+	photograph(t, ctx, "page", "dark")
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(390, 800)); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func press(t *testing.T, ctx context.Context, name string) {
 }
 
 // photograph takes a picture of the page in light or dark colors, if there is a directory for it.
-func photograph(t *testing.T, ctx context.Context, scheme string) {
+func photograph(t *testing.T, ctx context.Context, name, scheme string) {
 	t.Helper()
 	if *pictures == "" {
 		return
@@ -197,7 +197,7 @@ func photograph(t *testing.T, ctx context.Context, scheme string) {
 		picture, err = chromedp.Run(ctx, chromedp.FullScreenshot(100))
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(*pictures, "page-"+scheme+".png"), picture, 0o644)
+		err = os.WriteFile(filepath.Join(*pictures, name+"-"+scheme+".png"), picture, 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
