@@ -38,9 +38,10 @@ type followerBond struct {
 	plain     bool // it is in no Host
 	watchful  bool // it goes by this leader's heartbeats
 
-	askedAt time.Duration // of the first heartbeat since that reply; 0: there was none
-	agreed  uint64        // the round in which it has agreed to sleep; 0: it has not
-	void    uint64        // up to this round no agreement counts
+	unoffered uint64        // the last round in which it was offered no bond
+	askedAt   time.Duration // of the first heartbeat since that reply; 0: there was none
+	agreed    uint64        // the round in which it has agreed to sleep; 0: it has not
+	void      uint64        // up to this round no agreement counts
 
 	vouched      bool // by the beat
 	absent       bool // the group sleeps without it
@@ -120,6 +121,7 @@ func (c *Core) offerBond(p *replicator.Progress) message.Bond {
 	b := c.followerBond(p)
 	b.askedAt, b.probedAt = cmp.Or(b.askedAt, c.now), c.now
 	if !c.understands(p.ID, envelope.Revision1) {
+		b.unoffered = c.leading.round
 		return message.Bond{}
 	}
 	return message.Bond{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
@@ -131,7 +133,8 @@ func (c *Core) noteBond(p *replicator.Progress, r *message.HeartbeatReply) {
 		return
 	}
 	b := c.followerBond(p)
-	b.run, b.plain, b.watchful = r.Bond.Run, r.Bond.Run == 0, !r.Bond.Vouched
+	b.run, b.watchful = r.Bond.Run, !r.Bond.Vouched
+	b.plain = b.run == 0 && (r.Round > b.unoffered || !c.understands(p.ID, envelope.Revision1))
 	b.repliedAt, b.askedAt, b.absent = c.now, 0, false
 	if !r.Bond.Sleep {
 		b.unsettle(max(b.void, r.Round))
@@ -152,7 +155,9 @@ func (c *Core) judgeFollower(p *replicator.Progress, doubted bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	if b.vouched && b.askedAt == 0 && link.Run == b.run {
+	// Only its own replies show that a voter keeps answering from a new directory.
+	standsIn := b.askedAt == 0 && !c.standing(p.ID).suspended()
+	if b.vouched && standsIn && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
 	changed := link.Since >= b.repliedAt // else the reply is the later word
@@ -170,7 +175,8 @@ func (c *Core) judgeFollower(p *replicator.Progress, doubted bool) {
 		return
 	}
 	c.keepSpeaker(p.ID)
-	if b.askedAt == 0 {
+	c.observeLink(p) // also while awake: this turn may be the last one before it sleeps
+	if standsIn {
 		p.LastReply = c.now
 	}
 	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // what replies would have told
