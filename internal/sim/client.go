@@ -206,6 +206,7 @@ func (m *member) onReads(_ time.Duration, group []*decide.Read, answer core.Read
 		m.answered(o)
 		m.note("served", o.Serial, uint64(answer.Index), record.Bit(answer.Err != nil))
 		if answer.Err == nil {
+			m.checkConfirmed(o, r.Lease)
 			o.served(answer.Index)
 		}
 	}

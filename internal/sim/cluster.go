@@ -31,9 +31,9 @@ type Config struct {
 // Cluster is one simulated cluster. Only one goroutine may use it. Clusters share nothing.
 type Cluster struct {
 	Config
+	*timeline
+	site     *site // the hosts on which it runs beside other groups; nil: each member has a machine
 	swarm    swarm.Swarm
-	now      time.Duration
-	queue    eventQueue
 	members  []*member
 	links    []*link // from*len(members)+to
 	clients  []*client
@@ -42,7 +42,6 @@ type Cluster struct {
 	history  *witness.History
 	first    raft.Configuration
 	report   record.Report
-	trace    record.Trace
 	firing   bool // faults may fire
 	serving  bool // clients run
 	ordinals map[uint32]uint32
@@ -60,10 +59,15 @@ type Cluster struct {
 // eventBudget is far more than any seed needs.
 const eventBudget = 4_000_000
 
+func newCluster(cfg Config, t *timeline) *Cluster {
+	return &Cluster{
+		Config: cfg, timeline: t, ordinals: map[uint32]uint32{}, disputed: map[claim]time.Duration{},
+	}
+}
+
 // Run runs one seed to its end, or to the first violation.
 func Run(cfg Config) (r record.Report) {
-	c := &Cluster{Config: cfg, ordinals: map[uint32]uint32{}}
-	c.disputed = map[claim]time.Duration{}
+	c := newCluster(cfg, &timeline{})
 	if cfg.Only != nil {
 		c.only = map[swarm.Fault]bool{}
 	}
@@ -96,6 +100,7 @@ func Run(cfg Config) (r record.Report) {
 	}
 	if cfg.User == nil && cfg.Protocol == nil {
 		c.mistakes()
+		c.hosts()
 	}
 	return
 }
@@ -103,7 +108,7 @@ func Run(cfg Config) (r record.Report) {
 // failure turns a panic into a report: the finding of a checker, a violated assertion of the code
 // under test, or any other panic there.
 func (c *Cluster) failure(p any) *record.Failure {
-	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last()}
+	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil}
 	switch v := p.(type) {
 	case *witness.Broken:
 		f.Invariant, f.What = v.Invariant, v.What
@@ -145,6 +150,7 @@ func (c *Cluster) build() {
 		watched = append(watched, witness.NewMember(i, c.swarm.ID(i)))
 	}
 	c.history = witness.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
+	c.histories = append(c.histories, c.history)
 	for _, w := range watched {
 		c.members = append(c.members, newMember(c, w))
 	}
@@ -210,7 +216,9 @@ func (c *Cluster) step(deadline time.Duration) bool {
 		return false
 	}
 	c.now = e.at
-	c.history.Now = e.at
+	for _, h := range c.histories {
+		h.Now = e.at
+	}
 	c.report.Events++
 	c.check(c.report.Events < c.Budget, "I33 convergence", "more than %d events", c.Budget)
 	e.run()
@@ -236,6 +244,12 @@ func (c *Cluster) runWhile(cond func() bool, deadline time.Duration) bool {
 
 // safety is the first phase: faults fire and clients work.
 func (c *Cluster) safety() {
+	c.start()
+	c.runUntil(c.swarm.Length)
+}
+
+// start starts the faults, the operator and the clients.
+func (c *Cluster) start() {
 	c.firing, c.serving = true, true
 	c.startFaults()
 	c.startOperator()
@@ -244,7 +258,6 @@ func (c *Cluster) safety() {
 		cl.next(cl.draw.Wait(c.swarm.Election))
 	}
 	c.startVisitors()
-	c.runUntil(c.swarm.Length)
 }
 
 // leader returns the member that leads in the highest term, nil if none does.

@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -18,6 +19,10 @@ func (l *link) disconnect() {
 	at := max(l.c.now+min(wait, 8*l.c.swarm.LinkDelay), l.lastAt[control], l.lastAt[bulk])
 	from, to := l.c.members[l.from], l.c.members[l.to]
 	l.c.after(at-l.c.now, func() {
+		if to.host != nil && !l.isCut(control) {
+			to.host.streamEnded(from, (*beat.Table).StreamBroken, (*core.Core).StreamBroken)
+			return
+		}
 		if to.core == nil || l.isCut(control) {
 			return
 		}
@@ -38,7 +43,9 @@ func (l *link) reset(reconnect time.Duration) {
 	from, to := l.c.members[l.from], l.c.members[l.to]
 	l.c.after(reconnect, l.c.cut([]int{l.from}, []int{l.to}))
 	to.after(max(l.lastAt[control], l.lastAt[bulk], l.c.now)-l.c.now+1, func() {
-		if to.core != nil {
+		if to.host != nil {
+			to.host.streamEnded(from, (*beat.Table).StreamReset, (*core.Core).StreamReset)
+		} else if to.core != nil {
 			to.note("reset", uint64(from.Index))
 			to.streamEvent((*core.Core).StreamReset, from)
 		}

@@ -26,6 +26,10 @@ func (e effects) Write(w logmanager.Write) {
 		e.c.report.Snapshots.Resets++
 	}
 	e.checkEntryTimes(w.Entries)
+	if e.host != nil {
+		e.writeShared(w)
+		return
+	}
 	e.disk.Write(w)
 }
 

@@ -60,14 +60,19 @@ func (c *Cluster) startFaults() {
 	}
 }
 
-func (c *Cluster) schedule(draw *swarm.Stream, class swarm.Class, run func(e *episode)) {
-	gap := draw.Wait(c.swarm.Gap[class])
-	longest := float64(c.swarm.Span[class])
+func drawEpisode(draw *swarm.Stream, span time.Duration) episode {
+	longest := float64(span)
 	e := episode{span: time.Duration(swarm.Spread(draw.Unit(), longest/20, longest))}
 	e.who, e.which, e.more = draw.Unit(), draw.Unit(), draw.Unit()
 	for i := range e.sides {
 		e.sides[i] = draw.Unit()
 	}
+	return e
+}
+
+func (c *Cluster) schedule(draw *swarm.Stream, class swarm.Class, run func(e *episode)) {
+	gap := draw.Wait(c.swarm.Gap[class])
+	e := drawEpisode(draw, c.swarm.Span[class])
 	c.after(gap, func() {
 		if c.fire(class, 0, true) {
 			run(&e)
@@ -248,6 +253,10 @@ func (c *Cluster) pauseOne(e *episode) { c.pickMember(e).pause(e.span) }
 // A member that is already down keeps its restart.
 func (m *member) crash(power bool, restart time.Duration) {
 	if m.core == nil {
+		return
+	}
+	if m.host != nil {
+		m.host.crash(power, restart)
 		return
 	}
 	m.note("crash", record.Bit(power), uint64(restart))

@@ -16,6 +16,9 @@ const truthfulVerdict = "I50 the verdict on health is true"
 // verdict returns what a running member would tell an operator now.
 func (m *member) verdict() health.Verdict {
 	facts := m.machine.Facts()
+	if m.host != nil {
+		facts.Age = m.clock() - m.turnAt
+	}
 	return health.Judge(&facts)
 }
 

@@ -13,6 +13,10 @@ import (
 // of the directories is never lost: no protocol survives that.
 func (c *Cluster) loseDisk(e *episode) {
 	m := c.pickMember(e)
+	if m.host != nil {
+		m.host.loseData(m, e, c.restartAfter(e))
+		return
+	}
 	if e.sides[1] < 0.5 {
 		c.putBackLater(m, e)
 		return

@@ -21,6 +21,7 @@ type member struct {
 	*witness.Member
 	c    *Cluster
 	draw *swarm.Stream
+	tenancy
 
 	machine *decide.Member[*op] // nil while it is down
 	core    *core.Core          // that of machine
@@ -67,7 +68,12 @@ func newMember(c *Cluster, watched *witness.Member) *member {
 	m.leaseDraw = swarm.NewStream(c.Seed, 3500+uint64(m.Index))
 	m.ahead = wrongBy(m.leaseDraw.Unit())
 	m.HoldsLease = m.holdsLease
-	m.disk, m.snapshots = storage.New(m.storageEnv())
+	env := m.storageEnv()
+	if c.site != nil {
+		c.site.hosts[m.Index].add(m)
+		env.Volume = m.host.volume
+	}
+	m.disk, m.snapshots = storage.New(env)
 	return m
 }
 
@@ -101,6 +107,9 @@ func (m *member) clock() time.Duration {
 // in half of the seeds it is set forward or back now and then. The seed also says how wrong it may
 // be: some milliseconds, or hours. In seeds with leases only faults set it: see clocks.go.
 func (m *member) wallClock() time.Time {
+	if h := m.host; h != nil && m != h.timekeeper() {
+		return h.timekeeper().wallClock()
+	}
 	seed, sets := witness.Mix(m.c.Seed), uint64(0)
 	if seed>>63 == 0 && !m.c.swarm.Leases.On {
 		sets = uint64(m.c.now / (4 * m.c.swarm.Election))
@@ -117,7 +126,7 @@ func (m *member) virtual(t time.Duration) time.Duration {
 
 // note adds an event of this member to the trace.
 func (m *member) note(what string, nums ...uint64) {
-	m.c.trace.Note(m.c.now, m.Index, what, nums...)
+	m.c.trace.NoteIn(m.label, m.c.now, m.Index, what, nums...)
 }
 
 // after runs f when d has passed, unless this life of the member has ended. While the member is
@@ -148,8 +157,12 @@ func (m *member) at(t time.Duration, f func()) {
 
 // boot opens the stores and starts the core on what they hold.
 func (m *member) boot() {
+	if m.host == nil {
+		m.offset = m.draw.Between(time.Millisecond, time.Hour)
+	} else if !m.host.admits(m) {
+		return
+	}
 	m.Life++
-	m.offset = m.draw.Between(time.Millisecond, time.Hour)
 	m.snapshots.Damage()
 	stored, again, ok := m.disk.Open()
 	if !ok {
@@ -158,20 +171,10 @@ func (m *member) boot() {
 	}
 	state, err := m.snapshots.Open(&stored)
 	newest := state.Snapshot
-	o := m.c.swarm.Limits
-	o.ID = m.ID
-	o.Revision0 = o.Revision0 || m.runsOldRelease()
-	o.Labels = m.labels()
-	twin := uint64(m.Index)
-	if m.c.swarm.SameJitter && m.Index == 1 {
-		twin = 0
+	o := m.options()
+	if m.host != nil {
+		m.takeSeat(&o)
 	}
-	o.Addr, o.Seed = m.addr, witness.Mix(m.c.Seed)+twin
-	o.Sender = witness.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
-	o.KeepSnapshots = m.c.swarm.KeepSnapshots
-	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
-	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
 	m.reportsNothing = o.Foreign || o.Revision0
 	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
 	if err == nil {
@@ -205,7 +208,30 @@ func (m *member) boot() {
 	m.Status = m.core.Status()
 	m.note("boot", uint64(m.Status.Term), uint64(m.Status.Last.Index), uint64(newest.Last.Index),
 		uint64(stored.Base.Index))
+	if m.host != nil {
+		m.arrived()
+		return
+	}
 	m.takeTurn()
+}
+
+// options returns those of the member's present life.
+func (m *member) options() core.Options {
+	o := m.c.swarm.Limits
+	o.ID = m.ID
+	o.Revision0 = o.Revision0 || m.runsOldRelease()
+	o.Labels = m.labels()
+	twin := uint64(m.Index)
+	if m.c.swarm.SameJitter && m.Index == 1 {
+		twin = 0
+	}
+	o.Addr, o.Seed = m.addr, witness.Mix(m.c.Seed)+twin
+	o.Sender = witness.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
+	o.KeepSnapshots = m.c.swarm.KeepSnapshots
+	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
+	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
+	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
+	return o
 }
 
 // halt ends this life of the member: the core is gone, and so is everything in progress.
@@ -223,6 +249,7 @@ func (m *member) halt() {
 	}
 	m.admin = admin{}
 	m.disk.Halt()
+	m.leaveSeat()
 }
 
 // send encodes a message and puts it on its link.
@@ -233,8 +260,8 @@ func (m *member) send(msg *raft.Message) {
 	if to == m {
 		to = nil // a hostile machine has claimed this member's address
 	}
-	m.c.check(msg.From == m.ID && msg.Group == swarm.Group && msg.Cluster == "sim", "I18 non-members",
-		"m%d sends in the name of %q", m.Index, msg.From)
+	m.c.check(msg.From == m.ID && msg.Group == m.c.swarm.Limits.Group && msg.Cluster == "sim",
+		"I18 non-members", "m%d sends in the name of %q", m.Index, msg.From)
 	m.c.history.Sent(m.Member, msg)
 	what, nums := record.Describe(msg, m.c.member(msg.To).Index)
 	if to == nil {
@@ -242,6 +269,10 @@ func (m *member) send(msg *raft.Message) {
 		return
 	}
 	m.note("send "+what, nums...)
+	if m.host != nil {
+		m.sendShared(msg)
+		return
+	}
 	delay := time.Duration(m.draw.Unit() * float64(m.c.swarm.SendDelay))
 	if m.translator != nil {
 		m.sendTranslated(*msg, to.addr, delay)
@@ -249,16 +280,17 @@ func (m *member) send(msg *raft.Message) {
 	}
 	data := transport.Encode(nil, msg)
 	l := m.c.links[m.Index*len(m.c.members)+to.Index]
-	in := control
-	if msg.Body.Bulk() {
-		in = bulk
-	}
+	in := laneOf(msg)
 	m.after(delay, func() { l.send(data, in, l.deliver) })
 }
 
 // pause stops the member for d. When it resumes, its clock has moved on.
 func (m *member) pause(d time.Duration) {
 	if m.core == nil || m.paused {
+		return
+	}
+	if m.host != nil {
+		m.host.pause(d)
 		return
 	}
 	m.note("pause", uint64(d))

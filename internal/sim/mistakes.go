@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
-// mistakes is the last phase of a seed: another group, whose operator makes mistakes. Its time
+// mistakes is a further phase of a seed: another group, whose operator makes mistakes. Its time
 // begins anew, so that it does the same with and without the phases before it.
 func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
 
@@ -30,7 +30,7 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 // all begin so, and each restart in the founded group may upgrade a member, or take that back.
 func (m *member) runsOldRelease() bool {
 	c := m.c
-	if c.Script != nil || c.User != nil || witness.Mix(c.Seed^0x01d)%8 != 0 {
+	if c.Script != nil || c.User != nil || c.site != nil || witness.Mix(c.Seed^0x01d)%8 != 0 {
 		return false
 	}
 	return c.history.Commit() < 2 || witness.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0

@@ -122,6 +122,6 @@ func everyMutant() []mutant {
 func everyScripted() []mutant {
 	return slices.Concat(identityScripted,
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
-		pipelineScripted, programScripted, autopilotScripted,
+		pipelineScripted, programScripted, autopilotScripted, hostScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
 }

@@ -49,6 +49,7 @@ func (m *member) hear(msg raft.Message) {
 	what, nums := record.Describe(&msg, m.c.member(msg.From).Index)
 	m.note("recv "+what, nums...)
 	m.c.history.Hears(m.Member, &msg)
+	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	m.arrived()
 }

@@ -10,7 +10,7 @@ import (
 
 var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes runs")
 
-// TestScenarioMistakes runs only the last phase of seeds, and sees that every mistake is made and
+// TestScenarioMistakes runs only that phase of seeds, and sees that every mistake is made and
 // every outcome occurs.
 func TestScenarioMistakes(t *testing.T) {
 	seen := map[string]int{}

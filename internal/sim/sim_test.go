@@ -33,6 +33,7 @@ var (
 	stopFlag = flag.Bool("stop-at-first", false, "TestSeeds stops at the first failing seed")
 	onlyFlag = flag.String("only", "",
 		"the only faults that happen in TestSeed: class/source/ordinal,... or none")
+	hostsFlag  = flag.Bool("hosts", false, "TestSeed plays only the phase on hosts")
 	shrinkFlag = flag.Duration("shrink", 10*time.Second,
 		"time to shrink the faults of all failing seeds together; 0: don't")
 )
@@ -43,6 +44,9 @@ const defaultSeeds = 80
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
 	cfg := Config{Seed: uint64(max(*seedFlag, 0))}
+	if *hostsFlag {
+		cfg.Script, cfg.Finish = (*Cluster).hosts, secondOpinion
+	}
 	if *onlyFlag != "" {
 		cfg.Only = []swarm.Fault{}
 	}
@@ -78,10 +82,10 @@ func TestSeeds(t *testing.T) {
 	began := time.Now()
 	reports := runSeeds(from, n, func(f *record.Failure) { t.Errorf("%v", f) })
 	took := time.Since(began)
-	var sum totals
+	sum := totals{hosts: map[string]int{}}
 	var failures []*record.Failure
 	for i := range reports {
-		if f := reports[i].Failure; f != nil {
+		if f := reports[i].Failure; f != nil && !f.Hosts { // the faults on hosts have no names
 			failures = append(failures, f)
 		}
 		sum.add(&reports[i])
@@ -94,6 +98,9 @@ func TestSeeds(t *testing.T) {
 		sum.requireTraffic(t, n)
 	}
 	sum.requirePace(t, n)
+	if !t.Failed() {
+		requireHostTraffic(t, sum.hosts, n)
+	}
 }
 
 func workers() int { return min(2, runtime.GOMAXPROCS(0)) }
@@ -160,6 +167,7 @@ type totals struct {
 	virtual    time.Duration
 	members    [8]int
 	converged  []pace
+	hosts      map[string]int
 }
 
 func (s *totals) add(r *record.Report) {
@@ -183,6 +191,9 @@ func (s *totals) add(r *record.Report) {
 	s.sessions.Add(&r.Sessions)
 	s.degraded.Add(&r.Degraded)
 	s.leases.Add(&r.Leases)
+	for what, n := range r.Hosts {
+		s.hosts[what] += n
+	}
 	s.virtual += r.Virtual
 	if r.Converged > 0 {
 		s.converged = append(s.converged, pace{r.Seed, float64(r.Converged) / float64(r.Election)})

@@ -6,7 +6,7 @@ func (m *member) findWork() {
 	works, when := m.leaseDraw.Chance(l.Work), m.leaseDraw.Wait(2*m.c.swarm.Election)
 	if works {
 		m.after(when, func() {
-			m.levels.WantsTenure = true
+			m.levels.WantsTenure = l.Work > 0 // the work may have been called off
 			m.tellWorking(false)
 		})
 	}

@@ -26,6 +26,8 @@ func (m *member) arrived() {
 	linger, wait := m.draw.Chance(m.c.swarm.Linger), m.draw.Unit()
 	m.inputs++
 	switch {
+	case m.host != nil:
+		m.host.wake(m)
 	case m.scheduled:
 	case linger:
 		m.scheduled = true
@@ -74,15 +76,20 @@ func (m *member) takeTurn() {
 		m.machine.Tick(now)
 	}
 	m.scheduled, m.due = false, false
+	m.dispatch(now, &m.c.out)
+	m.arm()
+}
+
+// dispatch ends a turn: it carries out all that the member wants done.
+func (m *member) dispatch(now time.Duration, out *core.Output) {
 	outputs := 0
-	for ; m.machine.Dispatch(now, &m.c.out); outputs++ {
+	for ; m.machine.Dispatch(now, out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
 	if outputs == 0 {
-		m.observe(&m.c.out) // the status may have changed all the same
+		m.observe(out) // the status may have changed all the same
 	}
 	m.beginTenure()
-	m.arm()
 }
 
 // observe lets the checkers look at the last step of the member.

@@ -86,7 +86,7 @@ var mayImport = map[string][]string{
 		"internal/invariant", // a violation is reported with its seed
 		"replicator", "fsm", "snapshot", "transport", "internal/health", "logmanager",
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
-		"internal/sim/storage", "internal/sim/mistakes",
+		"internal/sim/storage", "internal/sim/mistakes", "internal/shard", "internal/beat",
 	},
 	"internal/discovery": {"raft", "internal/address"},
 	"internal/policy":    {"raft", "internal/health"},
@@ -105,6 +105,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
 	},
 	"internal/sim/storage": {
+		"internal/shard",
 		"raft", "internal/core", "internal/apply", "internal/vfs", "logmanager", "fsm", "snapshot",
 		"internal/member", // what decides about snapshots, as it ships
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",

@@ -36,6 +36,7 @@ type Report struct {
 	Degraded   Degraded
 	Leases     Leases
 	Mistakes   map[string]int // of the operator, and what came of them
+	Hosts      map[string]int // what happened on the machines with several groups
 	Fired      [swarm.Classes]int
 	Faults     []swarm.Fault
 	Failure    *Failure // nil: all invariants held
@@ -113,6 +114,7 @@ type Failure struct {
 	What      string
 	At        time.Duration
 	Only      []swarm.Fault // if not nil, the faults that suffice
+	Hosts     bool          // it happened on the hosts, whose phase can be replayed alone
 	Trace     []string
 	Stack     string // where the code under test panicked
 }
@@ -120,6 +122,9 @@ type Failure struct {
 // Replay returns the command that runs the failing seed again.
 func (f *Failure) Replay() string {
 	cmd := fmt.Sprintf("go test ./internal/sim -run 'TestSeed$' -v -seed %d", f.Seed)
+	if f.Hosts {
+		return cmd + " -hosts"
+	}
 	if f.Only == nil {
 		return cmd
 	}

@@ -14,6 +14,7 @@ import (
 type note struct {
 	at     time.Duration
 	member int
+	group  raft.GroupID
 	what   string
 	nums   [6]uint64
 	count  int
@@ -32,7 +33,14 @@ type Trace struct {
 
 // Note adds an event.
 func (t *Trace) Note(at time.Duration, member int, what string, nums ...uint64) {
-	x := note{at: at, member: member, what: what, count: len(nums)}
+	t.NoteIn("", at, member, what, nums...)
+}
+
+// NoteIn adds an event of one of several groups.
+func (t *Trace) NoteIn(
+	group raft.GroupID, at time.Duration, member int, what string, nums ...uint64,
+) {
+	x := note{at: at, group: group, member: member, what: what, count: len(nums)}
 	copy(x.nums[:], nums)
 	h := witness.Mix(t.Hash ^ uint64(at))
 	h = witness.Mix(h ^ uint64(member)<<32 ^ uint64(len(what))<<40)
@@ -53,7 +61,7 @@ func (t *Trace) Note(at time.Duration, member int, what string, nums ...uint64) 
 // String returns the event as one line.
 func (x *note) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%12.6f m%d %-22s", x.at.Seconds(), x.member, x.what)
+	fmt.Fprintf(&b, "%12.6f m%d%s %-22s", x.at.Seconds(), x.member, x.group, x.what)
 	for _, v := range x.nums[:x.count] {
 		fmt.Fprintf(&b, " %d", v)
 	}

@@ -19,13 +19,13 @@ import (
 
 // Disk is a member's log storage: the real segment store on a file system in memory, and the loop
 // around it as events. One Write is in progress at a time, and what is queued during it goes
-// together in the next.
+// together in the next. On a host the [Volume] does that, and the file system has only snapshots.
 type Disk struct {
 	env       *Env
 	snapshots *Snapshots
 	draw      *swarm.Stream
-	reads     *swarm.Stream        // for faults of reads
-	store     *logmanager.Segments // nil while the member is down
+	reads     *swarm.Stream // for faults of reads
+	store     logStore      // nil while the member is down
 
 	FS   *vfs.Mem
 	Trap *Trap
@@ -38,6 +38,15 @@ type Disk struct {
 	ticket uint64             // of the write in progress: a completion with another ticket is stale
 
 	replaced uint64 // how often the disk was replaced
+
+	initial *logmanager.Write // what the next start writes to the volume, which lacks the group
+	waiting int               // writes that the volume has not finished
+}
+
+// logStore is a log of one group or of many.
+type logStore interface {
+	logmanager.BoundedStore
+	Prepare() error
 }
 
 func newDisk(env *Env) *Disk {
@@ -72,11 +81,15 @@ func (d *Disk) PutBack(older *vfs.Mem) {
 func (d *Disk) openStore() (*logmanager.Segments, error) { return d.openIn(d.FS) }
 
 func (d *Disk) openIn(files vfs.FS) (*logmanager.Segments, error) {
-	return logmanager.OpenSegments(files, "log", logmanager.SegmentOptions{
-		Cluster: "sim", Peer: d.env.ID,
-		FirstSegmentBytes: int64(d.env.Swarm.SegmentBytes),
-		MaxSegmentBytes:   int64(d.env.Swarm.SegmentBytes) * 2,
-	})
+	return logmanager.OpenSegments(files, "log", d.env.segmentOptions())
+}
+
+func (env *Env) segmentOptions() logmanager.SegmentOptions {
+	return logmanager.SegmentOptions{
+		Cluster: "sim", Peer: env.ID,
+		FirstSegmentBytes: int64(env.Swarm.SegmentBytes),
+		MaxSegmentBytes:   int64(env.Swarm.SegmentBytes) * 2,
+	}
 }
 
 // Begin prepares an empty disk, as a real member does at its first start. The configuration is that
@@ -86,13 +99,17 @@ func (d *Disk) Begin(first raft.Configuration) {
 	if d.env.Swarm.Limits.Foreign || d.env.Swarm.Portable {
 		random = message.ForeignIncarnation
 	}
-	w, _ := logmanager.InitialWrite(swarm.Group, &logmanager.Stored{}, first, random)
+	w, _ := logmanager.InitialWrite(d.env.group(), &logmanager.Stored{}, first, random)
+	d.env.History.Durable(d.env.Member, &w)
+	if d.env.Volume != nil {
+		d.initial = &w
+		return
+	}
 	store, err := d.openStore()
 	if err == nil {
 		err = store.Write([]logmanager.Write{w})
 	}
 	d.env.check(err == nil, "I28 recovery is a prefix", "first write: %v", err)
-	d.env.History.Durable(d.env.Member, &w)
 	d.FS.Kill()
 }
 
@@ -100,13 +117,16 @@ func (d *Disk) Begin(first raft.Configuration) {
 // while it does; then ok is false, and it is to be opened again after a while.
 func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 	env := d.env
+	if env.Volume != nil {
+		return env.Volume.load(d), 0, true
+	}
 	d.FS.SetSpace(-1)
 	hit := env.Fire(swarm.CrashInBoot, d.draw.Chance(env.Swarm.Rate[swarm.CrashInBoot]))
 	n, wait := d.draw.Pick(12), d.draw.Unit()
 	if hit {
 		d.FS.StopAfter(n)
 		if store, err := d.openStore(); err == nil {
-			_, _ = store.Load(swarm.Group)
+			_, _ = store.Load(d.env.group())
 		}
 		_, _ = d.snapshots.openIn(d.FS)
 		d.FS.Crash(d.keep())
@@ -114,10 +134,10 @@ func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 	}
 	store, err := d.openStore()
 	env.check(err == nil, "I28 recovery is a prefix", "m%d: open: %v", env.Index, err)
-	stored, err = store.Load(swarm.Group)
+	stored, err = store.Load(d.env.group())
 	env.check(err == nil, "I28 recovery is a prefix", "m%d: load: %v", env.Index, err)
 	d.store = store
-	recovered := d.readBack(&stored)
+	recovered := d.readBack(store, &stored)
 	env.History.Recovered(env.Member, recovered, d.maybe)
 	d.maybe = nil
 	return stored, 0, true
@@ -125,16 +145,16 @@ func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 
 // Contents returns what the store of a running member holds.
 func (d *Disk) Contents() witness.Shadow {
-	stored, err := d.store.Load(swarm.Group)
+	stored, err := d.store.Load(d.env.group())
 	d.env.check(err == nil, "I30 replicas agree", "m%d: load: %v", d.env.Index, err)
-	return d.readBack(&stored)
+	return d.readBack(d.store, &stored)
 }
 
 // readBack reads the whole log.
-func (d *Disk) readBack(stored *logmanager.Stored) witness.Shadow {
+func (d *Disk) readBack(store logStore, stored *logmanager.Stored) witness.Shadow {
 	s := d.env.History.Shadow(d.env.Member, stored.HardState, stored.Base)
 	for s.Last() < stored.Last.Index {
-		entries, err := d.store.Read(swarm.Group, s.Last()+1, stored.Last.Index, 1<<20, nil)
+		entries, err := store.Read(d.env.group(), s.Last()+1, stored.Last.Index, 1<<20, nil)
 		d.env.check(err == nil && len(entries) > 0, "I28 recovery is a prefix",
 			"m%d: read from %d to %v: %v", d.env.Index, s.Last()+1, stored.Last, err)
 		for i := range entries {
@@ -270,7 +290,7 @@ func (d *Disk) Finish() bool {
 }
 
 // Idle reports whether no write is in progress.
-func (d *Disk) Idle() bool { return len(d.flight) == 0 }
+func (d *Disk) Idle() bool { return len(d.flight)+d.waiting == 0 }
 
 // Hurry ends a stall, because the cluster heals. No later write hangs either.
 func (d *Disk) Hurry() {
@@ -326,7 +346,7 @@ func (d *Disk) Fetch(f core.Fetch) {
 			d.FS.Fail(vfs.OpRead, 1, errInjected)
 			defer d.FS.ClearFaults()
 		}
-		entries, err := d.store.Read(swarm.Group, f.Lo, f.Hi, f.MaxBytes, nil)
+		entries, err := d.store.Read(d.env.group(), f.Lo, f.Hi, f.MaxBytes, nil)
 		if Injected(err) {
 			env.FetchFailed(member.Fetched{Fetch: f, Err: err})
 			return
@@ -343,15 +363,16 @@ func (d *Disk) Fetch(f core.Fetch) {
 }
 
 // Bytes returns the size of all files of the log.
-func (d *Disk) Bytes() (sum int) {
-	names, err := d.FS.List("log")
-	d.env.check(err == nil, "disk", "m%d: list the log: %v", d.env.Index, err)
+func (d *Disk) Bytes() int { return d.env.logBytes(d.FS) }
+
+func (env *Env) logBytes(files vfs.FS) (sum int) {
+	names, err := files.List("log")
+	env.check(err == nil, "disk", "m%d: list the log: %v", env.Index, err)
 	for _, name := range names {
-		file, err := d.FS.OpenRead(path.Join("log", name))
-		d.env.check(err == nil, "disk", "m%d: open %s: %v", d.env.Index, name, err)
+		file, err := files.OpenRead(path.Join("log", name))
+		env.check(err == nil, "disk", "m%d: open %s: %v", env.Index, name, err)
 		size, err := file.Size()
-		d.env.check(err == nil && file.Close() == nil, "disk", "m%d: look at %s: %v", d.env.Index,
-			name, err)
+		env.check(err == nil && file.Close() == nil, "disk", "m%d: look at %s: %v", env.Index, name, err)
 		sum += int(size)
 	}
 	return sum

@@ -20,6 +20,7 @@ type Env struct {
 	Swarm   *swarm.Swarm
 	History *witness.History
 	Report  *record.Report
+	Volume  *Volume // has its log; nil: it has a log of its own
 
 	Note   func(what string, nums ...uint64)        // traces an event of the member
 	Clock  func() time.Duration                     // the member's clock
@@ -49,8 +50,13 @@ type Env struct {
 func New(env Env) (*Disk, *Snapshots) {
 	d, s := newDisk(&env), newSnapshots(&env)
 	d.snapshots, s.disk = s, d
+	if v := env.Volume; v != nil {
+		v.disks = append(v.disks, d)
+	}
 	return d, s
 }
+
+func (env *Env) group() raft.GroupID { return env.Swarm.Limits.Group }
 
 // report has change add to the member's inputs, as soon as the member is not paused.
 func (env *Env) report(change func()) {

@@ -91,7 +91,7 @@ func (s *Snapshots) At() raft.Index { return max(s.Applier.Applied(), s.Machine.
 
 func (s *Snapshots) openIn(files vfs.FS) (*snapshot.Files, error) {
 	return snapshot.Open(files, snapshotDir, snapshot.Options{
-		Cluster: "sim", Group: swarm.Group, Peer: s.env.ID, Keep: s.env.Swarm.KeepSnapshots,
+		Cluster: "sim", Group: s.env.group(), Peer: s.env.ID, Keep: s.env.Swarm.KeepSnapshots,
 	})
 }
 
@@ -258,7 +258,7 @@ func (s *Snapshots) audit() {
 	const name = "I27 snapshots never go back"
 	store, err := s.disk.openIn(image)
 	env.check(err == nil, name, "m%d: the log after a crash: %v", env.Index, err)
-	stored, err := store.Load(swarm.Group)
+	stored, err := store.Load(s.env.group())
 	env.check(err == nil, name, "m%d: the log after a crash: %v", env.Index, err)
 	snapshots, err := s.openIn(image)
 	env.check(err == nil, name, "m%d: the snapshots after a crash: %v", env.Index, err)

@@ -1,0 +1,311 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/beat"
+	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/internal/sim/storage"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// host is a machine with a member of each group. They share its process, clocks, log and
+// connections. The shard, the beat and the log are those of node.Host; its goroutines are events.
+type host struct {
+	s           *site
+	index       int
+	draw        *swarm.Stream
+	members     []*member // by group
+	volume      *storage.Volume
+	connections []connection // to each host
+	beatLinks   []*link      // likewise
+	sleepless   bool         // it exchanges no beats, like a process that calls node.Start
+	life        uint64       // rises with each boot and each crash
+	process
+}
+
+// process is what a host loses in a crash.
+type process struct {
+	shard    *shard.Shard[*member] // nil while the host is down
+	writes   shard.Batch[*member]
+	beat     *beat.Table // nil if the host is down or sleepless
+	beats    beat.Output
+	shedding shard.Shedding
+	heard    map[raft.PeerID]lastBeat // for the checkers; looked up, never ranged over
+
+	turnAt, beatAt time.Duration // the virtual times of the two timers; 0: not set
+	stuck          bool          // the shard takes no turns, while the beat goes on
+	paused         bool
+	resumeAt       time.Duration
+	deferred       []func() // events that came while it was paused
+}
+
+func newHost(s *site, index, machines int) *host {
+	h := &host{s: s, index: index, connections: make([]connection, machines)}
+	h.draw = swarm.NewStream(s.seed, 9100+uint64(index))
+	h.volume = storage.NewVolume(storage.Host{
+		After: h.after, Count: s.count,
+		Crash: func(power bool) { h.crash(power, h.draw.Wait(s.election)) },
+		Refused: func(g raft.GroupID, err error) {
+			if m := h.member(g); m.core != nil {
+				m.Left(err)
+			}
+		},
+		Shed: func(groups []raft.GroupID) {
+			h.shedding.Ask(h.clock(), groups, func(g raft.GroupID) bool { return h.member(g).askToShed() })
+		},
+	}, swarm.NewStream(s.seed, 9200+uint64(index)))
+	return h
+}
+
+// add gives the host the member of one more group.
+func (h *host) add(m *member) {
+	h.members = append(h.members, m)
+	m.host, m.label, m.rate = h, m.c.swarm.Limits.Group, h.timekeeper().rate
+}
+
+// timekeeper returns the member whose clocks are those of the machine.
+func (h *host) timekeeper() *member { return h.members[0] }
+
+func (h *host) clock() time.Duration { return h.timekeeper().clock() }
+
+func (h *host) member(g raft.GroupID) *member {
+	return h.members[slices.IndexFunc(h.members, func(m *member) bool { return m.label == g })]
+}
+
+func (h *host) note(what string, nums ...uint64) { h.s.trace.Note(h.s.now, h.index, what, nums...) }
+
+// runs reports whether the host's members get their turns.
+func (h *host) runs() bool { return h.shard != nil && !h.paused && !h.stuck }
+
+// after runs f when d has passed, unless this life of the host has ended. While the host is paused
+// f is deferred.
+func (h *host) after(d time.Duration, f func()) {
+	life := h.life
+	h.s.first().after(d, func() {
+		switch {
+		case h.life != life:
+		case h.paused:
+			h.deferred = append(h.deferred, f)
+		default:
+			f()
+		}
+	})
+}
+
+// arm runs f a little after the host's clock shows t, unless the timer is set to an earlier time.
+func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
+	if t-h.clock() > time.Hour {
+		return
+	}
+	at := max(h.timekeeper().virtual(t), h.s.now+1)
+	if *timer != 0 && *timer <= at {
+		return
+	}
+	*timer = at
+	w, late := &h.s.first().swarm, time.Duration(0)
+	if h.draw.Chance(w.Linger) {
+		late = time.Duration(h.draw.Unit() * float64(w.SendDelay))
+	}
+	h.after(at+late-h.s.now, func() {
+		if *timer == at {
+			*timer = 0
+			f()
+		}
+	})
+}
+
+// boot starts the process. While faults fire, it starts some groups late or not at all.
+func (h *host) boot() {
+	if h.shard != nil {
+		return
+	}
+	h.life++
+	h.note("host boots")
+	h.volume.Open()
+	h.shard, h.heard = new(shard.Shard[*member]), map[raft.PeerID]lastBeat{}
+	offset := h.draw.Between(time.Millisecond, time.Hour)
+	for _, m := range h.members {
+		m.offset = offset
+		m.Life++ // no earlier restart counts
+		delay := h.draw.Wait(h.s.election / 100)
+		if m.c.serving && h.draw.Chance(0.2) {
+			h.s.count("a late start")
+			delay = h.draw.Between(h.s.election, 100*h.s.election)
+		}
+		if !m.out() {
+			m.restartAfter(delay)
+		}
+	}
+	if h.sleepless {
+		return
+	}
+	m := h.timekeeper()
+	o := &m.c.swarm.Limits
+	h.beat = beat.New(h.clock(), beat.Options{
+		Cluster: o.Cluster, ID: m.ID, Addr: m.addr, Run: uint32(h.draw.Pcg.Uint64()) | 1,
+		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
+		SuspicionTimeout: o.SuspicionTimeout,
+	})
+	h.armBeat()
+}
+
+// admits reports whether a member can start now. If not, it will be started later.
+func (h *host) admits(m *member) bool {
+	if h.shard != nil && (h.paused || !h.volume.Accepts(m.disk)) {
+		m.restartAfter(h.s.election / 2)
+		return false
+	}
+	return h.shard != nil
+}
+
+// crash ends the process, with or without a loss of power, and schedules its restart.
+func (h *host) crash(power bool, restart time.Duration) {
+	if h.shard == nil {
+		return
+	}
+	h.note("host crashes", record.Bit(power), uint64(restart))
+	h.s.count("a crash")
+	h.life++
+	for _, m := range h.members {
+		if m.core != nil {
+			m.halt()
+			m.disk.Crash(power)
+		}
+	}
+	h.process = process{}
+	h.volume.Crash(power)
+	h.timekeeper().disconnectPeers(power)
+	h.after(restart, h.boot)
+}
+
+// pause stops the process for d.
+func (h *host) pause(d time.Duration) {
+	h.note("host pauses", uint64(d))
+	h.paused, h.resumeAt = true, h.s.now+d
+	for _, m := range h.members {
+		m.paused = m.core != nil
+	}
+	h.s.first().after(d, func() {
+		if h.resumeAt == h.s.now {
+			h.resume()
+		}
+	})
+}
+
+// resume ends a pause. Timers and beats may come before or after the messages of the groups.
+func (h *host) resume() {
+	late := time.Duration(h.draw.Pick(2)) * time.Microsecond
+	for _, f := range h.deferred {
+		h.after(late, f)
+	}
+	h.paused, h.deferred = false, nil
+	for _, m := range h.members {
+		m.resume()
+	}
+}
+
+// wake has the shard give a member a turn.
+func (h *host) wake(m *member) {
+	m.seat.Wake(h.clock())
+	h.armTurn()
+}
+
+func (h *host) armTurn() { h.arm(&h.turnAt, h.shard.Deadline(), h.turn) }
+func (h *host) armBeat() { h.arm(&h.beatAt, h.beat.Deadline(), h.tick) }
+
+func (h *host) turn() {
+	if h.stuck {
+		return
+	}
+	h.shard.Turn(h.clock())
+	h.shard.TakeWrites(&h.writes)
+	for i, m := range h.writes.Members {
+		h.volume.Add(m.disk, h.writes.Writes[i])
+	}
+	h.writes.Reset()
+	h.volume.Start()
+	h.shard.TakeMessages(func(addr string, msgs []raft.Message) {
+		for i := range msgs {
+			h.send(addr, &msgs[i])
+		}
+	})
+	h.armTurn()
+}
+
+// tick sends the beats that are due, and wakes the groups that the beat names.
+func (h *host) tick() {
+	now, wall := h.clock(), h.timekeeper().wallClock()
+	for _, m := range h.members {
+		m.shown.raise(h.s.now, wall)
+	}
+	lag := max(h.volume.Lag(), now-h.shard.Deadline())
+	h.beat.Tick(now, wall, beat.Levels{Lag: lag, DiskFull: h.volume.Room() == 0}, &h.beats)
+	for i := range h.beats.Beats {
+		h.send(h.beats.Beats[i].Addr, &h.beats.Beats[i].Message)
+	}
+	for _, g := range h.beats.Wake {
+		if m := h.member(g); m.core != nil {
+			m.note("woken")
+			m.arrived()
+		}
+	}
+	h.armBeat()
+}
+
+// send encodes a beat or a message of a group, and puts it on its link.
+func (h *host) send(addr string, msg *raft.Message) {
+	to := h.s.first().memberAt(addr).host
+	if h.s.loses != nil && h.s.loses(msg) {
+		return
+	}
+	data := transport.Encode(nil, msg)
+	if msg.Group == beat.Group {
+		h.beatLinks[to.index].send(data, laneOf(msg), to.receiveBeat)
+		return
+	}
+	l := h.member(msg.Group).c.links[h.index*len(h.s.hosts)+to.index]
+	l.send(data, laneOf(msg), l.deliver)
+}
+
+func (h *host) receiveBeat(data []byte) {
+	c := h.s.first()
+	c.check(!h.sleepless, "codec", "m%d gets a beat, which it does not understand", h.index)
+	switch {
+	case h.paused:
+		h.deferred = append(h.deferred, func() { h.receiveBeat(data) })
+	case h.beat != nil:
+		msg, err := transport.Decode(data)
+		c.check(err == nil, "codec", "decode a beat: %v", err)
+		if b, ok := msg.Body.(*message.Beat); ok {
+			h.noteBeat(c.member(msg.From), b)
+		}
+		h.beat.Receive(h.clock(), msg)
+		h.armBeat()
+	}
+}
+
+// streamEnded reports the end of a peer's connection to the beat or, without one, to each member.
+func (h *host) streamEnded(
+	peer *member, toBeat func(*beat.Table, time.Duration, raft.PeerID), toCore decide.StreamInput,
+) {
+	h.after(0, func() {
+		h.note("stream ends", uint64(peer.Index))
+		for _, m := range h.members {
+			if m.Disconnected(); h.sleepless && m.core != nil {
+				m.streamEvent(toCore, peer)
+			}
+		}
+		if h.beat != nil {
+			h.heard[peer.ID] = lastBeat{Beat: h.heard[peer.ID].Beat}
+			toBeat(h.beat, h.clock(), peer.ID)
+			h.armBeat()
+		}
+	})
+}

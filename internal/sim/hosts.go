@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// site is some hosts and the groups on them. Each group is a [Cluster] with its own clients,
+// operator, faults and witness; its i-th member runs on the i-th host.
+type site struct {
+	*timeline
+	seed     uint64
+	draw     *swarm.Stream
+	election time.Duration
+	hosts    []*host
+	groups   []*Cluster
+	counts   map[string]int
+
+	out   []*member                // those that an outage has hit
+	loses func(*raft.Message) bool // which messages and beats are lost; scripts may set it
+}
+
+// hosts is the last phase of a seed: other machines, each with a member of several groups.
+func (c *Cluster) hosts() {
+	before, w := c.now, swarm.DrawHosts(c.Seed)
+	s := c.newSite(&w)
+	for _, g := range s.groups {
+		g.start()
+	}
+	s.scheduleFault(w.Gap)
+	if w.Fills {
+		s.fill()
+	}
+	s.elapse(s.first().swarm.Length)
+	s.heal()
+	g := s.groups[s.draw.Pick(len(s.groups))]
+	if s.draw.Chance(0.2) {
+		s.compares(g)
+	}
+	s.suffer(outages[s.draw.Pick(len(outages))], g)
+	s.end(c.Finish)
+	c.now += before
+}
+
+// newSite boots the hosts. Time begins anew, so that they do the same with and without the phases
+// before.
+func (c *Cluster) newSite(w *swarm.Hosts) *site {
+	c.queue, c.now, c.report.Hosts = eventQueue{}, 0, map[string]int{}
+	s := &site{
+		timeline: c.timeline, seed: c.Seed, draw: swarm.NewStream(c.Seed, 9099),
+		election: w.Groups[0].Election, counts: c.report.Hosts,
+	}
+	machines := w.Groups[0].Machines()
+	for i := range machines {
+		s.hosts = append(s.hosts, newHost(s, i, machines))
+	}
+	for i := range w.Groups {
+		g := newCluster(Config{Seed: swarm.GroupSeed(c.Seed, i), Swarm: &w.Groups[i]}, c.timeline)
+		g.site, s.groups = s, append(s.groups, g)
+		g.build()
+	}
+	for from, h := range s.hosts {
+		for to := range machines {
+			l := newLink(s.first(), from, to)
+			l.beats, l.draw = true, swarm.NewStream(c.Seed, 9300+uint64(from*16+to))
+			h.beatLinks = append(h.beatLinks, l)
+		}
+		h.sleepless = w.Sleepless>>from&1 == 1
+		h.boot()
+	}
+	s.watchSleepers()
+	return s
+}
+
+// first returns the group whose swarm and faults also stand for what all groups share.
+func (s *site) first() *Cluster { return s.groups[0] }
+
+func (s *site) count(what string) { s.counts[what]++ }
+
+func (s *site) elapse(d time.Duration) { s.first().runUntil(s.now + d) }
+
+// fill has the first group write large commands, for as long as its clients run.
+func (s *site) fill() {
+	g := s.first()
+	if !g.serving {
+		return
+	}
+	if l := g.leader(); l != nil {
+		g.writeTo(l, commands{n: 2, bytes: g.swarm.SegmentBytes * 3 / 4})
+	}
+	g.after(s.draw.Wait(s.election), s.fill)
+}
+
+// heal ends all faults. Without a single call the groups must then catch up and fall silent.
+func (s *site) heal() {
+	for _, g := range s.groups {
+		g.endFaults()
+		g.swarm.Leases.Work = 0
+	}
+	if h := s.hosts[s.draw.Pick(len(s.hosts))]; s.draw.Chance(0.3) {
+		s.healWithout(h)
+	}
+	s.repair()
+	s.elapse(s.first().inFlightTime() - s.first().swarm.RestartTime)
+	s.settle()
+}
+
+// healWithout heals all hosts but one, whatever the groups were doing.
+func (s *site) healWithout(h *host) {
+	s.repair()
+	s.begin(powerLoss, h.timekeeper())
+	s.elapse(s.first().inFlightTime())
+	s.awaitSleep(slices.DeleteFunc(s.able(), func(g *Cluster) bool {
+		return !g.survivesLossOf(g.members[h.index])
+	}))
+}
+
+// repair makes all machines, links and members work.
+func (s *site) repair() {
+	s.out, s.loses = nil, nil
+	for _, h := range s.hosts {
+		h.boot()
+		h.resume()
+		h.unstick()
+		h.volume.SetSpace(-1)
+		h.volume.Release()
+		for _, m := range h.members {
+			if m.bug = noBug; m.core != nil && m.levels.WantsTenure { // that would keep it awake
+				m.levels.WantsTenure = false
+				m.arrived()
+			}
+		}
+	}
+	for _, g := range s.groups {
+		g.repair()
+	}
+}
+
+// end wakes each group with a call, and compares what the members have.
+func (s *site) end(finish func(*Cluster)) {
+	for _, g := range s.groups {
+		s.serves(g)
+	}
+	for _, g := range s.groups {
+		g.await("all members agree and nothing is pending", g.allAgree, s.now+g.convergenceBound())
+		if g.checkEnd(); finish != nil {
+			finish(g)
+		}
+		s.counts["a write"] += g.history.Writes
+		s.counts["a read"] += g.history.Reads
+		s.counts["a read under a lease"] += g.report.Leases.Local
+		s.counts["a change of the membership"] += g.report.Membership.Done
+		s.counts["a transfer"] += g.report.Membership.Transferred
+		s.counts["an install"] += g.report.Snapshots.Installs
+	}
+	for _, h := range s.hosts {
+		h.volume.Reclaim()
+		h.volume.CheckSize()
+	}
+	s.hosts[s.draw.Pick(len(s.hosts))].volume.Audit()
+}

@@ -1,0 +1,294 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The invariants of groups that share hosts. Those of their log are in package storage.
+const (
+	beatsProveNothing = "I90 nothing rests on a beat"
+	noFalseSleep      = "I91 no sleep without a leader"
+	catchesUp         = "I92 a group recovers without a call"
+	fallsSilent       = "I93 an idle group falls silent"
+	failsAlone        = "I94 a group fails alone"
+	sleepingVerdict   = "I95 the verdict on a sleeping group is true"
+)
+
+// notice is how many election timeouts a member may take to notice what has happened elsewhere.
+const notice = 12
+
+// noteAlone excuses a member that is a quorum by itself from hearing others.
+func (m *member) noteAlone() {
+	if witness.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
+		m.heardAt = m.c.now
+	}
+}
+
+// checkConfirmed is I90 for reads: one without a lease takes a message of the group, after the
+// read began. For commits I6 demands more.
+func (m *member) checkConfirmed(o *op, lease bool) {
+	if m.host == nil || lease {
+		return
+	}
+	m.noteAlone()
+	m.c.check(m.heardAt >= o.Start, beatsProveNothing,
+		"m%d of %s serves read %d, and has not heard its group since", m.Index, m.label, o.Serial)
+}
+
+// checkLease is I90 for leases: each ends within an election timeout of the group's last message.
+func (m *member) checkLease() {
+	if m.noteAlone(); m.c.now-m.heardAt > m.c.swarm.Election {
+		m.c.check(!m.holdsLease(), beatsProveNothing,
+			"m%d of %s has a lease, and last heard its group at %v", m.Index, m.label, m.heardAt)
+	}
+}
+
+// lastBeat is the newest beat of a peer.
+type lastBeat struct {
+	message.Beat
+	goodUntil time.Duration // it rules out silence; 0: the peer is stalled, or does not hear this host
+}
+
+// noteBeat extends I34 to followers that go by the beat: it counts as a heartbeat of their leader.
+func (h *host) noteBeat(from *member, b *message.Beat) {
+	good := b.Hears == h.beat.Self().Run && !b.Stalled
+	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
+	if last := h.heard[from.ID]; b.Run == last.Run && b.Seq <= last.Seq {
+		return
+	}
+	next := lastBeat{Beat: *b}
+	if t := from.host.beat; good && t != nil && t.Self().Run == b.Run {
+		next.goodUntil = h.s.now + from.c.swarm.Limits.SuspicionTimeout*9/10
+	}
+	h.heard[from.ID] = next
+	for _, m := range h.members {
+		if m.Status.Vouched && m.Status.Leader == from.ID {
+			m.c.history.HearsHost(m.Member)
+		}
+	}
+}
+
+// noteLink releases a follower from I34 if its leader no longer leads, or if their hosts don't hear
+// each other.
+func (m *member) noteLink() {
+	last, beats := m.host.heard[m.Status.Leader]
+	if beats && (m.c.now >= last.goodUntil || !m.followsLeader()) {
+		m.Disconnected()
+	}
+}
+
+// followsLeader reports whether the leader that the member knows is the group's newest one.
+func (m *member) followsLeader() bool {
+	l := m.c.leader()
+	return l != nil && l.ID == m.Status.Leader && l.Status.Term == m.Status.Term
+}
+
+// watchSleepers checks I91 in every election timeout, under all faults.
+func (s *site) watchSleepers() {
+	for _, h := range s.hosts {
+		for _, m := range h.members {
+			if m.checkLease(); !m.misled() {
+				m.misledFor = 0
+				continue
+			}
+			m.misledFor++
+			m.c.check(m.misledFor <= notice, noFalseSleep, "m%d of %s has slept for %d election "+
+				"timeouts on a leader that does not lead%s", m.Index, m.label, notice, m.c.summary())
+		}
+	}
+	s.first().after(s.election, s.watchSleepers)
+}
+
+// misled reports whether a running member waits for nothing although its leader, which may be the
+// member itself, has ended or has been replaced.
+func (m *member) misled() bool {
+	return m.core != nil && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
+}
+
+// idle reports whether no timer of the member would soon look for a leader or a quorum.
+func (m *member) idle() bool {
+	return m.Status.Asleep || m.Status.Vouched ||
+		m.machine.Deadline()-m.clock() > notice*m.c.swarm.Election
+}
+
+// works reports whether a member of a healed site runs, and is not hit by an outage.
+func (m *member) works() bool { return m.core != nil && !m.out() }
+
+func (m *member) out() bool { return slices.Contains(m.host.s.out, m) }
+
+// working returns the members of the newest committed configuration that no outage has hit.
+func (s *site) working(g *Cluster) []*member {
+	return slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool {
+		_, member := g.history.Members().Peer(m.ID)
+		return !member || m.out()
+	})
+}
+
+// able returns the groups that can do without the members that an outage has hit.
+func (s *site) able() []*Cluster {
+	return slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
+		return slices.ContainsFunc(s.out, func(m *member) bool {
+			return m.c == g && (!g.quorumWithout(g.history.Members(), m) || g.aloneElectable(m))
+		})
+	})
+}
+
+// await runs until nothing is wrong with any of the groups, for some election timeouts at most.
+func (s *site) await(
+	invariant string, timeouts int, groups []*Cluster, wrong func(*Cluster) string,
+) {
+	limit := time.Duration(timeouts) * s.election
+	for deadline := s.now + limit; ; s.elapse(s.election / 2) {
+		at := slices.IndexFunc(groups, func(g *Cluster) bool { return wrong(g) != "" })
+		if at < 0 {
+			return
+		}
+		if g := groups[at]; s.now >= deadline {
+			g.check(false, invariant, "%s after %v: %s%s", g.swarm.Limits.Group, limit, wrong(g),
+				g.summary())
+		}
+	}
+}
+
+// settle makes no call, and demands I92, I93 and I95 of all groups that are able to work.
+func (s *site) settle() {
+	s.awaitSleep(s.able())
+	s.checkVerdicts()
+}
+
+func (s *site) awaitSleep(groups []*Cluster) {
+	s.await(catchesUp, 3*notice, groups, s.lags)
+	s.await(fallsSilent, 3*notice, groups, func(g *Cluster) string {
+		return cmp.Or(s.lags(g), s.stirs(g))
+	})
+}
+
+// lags says what keeps the working members from having one leader, and all that it has.
+func (s *site) lags(g *Cluster) string {
+	l, commit := g.leader(), g.history.Commit()
+	if l == nil || !l.works() || l.Status.Last.Index != commit {
+		return "no leader commits its log"
+	}
+	for _, m := range s.working(g) {
+		if m.core == nil || m.Status.Term != l.Status.Term || m.Status.Leader != l.ID ||
+			m.Status.Applied != commit || m.Durable.Last() != commit {
+			return fmt.Sprintf("m%d lags", m.Index)
+		}
+		if k := g.history.Members(); k.IsVoter(m.ID) && witness.Listed(k, m.ID) != m.Status.Incarnation {
+			return fmt.Sprintf("the vote of m%d does not count", m.Index)
+		}
+	}
+	return ""
+}
+
+// stirs says which working member has written to another in the last two election timeouts, or has
+// a timer in a group that lacks nobody. A group with a member that can't sleep stays awake.
+func (s *site) stirs(g *Cluster) string {
+	if slices.ContainsFunc(g.group(), func(m *member) bool { return m.host.sleepless }) {
+		s.count("a group can't sleep")
+		return ""
+	}
+	for _, m := range s.working(g) {
+		if s.now-m.sentAt < 2*s.election {
+			return fmt.Sprintf("m%d sent a message at %v", m.Index, m.sentAt)
+		}
+		yields := m == g.leader() && !g.bestLeads() // after a pause, and for that it needs a timer
+		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
+			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())
+		}
+	}
+	return ""
+}
+
+// checkVerdicts is I95: without a call, each leader comes to blame the members that an outage has
+// hit and no others, and knows whether its group can commit.
+func (s *site) checkVerdicts() {
+	able := s.able()
+	s.await(sleepingVerdict, notice, s.groups, func(g *Cluster) string {
+		for _, judge := range s.working(g) {
+			v := judge.verdict()
+			if slices.Contains(able, g) && misjudges(judge, &v) || v.CanCommit && !s.stores(g) {
+				return fmt.Sprintf("m%d says %+v", judge.Index, v)
+			}
+		}
+		return ""
+	})
+}
+
+// misjudges reports whether the verdict of a working member of an able group is wrong.
+func misjudges(judge *member, v *health.Verdict) bool {
+	if !v.Leads {
+		return !v.Healthy(judge.ID)
+	}
+	return !v.CanCommit || slices.ContainsFunc(judge.c.group(), func(m *member) bool {
+		return v.Healthy(m.ID) != m.works()
+	})
+}
+
+// stores reports whether a quorum can store entries. That takes no state machine.
+func (s *site) stores(g *Cluster) bool {
+	return witness.Quorum(g.history.Members(), func(id raft.PeerID) bool {
+		return g.member(id).works() || g.member(id).hung
+	})
+}
+
+// serves demands that working members of the group acknowledge a write, and serve a read.
+func (s *site) serves(g *Cluster) {
+	working, deadline := s.working(g), s.now+3*notice*s.election
+	calls := []func(*member) *op{
+		g.writeOne, func(m *member) *op { return g.readIn(g.drawMode(s.draw), nil, m, 0) },
+	}
+	if s.draw.Chance(0.5) { // either may be the one that wakes the group
+		slices.Reverse(calls)
+	}
+	for _, call := range calls {
+		m := working[s.draw.Pick(len(working))]
+		g.retryUntilAcked(fmt.Sprintf("m%d of %s serves a call", m.Index, m.label), deadline,
+			func() *op { return call(m) })
+	}
+}
+
+// compares demands that a sleeping group compares its states when any member asks for that.
+func (s *site) compares(g *Cluster) {
+	working, after := s.working(g), g.history.Commit()
+	m := working[s.draw.Pick(len(working))]
+	m.levels.Verifying.After = after
+	m.arrived()
+	s.await(catchesUp, 3*notice, []*Cluster{g}, func(*Cluster) string {
+		if g.history.Members().Verification.Index <= after {
+			return fmt.Sprintf("m%d waits for a comparison of the states", m.Index)
+		}
+		return ""
+	})
+	s.settle()
+}
+
+// terms returns the highest term of each group.
+func (s *site) terms() []raft.Term {
+	terms := make([]raft.Term, len(s.groups))
+	for i, g := range s.groups {
+		for _, m := range s.working(g) {
+			terms[i] = max(terms[i], m.Status.Term)
+		}
+	}
+	return terms
+}
+
+// checkSpared is I94: no group has had an election because a member of another one has failed.
+func (s *site) checkSpared(before []raft.Term, failed *Cluster) {
+	for i, term := range s.terms() {
+		g := s.groups[i] // priorities may move leadership at any time
+		g.check(g == failed || term == before[i] || g.swarm.Membership.Priorities, failsAlone,
+			"%s moves from term %d to %d", g.swarm.Limits.Group, before[i], term)
+	}
+}

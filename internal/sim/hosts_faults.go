@@ -1,0 +1,177 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// scheduleFault schedules the next of the faults that only hosts have.
+func (s *site) scheduleFault(gap time.Duration) {
+	s.first().after(s.draw.Wait(gap), func() {
+		g, e := s.groups[s.draw.Pick(len(s.groups))], drawEpisode(s.draw, 40*s.election)
+		if !g.firing {
+			return
+		}
+		s.scheduleFault(gap)
+		switch m := g.pickMember(&e); {
+		case m.core == nil || m.paused:
+		case e.more < 0.15:
+			s.count("a member stops")
+			m.stop(e.span)
+		case e.more < 0.25: // before its peers can notice
+			m.stop(e.span / 100)
+		case e.more < 0.5:
+			m.host.loseData(m, &e, e.span/4)
+		case e.more < 0.6:
+			m.bug = panicsAtSend
+		case e.more < 0.7:
+			m.bug = skipsAnIndex
+		case e.more < 0.8:
+			m.note("disk is full")
+			m.host.volume.SetSpace(int64(e.sides[0] * float64(4*g.swarm.SegmentBytes)))
+			m.host.mendAfter(e.span/2, func() { m.host.volume.SetSpace(-1) })
+		case e.more < 0.9:
+			m.host.stick()
+			m.host.mendAfter(e.span/2, m.host.unstick)
+		default:
+			m.host.volume.Held = true
+			m.host.mendAfter(e.span/2, m.host.volume.Release)
+		}
+	})
+}
+
+// mendAfter ends a fault later, unless the process has ended or the site has healed by then.
+func (h *host) mendAfter(d time.Duration, mend func()) {
+	h.after(d, func() {
+		if h.s.first().firing {
+			mend()
+		}
+	})
+}
+
+// stick stops the shard, as a logger does that blocks.
+func (h *host) stick() {
+	h.note("shard is stuck")
+	h.stuck = true
+}
+
+func (h *host) unstick() {
+	h.stuck = false
+	h.armTurn()
+}
+
+// loseData loses the whole volume, or removes one member's data from the running host. Members
+// start again empty, and don't found a group.
+func (h *host) loseData(m *member, e *episode, restart time.Duration) {
+	needed := func(m *member) bool { return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) }
+	switch {
+	case h.shard == nil || h.paused:
+	case e.sides[0] < 0.4 && !slices.ContainsFunc(h.members, needed):
+		h.s.count("a volume is lost")
+		h.crash(true, restart)
+		h.volume.Replace()
+		for _, m := range h.members {
+			m.forget()
+		}
+	case m.core != nil && h.volume.Accepts(m.disk) && !needed(m):
+		m.remove(restart)
+	}
+}
+
+// remove does what Host.Remove does, and creates the member again later.
+func (m *member) remove(restart time.Duration) {
+	m.host.s.count("a member is removed")
+	m.stop(restart)
+	m.host.volume.Remove(m.disk)
+	m.forget()
+}
+
+func (m *member) forget() {
+	m.note("loses its data")
+	m.c.history.LostDisk(m.Member)
+	m.disk.Replace(raft.Configuration{})
+}
+
+// outage is a lasting fault of one member or of its host, in a site that is asleep and has no
+// other.
+type outage struct {
+	name  string
+	begin func(m *member)
+	local bool // it concerns this member alone
+	// Only work shows it. So each group is given a command, and need not fall silent.
+	latent bool
+}
+
+var (
+	powerLoss = outage{name: "power loss", begin: func(m *member) { m.host.crash(true, never) }}
+	hungDisk  = outage{
+		name: "hung disk", latent: true, begin: func(m *member) { m.host.volume.Held = true },
+	}
+	silentStop = outage{name: "silent stop", local: true, begin: func(m *member) { m.stop(never) }}
+
+	outages = []outage{
+		powerLoss, hungDisk, silentStop,
+		{name: "kill", begin: func(m *member) {
+			m.host.crash(false, never)
+			for _, i := range m.c.others(m.Index) {
+				m.host.beatLinks[i].disconnect()
+			}
+		}},
+		{name: "pause", begin: func(m *member) { m.host.pause(never) }},
+		{name: "mute", begin: func(m *member) {
+			m.host.s.loses = func(msg *raft.Message) bool { return msg.From == m.ID }
+		}},
+		{name: "deaf", begin: func(m *member) {
+			m.host.s.loses = func(msg *raft.Message) bool { return msg.To == m.ID }
+		}},
+		{name: "no entries", latent: true, begin: func(m *member) {
+			m.host.s.loses = func(msg *raft.Message) bool {
+				return (msg.From == m.ID || msg.To == m.ID) && msg.Body.Bulk()
+			}
+		}},
+		{name: "stuck shard", latent: true, begin: func(m *member) { m.host.stick() }},
+		{name: "stuck state machine", local: true, latent: true, begin: (*member).hang},
+		{name: "panic", local: true, latent: true, begin: func(m *member) { m.bug = panicsAtSend }},
+		{name: "bad write", local: true, latent: true, begin: func(m *member) { m.bug = skipsAnIndex }},
+	}
+)
+
+// suffer lets an outage hit a member of the group, mostly its leader. The groups that can do
+// without it must do so, and take it back afterwards.
+func (s *site) suffer(o outage, g *Cluster) {
+	m, group := g.leader(), g.group()
+	if u := s.draw.Unit(); s.draw.Chance(0.3) {
+		m = group[swarm.Scale(u, len(group))]
+	}
+	terms := s.terms()
+	s.begin(o, m)
+	if !o.latent {
+		s.settle()
+	}
+	for _, g := range s.able() {
+		s.serves(g)
+	}
+	s.checkVerdicts()
+	if o.local {
+		s.checkSpared(terms, g)
+	}
+	s.repair()
+	s.settle()
+}
+
+func (s *site) begin(o outage, m *member) {
+	m.note("OUTAGE " + o.name)
+	s.count("outage: " + o.name)
+	if s.out = m.host.members; o.local {
+		s.out = []*member{m}
+	}
+	o.begin(m)
+	for _, m := range s.out {
+		if o.latent {
+			m.c.writeOne(m.c.leader())
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package sim
+
+// hostScripted are defects of sleep, the beat, the shard and the shared log. The seeds of
+// TestScenarioHosts find them, or the scenarios on hosts.
+var hostScripted = []mutant{
+	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
+		{"\tslept := s.asleep\n",
+			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept := s.asleep\n"}}},
+	{"on a host, the beat acknowledges entries", "internal/core/sleep.go", [][2]string{
+		{"\tc.keepSpeaker(p.ID)\n",
+			"\tc.keepSpeaker(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
+	{"on a host, a leader sleeps without a quorum", "internal/core/sleep.go", [][2]string{
+		{"objects) && c.vouchedQuorum() &&", "objects) &&"}}},
+	{"on a host, a leader sleeps while a follower lags", "internal/core/sleep.go", [][2]string{
+		{"p.Match < last || p.Applied < last ||", "last == 0 ||"}}},
+	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
+		{"return !b.absent && (!b.vouched ||", "return (!b.vouched ||"}}},
+	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{
+		{"min(c.probeAbsent(), ", "min("}}},
+	{"on a host, a leader misses the pings before it sleeps", "internal/core/sleep.go", [][2]string{
+		{"\tc.observeLink(p) //", "\t//"}}},
+	{"on a host, a member that ends keeps its bonds", "internal/beat/links.go", [][2]string{
+		{"\tl.SetTies(nil)\n", ""}}},
+	{"on a host, a silent peer is never given up", "internal/beat/peer.go", [][2]string{
+		{"if p.heard && t.now >= p.silentAt {", "if p.silentAt = t.now + time.Minute; false {"}}},
+	{"on a host, a link is up although the peer is deaf", "internal/beat/peer.go", [][2]string{
+		{" && p.last.Hears == t.o.Run", ""}}},
+	{"on a host, the beat ignores a hung disk", "internal/beat/table.go", [][2]string{
+		{"Stalled: l.Lag >= stalledAfter*t.o.ElectionTimeout", "Stalled: false"}}},
+	{"on a host, all groups wake at once", "internal/beat/table.go", [][2]string{
+		{"n := min(wakeBatch, len(t.waking))", "n := len(t.waking)"}}},
+	{"on a host, an earlier deadline keeps its place", "internal/shard/shard.go", [][2]string{
+		{"heap.Fix(h, t.position)", ""}}},
+	{"on a host, a bad write joins the batch", "internal/shard/batch.go", [][2]string{
+		{"admitted := s.Admit(b.Writes, ", "admitted := s.Admit(nil, "}}},
+	{"on a host, half a move replaces the log", "logmanager/shared_replay.go", [][2]string{
+		{"s.move = move{} // it was not closed", "if s.move.group != nil {\n\t\ts.finishMove()\n\t}"}}},
+	{"on a host, a removal is not written", "logmanager/shared_remove.go", [][2]string{
+		{"if err := s.reserve(0, removeBytes(id, string(note))); err != nil {",
+			"if err := error(nil); err != nil {"},
+		{"s.buf = appendRemove(s.buf, id, string(note))\n\t\ts.open.records++", ""}}},
+	{"on a host, quiet groups are never moved", "logmanager/shared_reclaim.go", [][2]string{
+		{"if p.held || cost > p.room {", "if true || cost > p.room {"}}},
+}

@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Most of these scenarios are failures that other systems with sleeping groups have reported.
+
+// calmHosts returns three hosts without random faults.
+func calmHosts(groups int) *swarm.Hosts {
+	var h swarm.Hosts
+	for i := range groups {
+		w := calm(3)
+		w.Limits.Group, w.Limits.SuspicionTimeout = swarm.GroupID(i), 3*w.Heartbeat
+		w.Limits.Replication.BatchBytes, w.RestartTime = 1<<20, 0
+		h.Groups = append(h.Groups, *w)
+	}
+	return &h
+}
+
+// playOnHosts runs a script once all groups sleep, and then heals and checks them.
+func playOnHosts(t *testing.T, w *swarm.Hosts, script func(s *site)) {
+	t.Helper()
+	report(t, Run(Config{Swarm: calm(1), Script: func(c *Cluster) {
+		s := c.newSite(w)
+		s.settle()
+		script(s)
+		s.repair()
+		s.settle()
+		s.end(nil)
+	}}).Failure)
+}
+
+// roles returns the members of a group of three.
+func roles(g *Cluster) (leader, follower, other *member) {
+	l := g.leader()
+	return l, g.members[(l.Index+1)%3], g.members[(l.Index+2)%3]
+}
+
+// traffic counts the messages of groups during some election timeouts.
+func (s *site) traffic(timeouts time.Duration) (n int) {
+	s.loses = func(msg *raft.Message) bool {
+		if msg.Group != beat.Group {
+			n++
+		}
+		return false
+	}
+	s.elapse(timeouts * s.election)
+	s.loses = nil
+	return n
+}
+
+func (s *site) requireTerms(want []raft.Term) {
+	s.first().check(slices.Equal(want, s.terms()), "I34 stable leadership",
+		"the terms were %v, and are %v", want, s.terms())
+}
+
+func TestScenarioHostsIdleForLong(t *testing.T) {
+	playOnHosts(t, calmHosts(4), func(s *site) {
+		terms, n := s.terms(), s.traffic(150)
+		s.first().check(n == 0, fallsSilent, "idle groups send %d messages", n)
+		for _, g := range s.groups {
+			s.serves(g)
+		}
+		s.elapse(3 * s.election)
+		s.requireTerms(terms)
+	})
+}
+
+// CockroachDB 9372: only the leader fell asleep, and its followers held an election.
+func TestScenarioHostsLoseTheOfferToSleep(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		g, terms, lost := s.first(), s.terms(), 0
+		s.loses = func(msg *raft.Message) bool {
+			b, ok := msg.Body.(*message.Heartbeat)
+			if ok && b.Bond.Sleep {
+				lost++
+			}
+			return ok && b.Bond.Sleep && lost <= 4
+		}
+		g.writeOne(g.leader())
+		s.elapse(notice * s.election)
+		require.Positive(t, lost)
+		for _, m := range g.members {
+			g.check(m.Status.Asleep, fallsSilent, "m%d is awake", m.Index)
+		}
+		s.requireTerms(terms)
+	})
+}
+
+// CockroachDB 9446: a dead machine kept all its groups awake.
+func TestScenarioHostsSleepBesideADeadOne(t *testing.T) {
+	playOnHosts(t, calmHosts(6), func(s *site) {
+		s.begin(powerLoss, s.first().leader())
+		for _, g := range s.groups {
+			s.serves(g)
+		}
+		s.settle()
+		n := s.traffic(100)
+		s.first().check(n <= 2*len(s.groups), fallsSilent, "the groups send %d messages", n)
+	})
+}
+
+// CockroachDB 51894: a machine was unreachable for a moment, and all groups woke at once.
+func TestScenarioHostsWakeAtAPace(t *testing.T) {
+	playOnHosts(t, calmHosts(80), func(s *site) {
+		h, most := s.hosts[0], 0
+		spared := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
+			return g.leader().host == h
+		})
+		for _, i := range s.first().others(h.index) {
+			s.hosts[i].beatLinks[h.index].disconnect()
+		}
+		h.pause(s.election)
+		until := s.now + 3*s.election
+		for s.first().step(until) {
+			most = max(most, len(h.beats.Wake))
+		}
+		require.Positive(t, most)
+		s.first().check(most < len(s.groups), "I31 bounds", "%d groups are woken at once", most)
+		for _, g := range spared {
+			g.check(g.history.Elections == 1, "I34 stable leadership", "a follower's pause deposes")
+		}
+	})
+}
+
+// TiKV 8216: a request for its vote made a sleeper believe that it had just heard its leader.
+func TestScenarioHostsVoteWhenWoken(t *testing.T) {
+	playOnHosts(t, calmHosts(6), func(s *site) {
+		s.begin(powerLoss, s.first().leader())
+		s.await(catchesUp, 2, s.groups, s.lags)
+	})
+}
+
+// TiKV 16429: the only follower that could be elected slept on.
+func TestScenarioHostsWakeTheOnlyElectable(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		g := s.first()
+		l, ahead, behind := roles(g)
+		g.firing = true
+		g.cutFor(never, []int{l.Index}, []int{behind.Index})
+		g.writeOne(l)
+		s.elapse(5 * s.election)
+		g.cutFor(never, []int{l.Index}, []int{ahead.Index})
+		s.out = []*member{l}
+		s.await(catchesUp, 5, s.groups, s.lags)
+		s.elapse(2 * notice * s.election) // the old leader must notice, too
+		g.firing = false
+	})
+	for _, o := range []outage{powerLoss, silentStop} {
+		playOnHosts(t, calmHosts(2), func(s *site) {
+			g := s.first()
+			l, ahead, behind := roles(g)
+			behind.stop(never)
+			g.writeOne(l)
+			s.elapse(5 * s.election)
+			g.check(ahead.Status.Asleep, fallsSilent, "a stopped member keeps its group awake")
+			s.begin(o, l)
+			behind.boot()
+			s.await(catchesUp, 5, s.groups, s.lags)
+			require.Same(t, ahead, g.leader())
+		})
+	}
+}
+
+// TiKV 18916: the leaders on a hung disk stayed in office, because their machine still answered.
+func TestScenarioHostsLeaveAHungDisk(t *testing.T) {
+	playOnHosts(t, calmHosts(8), func(s *site) {
+		l := s.first().leader()
+		require.True(t, slices.ContainsFunc(s.groups[1:], func(g *Cluster) bool {
+			return g.leader().host == l.host
+		}), "a group that is never used has its leader there")
+		s.out = l.host.members
+		hungDisk.begin(l)
+		s.first().writeOne(l)
+		s.await(catchesUp, 8, s.groups, s.lags)
+		s.checkVerdicts()
+	})
+}
+
+// raft-engine lost entries when a move of them was aborted. Here a loss of power is tried at each
+// step of the moves, beside a group that was removed.
+func TestScenarioHostsAbortAMove(t *testing.T) {
+	w := calmHosts(3)
+	for i := range w.Groups {
+		w.Groups[i].SegmentBytes, w.Groups[i].ValueBytes = 2048, 2048
+	}
+	w.Groups[0].SnapshotEvery = 3
+	playOnHosts(t, w, func(s *site) {
+		busy, quiet, h := s.groups[0], s.groups[1], s.hosts[0]
+		quiet.writeTo(quiet.leader(), commands{n: 6, bytes: 500}) // a move takes several steps
+		s.settle()
+		h.members[1].stop(never) // so it takes no snapshot
+		h.members[2].remove(never)
+		s.out = h.members[1:]
+		h.volume.Reclaims = func() bool {
+			h.volume.Audit()
+			return s.counts["a move"] > 0 && s.draw.Chance(0.1)
+		}
+		for range 40 {
+			if l := busy.leader(); l != nil {
+				busy.writeTo(l, commands{n: 2, bytes: 1500})
+			}
+			s.elapse(s.election / 2)
+		}
+		h.volume.Reclaims = func() bool { return false }
+		h.boot()
+		h.volume.Reclaim()
+		h.volume.CheckSize()
+		require.Positive(t, s.counts["a move"])
+		require.Positive(t, s.counts["power fails while space is reclaimed"])
+	})
+}
+
+// A member that starts empty knows nobody, so its leader has to find it.
+func TestScenarioHostsCreateAMemberAgain(t *testing.T) {
+	playOnHosts(t, calmHosts(2), func(s *site) {
+		_, m, _ := roles(s.first())
+		m.remove(70 * s.election)
+		s.elapse(70 * s.election)
+		s.await(catchesUp, notice, s.groups, s.lags)
+	})
+}

@@ -1,0 +1,312 @@
+package storage
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Host is the process that a [Volume] belongs to.
+type Host struct {
+	After   func(d time.Duration, f func()) // runs f later, unless the process ends
+	Crash   func(power bool)                // ends it for a while
+	Shed    func([]raft.GroupID)            // asks groups to shorten their logs
+	Refused func(raft.GroupID, error)       // ends a member whose write does not fit its log
+	Count   func(what string)
+}
+
+// Volume is the log that all members of a host share: the real store on a file system in memory,
+// and its writer as events.
+type Volume struct {
+	host  Host
+	draw  *swarm.Stream
+	disks []*Disk // of the members, running or not
+	fs    *vfs.Mem
+	store *logmanager.Shared // nil while the host is down
+
+	queue, flight      shard.Batch[*Disk]
+	queuedAt, flightAt time.Duration // when the first write of each came, by the host's clock
+	ticket             uint64        // of the write in progress
+	reclaiming         bool
+	short              bool // of space
+	interrupted        bool // the write in progress waits for space
+	room               int64
+
+	Held bool // no write ends before [Volume.Release], or a restart
+	// Reclaims is called before each change to a file while groups are moved and segments are freed.
+	// If it returns true, the power fails there.
+	Reclaims func() bool
+}
+
+// NewVolume returns an empty volume.
+func NewVolume(h Host, draw *swarm.Stream) *Volume {
+	v := &Volume{host: h, draw: draw}
+	v.Reclaims = v.disturb
+	v.Replace()
+	return v
+}
+
+// Replace empties the volume of a host that is down. Each member needs [Disk.Replace].
+func (v *Volume) Replace() {
+	if v.fs = vfs.NewMem(rand.New(&v.draw.Pcg)); v.draw.Chance(0.5) {
+		v.fs.UseDirectWrites(1024) // and segments are reused
+	}
+}
+
+// env is for what all members of the host have in common.
+func (v *Volume) env() *Env { return v.disks[0].env }
+
+func (v *Volume) openIn(files vfs.FS) (*logmanager.Shared, error) {
+	o := v.env().segmentOptions()
+	o.Salt = v.draw.Pcg.Uint64() | 1
+	return logmanager.OpenShared(files, "log", o)
+}
+
+// Open opens the store, perhaps after an attempt during which the power fails. It checks the logs
+// of all groups, also of those that won't be started.
+func (v *Volume) Open() {
+	env := v.env()
+	v.fs.SetSpace(-1)
+	v.Held, v.short, v.interrupted, v.room = false, false, false, member.UnlimitedRoom
+	if v.fire(swarm.CrashInBoot) {
+		v.fs.StopAfter(v.draw.Pick(12))
+		_, _ = v.openIn(v.fs)
+		v.fs.Crash(v.keep())
+	}
+	store, err := v.openIn(&vfs.Watch{Mem: v.fs, Before: func(vfs.Op, string) {
+		if v.reclaiming && v.Reclaims() {
+			v.reclaiming = false
+			v.fs.StopAfter(0)
+		}
+	}})
+	env.check(err == nil, "I28 recovery is a prefix", "m%d: open: %v", env.Index, err)
+	v.store = store
+	for _, d := range v.disks {
+		if stored, got, ok := d.findIn(store); ok {
+			d.env.Note("stored", uint64(stored.Base.Index), uint64(stored.Last.Index))
+			d.env.History.Recovered(d.env.Member, got, d.maybe)
+		}
+		d.maybe = nil
+	}
+}
+
+func (v *Volume) fire(class swarm.Class) bool {
+	return v.env().Fire(class, v.draw.Chance(v.env().Swarm.Rate[class]))
+}
+
+func (v *Volume) keep() vfs.Keep { return v.disks[0].keepOf(v.draw) }
+
+// load returns the log of a member that starts, and creates it if there is none.
+func (v *Volume) load(d *Disk) logmanager.Stored {
+	if d.initial != nil {
+		err := v.store.Write([]logmanager.Write{*d.initial})
+		d.env.check(err == nil, "disk", "m%d: first write: %v", d.env.Index, err)
+		d.initial = nil
+	}
+	stored, got, _ := d.findIn(v.store)
+	d.env.History.Recovered(d.env.Member, got, nil)
+	d.store = v.store
+	return stored
+}
+
+// Remove deletes the log of a member that is down, and whose disk is idle. It needs [Disk.Replace].
+func (v *Volume) Remove(d *Disk) {
+	err := v.store.Remove(d.env.group(), nil)
+	d.env.check(err == nil, "disk", "m%d: remove: %v", d.env.Index, err)
+}
+
+// Add queues a write of a member. [Volume.Start] follows the last one of a turn.
+func (v *Volume) Add(d *Disk, w logmanager.Write) {
+	if len(v.queue.Writes) == 0 {
+		v.queuedAt = d.env.Clock()
+	}
+	d.waiting++
+	v.queue.Add(d, w)
+}
+
+// Lag returns the age of the oldest write that is not finished.
+func (v *Volume) Lag() time.Duration {
+	if len(v.flight.Writes) == 0 {
+		return 0
+	}
+	return v.env().Clock() - v.flightAt
+}
+
+// Start starts the next Write of the store unless one is in progress.
+func (v *Volume) Start() {
+	if len(v.flight.Writes) > 0 || len(v.queue.Writes) == 0 {
+		return
+	}
+	v.flight.Take(&v.queue)
+	v.flightAt = v.queuedAt
+	v.flight.Admit(v.store, func(d *Disk, err error) {
+		d.waiting--
+		v.host.Refused(d.env.group(), err)
+	})
+	w := v.env().Swarm
+	took := v.draw.Wait(w.WriteTime)
+	if v.fire(swarm.SlowWrite) {
+		took += time.Duration(v.draw.Unit() * float64(w.Span[swarm.SlowWrite]))
+	}
+	if v.fire(swarm.Stall) {
+		took += v.draw.Between(w.Election, 20*w.Election)
+	}
+	for _, d := range v.flight.Members {
+		took, d.Hang = took+d.Hang, 0
+		d.Trap = d.env.spring(d.Trap, took)
+	}
+	v.finishAfter(took)
+}
+
+// Release ends Held, and any stall.
+func (v *Volume) Release() {
+	v.Held = false
+	v.finishAfter(0)
+}
+
+func (v *Volume) finishAfter(d time.Duration) {
+	v.ticket++
+	ticket := v.ticket
+	v.host.After(d, func() {
+		if ticket == v.ticket && len(v.flight.Writes) > 0 && !v.Held {
+			v.finish()
+		}
+	})
+}
+
+// finish carries out the write in progress.
+func (v *Volume) finish() {
+	env := v.env()
+	if v.fire(swarm.WriteError) {
+		v.fs.Fail([...]vfs.Op{vfs.OpWrite, vfs.OpSyncData}[v.draw.Pick(2)], 1, errInjected)
+	}
+	err := v.store.Write(v.flight.Writes)
+	v.fs.ClearFaults()
+	if v.interrupted = errors.Is(err, logmanager.ErrAgain); v.interrupted {
+		v.host.Count("a write waits for space")
+		v.finishAfter(env.Swarm.Election / 4)
+		return
+	}
+	if err != nil {
+		env.check(Injected(err), "I94 a group fails alone", "m%d: the log fails: %v", env.Index, err)
+		v.host.Crash(v.draw.Chance(0.5))
+		return
+	}
+	for i, d := range v.flight.Members {
+		d.written(&v.flight.Writes[i])
+	}
+	if slices.ContainsFunc(v.flight.Members, func(d *Disk) bool { return d != v.flight.Members[0] }) {
+		v.host.Count("a write for several groups")
+	}
+	v.flight.Reset()
+	v.Reclaim()
+	v.Start()
+}
+
+// written notes a durable write. It may be that of a member that has ended since.
+func (d *Disk) written(w *logmanager.Write) {
+	env := d.env
+	d.waiting--
+	env.History.Durable(env.Member, w)
+	env.Note("written", w.Seq, uint64(env.Durable.Last()))
+	if d.store != nil {
+		env.News.Written = w.Seq
+		env.Arrived()
+	}
+}
+
+// Reclaim lets the store move groups and free segments, for as long as it wants to.
+func (v *Volume) Reclaim() {
+	env := v.env()
+	for steps, more := 0, true; more; steps++ {
+		env.check(steps < 1000, bounded, "m%d moves groups without end", env.Index)
+		var large []raft.GroupID
+		var err error
+		writes := v.fs.Count(vfs.OpWrite)
+		v.reclaiming = true
+		large, more, err = v.store.Reclaim()
+		if v.fs.Count(vfs.OpWrite) > writes {
+			v.host.Count("a move")
+		}
+		if err == nil {
+			err = v.prepare()
+		}
+		powerless := !v.reclaiming || errors.Is(err, vfs.ErrCrashed)
+		if v.reclaiming = false; powerless {
+			v.host.Count("power fails while space is reclaimed")
+			v.host.Crash(true)
+			return
+		}
+		env.check(err == nil, "disk", "m%d: reclaim: %v", env.Index, err)
+		if len(large) > 0 {
+			v.host.Shed(large)
+		}
+	}
+}
+
+// prepare removes old segments and makes a new one. A lack of space is no error.
+func (v *Volume) prepare() error {
+	err := v.store.Prepare()
+	if room := v.store.Room(); room != v.room {
+		v.room = room
+		for _, d := range v.disks {
+			if d.store != nil {
+				d.env.Arrived()
+			}
+		}
+	}
+	if v.short && Injected(err) {
+		return nil
+	}
+	return err
+}
+
+// SetSpace sets how many bytes are free on the volume of a running host; negative: no limit.
+func (v *Volume) SetSpace(bytes int64) {
+	v.short = bytes >= 0
+	v.fs.SetSpace(bytes)
+	err := v.prepare()
+	v.env().check(err == nil, "disk", "m%d: prepare: %v", v.env().Index, err)
+}
+
+// Room returns how much the members may still write.
+func (v *Volume) Room() int64 { return v.room }
+
+// Accepts reports whether a member's log can be loaded, created or removed without waiting.
+func (v *Volume) Accepts(d *Disk) bool { return d.Idle() && !v.short && !v.interrupted }
+
+// disturb is the default of Reclaims.
+func (v *Volume) disturb() bool {
+	if v.draw.Chance(0.02) {
+		v.Audit()
+	}
+	return v.env().Fire(swarm.CrashInWrite, v.draw.Chance(0.03))
+}
+
+// Crash draws how far the write in progress has come, and how much of it the file system keeps.
+func (v *Volume) Crash(power bool) {
+	if len(v.flight.Writes) > 0 && !v.Held {
+		v.fs.StopAfter(v.draw.Pick(8))
+		_ = v.store.Write(v.flight.Writes)
+	}
+	for i, d := range v.flight.Members {
+		d.maybe = append(d.maybe, v.flight.Writes[i])
+	}
+	for _, d := range v.disks {
+		d.waiting = 0
+	}
+	v.store, v.queue, v.flight = nil, shard.Batch[*Disk]{}, shard.Batch[*Disk]{}
+	if power {
+		v.fs.Crash(v.keep())
+	} else {
+		v.fs.Kill()
+	}
+}

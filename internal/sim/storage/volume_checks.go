@@ -1,0 +1,54 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/logmanager"
+)
+
+const (
+	kept    = "I96 a move loses nothing"
+	removed = "I97 nothing removed returns"
+	bounded = "I98 the shared log is bounded"
+)
+
+// findIn reads the member's part of a shared log. It returns false if there rightly is none.
+func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, witness.Shadow, bool) {
+	env, group := d.env, d.env.group()
+	stored, err := store.Load(group)
+	env.check(err == nil, kept, "m%d: load %s: %v", env.Index, group, err)
+	if d.initial != nil {
+		env.check(stored.Empty() && !slices.Contains(store.Groups(), group), removed,
+			"m%d has %s again, up to %v", env.Index, group, stored.Last)
+		return stored, witness.Shadow{}, false
+	}
+	return stored, d.readBack(store, &stored), true
+}
+
+// Audit checks what a loss of power at this moment would leave of each group.
+func (v *Volume) Audit() {
+	image := v.fs.Clone()
+	image.Crash(v.keep())
+	store, err := v.openIn(image)
+	v.env().check(err == nil, kept, "m%d: the log after a crash: %v", v.env().Index, err)
+	for _, d := range v.disks {
+		if _, got, ok := d.findIn(store); ok {
+			d.env.History.Kept(d.env.Member, got)
+		}
+	}
+}
+
+// CheckSize compares the size of the files with that of the entries that the witness knows to be
+// live: three times that, four segments of slack, the last one and the spare.
+func (v *Volume) CheckSize() {
+	const overhead, otherFiles = 300, 5 << 10 // of a group; the lock and the watermark
+	env, live := v.env(), 0
+	for _, d := range v.disks {
+		live += d.env.History.Bytes(d.env.Member) + overhead
+	}
+	bytes, most := env.logBytes(v.fs), 3*live+6*int(env.segmentOptions().MaxSegmentBytes)+otherFiles
+	env.check(bytes <= most, bounded,
+		"m%d: the log takes %d bytes for %d bytes of entries, the limit is %d: %+v", env.Index, bytes,
+		live, most, v.store.Usage())
+}

@@ -1,0 +1,85 @@
+package swarm
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Hosts is what a seed draws for its machines with several groups.
+type Hosts struct {
+	Groups    []Swarm       // they agree in all that belongs to machines and links
+	Sleepless uint          // the machines that exchange no beats, as bits
+	Fills     bool          // the first group fills segments, so that the others are moved
+	Gap       time.Duration // mean time between the faults that only hosts have
+}
+
+// GroupSeed returns the seed of one of the groups on the hosts.
+func GroupSeed(seed uint64, group int) uint64 {
+	return witness.Mix(witness.Mix(seed^0x4057) + uint64(group))
+}
+
+// GroupID returns the id of one of the groups on the hosts.
+func GroupID(group int) raft.GroupID { return raft.GroupID(fmt.Sprintf("g%d", group)) }
+
+// DrawHosts returns the hosts of a seed.
+func DrawHosts(seed uint64) Hosts {
+	r := NewStream(seed, 13)
+	machines, groups := [...]int{3, 3, 3, 4, 4, 5}[r.Pick(6)], r.Number(1, 8)
+	common := Draw(GroupSeed(seed, -1))
+	common.shareMachines(r, groups)
+	h := Hosts{Gap: r.Between(2*common.Election, 20*common.Election), Fills: r.Chance(0.4)}
+	if some, which := r.Chance(0.1), r.Pick(machines); some {
+		h.Sleepless = 1 << which
+	}
+	for i := range groups {
+		w := common
+		w.Limits.Group = GroupID(i)
+		w.drawTenant(NewStream(GroupSeed(seed, i), 13), machines, i == 0 && h.Fills)
+		h.Groups = append(h.Groups, w)
+	}
+	return h
+}
+
+// shareMachines turns the swarm of one group into what several have in common. Each of them causes
+// faults, which hit the others, too. Between faults there must be time to fall asleep.
+func (w *Swarm) shareMachines(r *Stream, groups int) {
+	w.Length = r.Between(12*w.Election, 32*w.Election)
+	w.Heartbeat = w.Election / time.Duration(4+r.Pick(3))
+	w.Limits.HeartbeatInterval, w.Limits.SuspicionTimeout = w.Heartbeat, 3*w.Heartbeat
+	rarer := time.Duration(groups * r.Number(1, 8))
+	for c := range Classes {
+		w.Gap[c] *= rarer
+	}
+	for _, c := range []Class{Delay, Duplicate, SlowApply} {
+		w.Span[c] = min(w.Span[c], 4*w.Election)
+	}
+	for _, c := range []Class{Damage, Restore, BadBackup, Suspend, SetClock, Forged} {
+		w.On[c] = false
+	}
+	w.Hostile, w.LinkBytesPerSecond, w.SnapshotPadding, w.AuditRate = Hostile{}, 0, 0, 0
+	w.SegmentBytes = r.Number(2048, 3072)
+}
+
+// drawTenant draws what a group does not share. Most groups are idle most of the time.
+func (w *Swarm) drawTenant(r *Stream, machines int, fills bool) {
+	w.Members = [...]int{1, 2, 3, 3, 3, 3, 3, machines, machines, machines}[r.Pick(10)]
+	w.Clients, w.Visitors, w.Watcher = r.Pick(3), r.Pick(8)/7, false
+	w.ThinkTime = r.Between(w.Election, 20*w.Election)
+	if reads := r.Chance(0.3); reads && w.Leases.On { // while leases lapse, and soon after
+		w.Clients, w.ReadShare, w.FollowLeader, w.ThinkTime = 1, 0.9, 0.8, w.Election/2
+	}
+	if fills {
+		w.Clients, w.Visitors, w.SnapshotEvery, w.Limits.TrailingEntries = 0, 0, r.Number(3, 8), 0
+		w.MakeRoom(w.SegmentBytes)
+	}
+	if works := r.Chance(0.2); !works {
+		w.Leases.Work = 0
+	}
+	m := &w.Membership
+	m.Spares, m.Moves, m.Lost = machines-w.Members, 0, false
+	m.Changes = r.Chance(0.6) && m.Changes
+	m.Gap = r.Between(2*w.Election, 20*w.Election)
+}
