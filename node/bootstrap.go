@@ -32,6 +32,9 @@ func (o *Options) bootstraps() bool { return o.Bootstrap != BootstrapNever && o.
 // reportEmptyStart logs why a member without a log does not found the group of Options.Peers.
 func (n *Node) reportEmptyStart() {
 	switch o := &n.opts; {
+	case o.Bootstrap == BootstrapNever && !n.host.private && len(o.Peers) > 0 && !o.founds():
+		// In a Host this is routine: every replica that is moved here starts so.
+		n.log.Info("raft: this member is new to its group, and waits for the leader")
 	case o.Bootstrap == BootstrapNever:
 		n.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
 			"if it should have data, check its volume; if the group is new, start it once with " +

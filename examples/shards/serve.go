@@ -111,7 +111,8 @@ func (s *service) startShards(bootstrap bool) error {
 	}
 	for _, o := range all {
 		if _, err := s.startShard(o); errors.Is(err, raft.ErrCorrupt) {
-			slog.Error("a replica is damaged: replace it with raftctl move-replica", "error", err)
+			slog.Error("a replica is damaged: move it to another process with raftctl move-replica",
+				"error", err)
 		} else if err != nil {
 			return err
 		}
