@@ -172,7 +172,7 @@ const (
 	hinderedByFailedSave Hindrance = "it waits for a snapshot, which the leader fails to take; see " +
 		"the leader's log"
 	hinderedByFiles Hindrance = "it is still preparing, verifying or syncing the files of a " +
-		"snapshot; if that lasts, check its disk"
+		"snapshot, or waits for other groups of its Host; if that lasts, check its disk"
 	hinderedByRoom Hindrance = "its disk is full"
 	hinderedByLoad Hindrance = "entries are committed faster than it receives them; check its disk " +
 		"and its link, or raise Options.Replication.WindowBytes, which is sent in one round trip"
