@@ -95,8 +95,9 @@ func (l *Links) SetTies(ties []Tie) bool {
 		if tie.Term != 0 {
 			p.bonds, p.isHost = p.bonds+1, true
 			p.digest.toggle(l, tie.Term)
-			if tie.Addr != "" && !p.link.Up { // one group's wrong address must not cut off the others
-				p.addr = tie.Addr
+			// One group's wrong address must not cut off the others.
+			if tie.Addr != "" && (!p.link.Up || p.selfNamed) {
+				p.addr, p.selfNamed = tie.Addr, false
 			}
 		}
 	}

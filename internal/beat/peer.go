@@ -57,6 +57,7 @@ func (k *Link) Vouches(run uint32) bool { return k.Up && k.Run == run }
 type peer struct {
 	id        raft.PeerID
 	addr      string
+	selfNamed bool // addr is from its own beat, and may not be valid here
 	isHost    bool // it has shown that it understands beats
 	link      Link
 	published atomic.Pointer[Link]
@@ -138,7 +139,7 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 		t.wakeIf(func(l *Links) bool { return slices.Contains(l.ties, Tie{Peer: p.id}) })
 	}
 	if b.Addr != "" && (p.addr == "" || p.ties == 0) { // else the groups know better
-		p.addr = b.Addr
+		p.addr, p.selfNamed = b.Addr, true
 	}
 	p.urgent = p.urgent || !p.heard
 	p.last, p.isHost, p.heard, p.excused = *b, true, true, false
