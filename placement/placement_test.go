@@ -210,6 +210,18 @@ func TestFailedMoveIsUndone(t *testing.T) {
 	})
 }
 
+// The leader itself lets no voter join before it has caught up, but asks nothing of a learner.
+func TestLearnerStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		_, err := f.leader("g0").ChangePeers(t.Context(), node.Demote("a"))
+		require.NoError(t, err)
+		settle()
+		f.net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"d:1"})
+		require.Error(t, f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil))
+		require.Equal(t, "abc", f.holders("g0"))
+	})
+}
+
 func TestMoveKeepsRoleAndPriority(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		_, err := f.leader("g0").ChangePeers(t.Context(), node.Demote("a"), node.SetPriority("b", 7))
