@@ -29,7 +29,6 @@ type public interface {
 	transport.Transport
 	transport.Connector
 	transport.Diagnoser
-	Stats() transport.Stats
 	CheckAddr(addr string) error
 }
 
@@ -38,6 +37,8 @@ type Transport struct {
 	public
 	mesh *mesh.Transport
 }
+
+func (t *Transport) Stats() mesh.Stats { return t.mesh.Stats() }
 
 type carrier struct {
 	name, preface string

@@ -9,7 +9,21 @@ import (
 
 var _ transport.Diagnoser = (*Transport)(nil)
 
-// counters are the live values of transport.PeerStats.
+// Stats is a copy of the counters. The public packages say what each of them counts.
+type Stats struct {
+	Peers                                               map[string]PeerStats
+	Refused, BadConnections, ClosedConnections, Dropped uint64
+}
+
+// PeerStats counts the messages to and from one peer address.
+type PeerStats struct {
+	Sent, SentBytes, Received, ReceivedBytes, Dropped, TooLarge, Refused, Failures uint64
+
+	Connected bool
+	LastError error
+}
+
+// counters are the live values of PeerStats.
 type counters struct {
 	sent, sentBytes, received, receivedBytes, dropped, tooLarge, refused, failures atomic.Uint64
 
@@ -22,8 +36,8 @@ func (c *counters) fail(err error) {
 	c.lastError.Store(&err)
 }
 
-func (c *counters) copy() transport.PeerStats {
-	s := transport.PeerStats{
+func (c *counters) copy() PeerStats {
+	s := PeerStats{
 		Sent: c.sent.Load(), SentBytes: c.sentBytes.Load(),
 		Received: c.received.Load(), ReceivedBytes: c.receivedBytes.Load(),
 		Dropped: c.dropped.Load(), TooLarge: c.tooLarge.Load(), Refused: c.refused.Load(),
@@ -55,8 +69,8 @@ func (t *Transport) PeerError(addr string) error {
 }
 
 // Stats returns a copy of the counters. It does not delay messages.
-func (t *Transport) Stats() transport.Stats {
-	s := transport.Stats{Peers: make(map[string]transport.PeerStats), Refused: t.refused.Load(),
+func (t *Transport) Stats() Stats {
+	s := Stats{Peers: make(map[string]PeerStats), Refused: t.refused.Load(),
 		BadConnections: t.badConnections.Load(), Dropped: t.dropped.Load()}
 	s.ClosedConnections = t.connections.closed.Load()
 	t.peers.Range(func(addr, p any) bool {

@@ -1,12 +1,54 @@
 package grpctransport
 
-import "github.com/jraft-go/jraft/transport"
-
 // Stats is a copy of a transport's counters.
-type Stats = transport.Stats
+type Stats struct {
+	Peers map[string]PeerStats // by address
+	// Refused counts streams and calls of peers that were refused because of another cluster, another
+	// wire version, or a certificate that does not name a member.
+	Refused uint64
+	// BadConnections counts incoming connections that were closed because of what they sent: not gRPC,
+	// a failed TLS handshake, or too much without a complete message. Look for another program that
+	// connects to the port, or for a peer with wrong certificates or without TLS. Connections that end
+	// by themselves, like those of port scans, are not counted. It is zero with [WithServer], and when
+	// [WithServerOptions] sets credentials.
+	BadConnections uint64
+	// ClosedConnections counts incoming connections that were closed to make room: there were more
+	// than [WithMaxConnections], or more than 256 over which no member had authenticated, or
+	// incomplete messages took too much memory. It is zero with [WithServer].
+	ClosedConnections uint64
+	// Dropped counts messages that were dropped because there were too many peer addresses.
+	Dropped uint64
+}
 
 // PeerStats counts the messages to and from one peer address.
-type PeerStats = transport.PeerStats
+type PeerStats struct {
+	// Sent messages were passed to gRPC. Some may have been lost with a broken connection.
+	Sent, SentBytes uint64
+	// Received messages were passed to a member.
+	Received, ReceivedBytes uint64
+	// Dropped messages were not sent: the queue was full, the peer unreachable, or the message too
+	// large.
+	Dropped uint64
+	// TooLarge is how many of Dropped were larger than [WithMaxMessageBytes].
+	TooLarge uint64
+	// Refused messages were received but malformed, of a kind that only a later release knows, from a
+	// sender that the certificate does not name, or for a member that this process does not run.
+	Refused uint64
+	// Failures counts failed attempts to connect, and streams that broke.
+	Failures uint64
+	// Connected reports whether at least one stream to the peer is open.
+	Connected bool
+	// LastError is the reason of the last failure; nil if there was none.
+	LastError error
+}
 
 // Stats returns a copy of the counters. It does not delay messages.
-func (t *Transport) Stats() Stats { return t.mesh.Stats() }
+func (t *Transport) Stats() Stats {
+	s := t.mesh.Stats()
+	peers := make(map[string]PeerStats, len(s.Peers))
+	for addr, p := range s.Peers {
+		peers[addr] = PeerStats(p)
+	}
+	return Stats{Peers: peers, Refused: s.Refused, BadConnections: s.BadConnections,
+		ClosedConnections: s.ClosedConnections, Dropped: s.Dropped}
+}

@@ -69,7 +69,7 @@ func withServer(t *testing.T, test func(t *testing.T, s server)) {
 func (s server) connect(sent ...[]byte) reader {
 	ours, theirs := net.Pipe()
 	s.pipes.conns <- theirs
-	go func() { _, _ = ours.Write(slices.Concat(sent...)) }()
+	go func() { _, _ = new(net.Buffers(sent)).WriteTo(ours) }()
 	return newReader(ours, dataBufferBytes)
 }
 
@@ -179,9 +179,10 @@ func TestIncompleteFramesAreBoundedTogether(t *testing.T) {
 func TestAcceptingGoesOnAfterALackOfDescriptors(t *testing.T) {
 	withServer(t, func(t *testing.T, s server) {
 		s.pipes.conns <- nil
-		s.greet(forStream, appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Heartbeat(1)}))
+		s.greet(golden(t, "hello"), appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Heartbeat(1)}))
 		synctest.Wait()
 		require.Len(t, s.inbox.Messages(), 1)
+		require.EqualValues(t, 1, s.Stats().Peers["a:1"].Received)
 	})
 }
 

@@ -85,9 +85,6 @@ func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateEx
 // new one. With [WithDialer], every printable address passes.
 func (t *Transport) CheckAddr(addr string) error { return t.mesh.CheckAddr(addr) }
 
-// Stats returns a copy of the counters. It does not delay messages.
-func (t *Transport) Stats() transport.Stats { return t.mesh.Stats() }
-
 // Close implements [transport.Transport]. A handler must not call it.
 func (t *Transport) Close() error {
 	t.mesh.Close(t.listener.Close)
