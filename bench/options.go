@@ -72,7 +72,8 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if f.NArg() > 0 || o.rounds < 1 || o.time <= 0 || o.warm < 0 {
 		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
 	}
-	if o.peers && o.timeline || o.write != "" && !o.peers && !o.timeline && !o.regions && o.groups == nil {
+	if o.peers && o.timeline ||
+		o.write != "" && !o.peers && !o.timeline && !o.regions && o.groups == nil {
 		return o, errors.New("-write needs either -peers or -timeline, not both, or -regions, or -groups")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
