@@ -31,11 +31,13 @@ type sleepers struct {
 	hosts   [3]*Host
 	disks   [3]*vfs.Mem
 	taps    [3]*beatTap
+	cost    time.Duration
 }
 
 // beatTap counts the messages of groups, and can fail in ways that spare the beat.
 type beatTap struct {
 	transport.Transport
+	cost         time.Duration // of a message, for the shard that sends it
 	sent         atomic.Int64
 	hung, noBulk atomic.Bool
 }
@@ -45,6 +47,7 @@ func (b *beatTap) Send(addr string, msgs []raft.Message) {
 		for b.sent.Add(int64(len(msgs))); b.hung.Load(); {
 			time.Sleep(time.Second)
 		}
+		time.Sleep(time.Duration(len(msgs)) * b.cost)
 	}
 	b.Transport.Send(addr, slices.DeleteFunc(slices.Clone(msgs), func(m raft.Message) bool {
 		return m.Body.Bulk() && b.noBulk.Load()
@@ -76,7 +79,7 @@ func withSleepers(t *testing.T, test func(t *testing.T, s *sleepers)) {
 }
 
 func (s *sleepers) start(i int) {
-	s.taps[i] = &beatTap{Transport: s.network.Transport(s.peers[i].Addr)}
+	s.taps[i] = &beatTap{Transport: s.network.Transport(s.peers[i].Addr), cost: s.cost}
 	h, err := openHost(HostOptions{
 		ID: s.peers[i].ID, Dir: "data", Transport: s.taps[i], Logger: slog.New(slog.DiscardHandler),
 	}, s.disks[i], logmanager.SegmentOptions{})
@@ -243,5 +246,28 @@ func TestSleepingGroupsKeepTheirLeadersWhileAMajorityHearsThem(t *testing.T) {
 		s.network.SetLink("a:1", "b:1", transport.Link{})
 		s.requireSound()
 		require.True(t, slices.Equal(before, s.leaders(0, 1, 2)))
+	})
+}
+
+// A message costs as much as it would among 10,000 groups, so queues are longer than timeouts.
+func TestOverloadedHostsElectAboutOnceAndFallAsleep(t *testing.T) {
+	withSleepers(t, func(t *testing.T, s *sleepers) {
+		terms := func() (sum int) {
+			for n := range s.hosts[0].Groups() {
+				sum += int(n.Status().Term)
+			}
+			return sum
+		}
+		before := terms()
+		for i := range s.hosts {
+			s.kill(i)
+		}
+		s.cost = 30 * time.Millisecond
+		for i := range s.hosts {
+			s.start(i)
+		}
+		time.Sleep(40 * time.Second)
+		s.requireSound()
+		require.Less(t, terms()-before, len(s.groups)*3/2)
 	})
 }

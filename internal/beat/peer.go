@@ -33,8 +33,8 @@ type Link struct {
 	// As of its last beat:
 	HeardAt  time.Duration
 	Wall     uint64
-	Lag      time.Duration // at most an election timeout
-	Stalled  bool          // and it is still heard
+	Lag      time.Duration
+	Stalled  bool // and it is still heard
 	DiskFull bool
 
 	// When the streams for entries and commands last carried a ping, after Since:
@@ -144,7 +144,7 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	p.urgent = p.urgent || !p.heard
 	p.last, p.isHost, p.heard, p.excused = *b, true, true, false
 	k.Run, k.HeardAt, k.Wall, k.DiskFull = b.Run, t.now, b.Wall, b.DiskFull
-	k.Lag = min(b.Lag, election)
+	k.Lag = min(b.Lag, stalledAfter*election)
 	p.silentAt = t.now + max(t.o.SuspicionTimeout, silentBeats*interval) +
 		min(latenessMargin*max(p.lateness, k.Lag, t.lag), election)
 	t.publish(p)

@@ -26,7 +26,7 @@ const (
 	maxPeers = 1024
 
 	// wakeSteps times in a heartbeat interval, wakeBatch groups are given a turn: by default 6,400 a
-	// second. A process that lags takes wakeBatchLagging, so that callers are served in between.
+	// second. A process that lags takes wakeBatchLagging or fewer, so that callers go first.
 	wakeSteps        = 10
 	wakeBatch        = 64
 	wakeBatchLagging = 16
@@ -77,6 +77,9 @@ type Table struct {
 	waking []*Links                      // oldest first; each at most once
 	seq    uint64
 	lag    time.Duration // the recent peak
+
+	// The oldest unfinished work has dated from oldest since advancedAt.
+	oldest, advancedAt time.Duration
 
 	joined atomic.Bool // see [Links.Announce]
 	joins  uint64
@@ -181,11 +184,13 @@ func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 
 // publishSelf is called once in a heartbeat interval.
 func (t *Table) publishSelf(l Levels) {
-	self := &Self{
-		Run: t.o.Run, Lag: t.lag, Stalled: l.Lag >= stalledAfter*t.o.ElectionTimeout,
-		DiskFull: l.DiskFull,
+	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
+		t.oldest, t.advancedAt = oldest, t.now
 	}
-	t.lag = min(t.lag, t.o.ElectionTimeout) * 3 / 4
+	// Work that waits for long, but gets done, is overload. Moving all leaders would add to it.
+	stalled := min(l.Lag, t.now-t.advancedAt) >= stalledAfter*t.o.ElectionTimeout
+	self := &Self{Run: t.o.Run, Lag: t.lag, Stalled: stalled, DiskFull: l.DiskFull}
+	t.lag = min(t.lag, stalledAfter*t.o.ElectionTimeout) * 3 / 4
 	if old := t.self.Swap(self); old.Stalled != self.Stalled || old.DiskFull != self.DiskFull {
 		t.wakeIf(func(*Links) bool { return true })
 	}
@@ -259,7 +264,7 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	t.wakeAt = t.now + t.o.HeartbeatInterval/wakeSteps
 	n := min(wakeBatch, len(t.waking))
 	if lag >= t.o.HeartbeatInterval {
-		n = min(n, wakeBatchLagging)
+		n = min(n, max(int(wakeBatchLagging*t.o.HeartbeatInterval/lag), 1))
 	}
 	for _, l := range t.waking[:n] {
 		if l.queued = false; !l.closed {

@@ -20,6 +20,7 @@ type process struct {
 	*Table
 	members      []*Links
 	levels       Levels
+	hangsSince   time.Duration
 	mute, paused bool
 	woken        []raft.GroupID
 	sent         []raft.Message
@@ -64,6 +65,9 @@ func (w *pair) run(d time.Duration) {
 			if p.paused || w.now < p.Deadline() {
 				continue
 			}
+			if p.hangsSince != 0 {
+				p.levels.Lag = w.now - p.hangsSince
+			}
 			p.Tick(w.now, time.Unix(1e9, int64(w.now)), p.levels, &out)
 			p.woken = append(p.woken, out.Wake...)
 			for _, b := range out.Beats {
@@ -98,7 +102,7 @@ func TestLinkGoesDownAndComesBack(t *testing.T) {
 		"b is not heard":    func(w *pair) { w.b.mute = true },
 		"b does not hear a": func(w *pair) { w.a.mute = true },
 		"b is paused":       func(w *pair) { w.b.paused = true },
-		"b is stalled":      func(w *pair) { w.b.levels.Lag = stalledAfter * election },
+		"b is stalled":      func(w *pair) { w.b.hangsSince = w.now; w.run(stalledAfter * election) },
 	} {
 		w := newPair(3)
 		w.a.Join("without b")
@@ -108,6 +112,7 @@ func TestLinkGoesDownAndComesBack(t *testing.T) {
 		require.ElementsMatch(t, []raft.GroupID{"g0", "g1", "g2"}, w.a.woken, name)
 
 		w.a.mute, w.b.mute, w.b.paused, w.b.levels = false, false, false, Levels{}
+		w.b.hangsSince = 0
 		w.run(2 * interval)
 		require.True(t, w.link().Up, name)
 	}
@@ -132,6 +137,15 @@ func TestSilenceWithAnExplanationGetsMoreTime(t *testing.T) {
 		w.run(election)
 		require.False(t, w.link().Up, name)
 	}
+}
+
+func TestOverloadIsNoStall(t *testing.T) {
+	w := newPair(1)
+	for w.b.levels.Lag < 3*stalledAfter*election { // the queue grows, but it moves
+		w.b.levels.Lag += interval / 2
+		w.run(interval)
+	}
+	require.Less(t, w.link().Since, election)
 }
 
 func TestPausedProcessListensBeforeItJudges(t *testing.T) {

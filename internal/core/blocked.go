@@ -48,6 +48,7 @@ func (c *Core) blockedBy() error {
 		patience = c.times.blockedInvited
 	}
 	patience = c.blockage.patience.scale(patience)
+	patience += c.slack()
 	switch {
 	case c.stalled(patience):
 		return errDiskStalled

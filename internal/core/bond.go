@@ -64,7 +64,6 @@ func (c *Core) judgeLeader(doubted bool) {
 		d.resume(c.now + c.drawTimeout())
 		if !link.Vouches(b.run) { // a doubt alone is usually about another group
 			c.StreamBroken(c.now, c.leader)
-			c.promptVoters(c.precedes)
 		}
 	}
 }
@@ -83,7 +82,7 @@ func (c *Core) flushBond() {
 	b.watching, b.brokenAt, b.resetAt = true, link.BrokenAt, link.ResetAt
 	b.agreed = b.agreed && b.last == c.tail.Last().Index
 	if c.now >= c.promptDeadline() {
-		b.promptAt = c.now + c.times.repeat + c.slack()
+		b.promptAt = c.now + c.times.repeat + c.timerSlack()
 		c.send(c.leader, &message.Hello{})
 	}
 }

@@ -50,6 +50,9 @@ type leaderless struct {
 
 	hurriedFor raft.Term // the last term whose election it brought forward
 	hurries    backoff
+
+	overtaken []raft.PeerID // see overtake
+	gaveWay   int           // see giveWay
 }
 
 // never is the time of a step that is not planned.
@@ -223,7 +226,7 @@ func (c *Core) candidacyDue() {
 func (c *Core) openElection() bool {
 	if !c.electable() {
 		c.askForStandIn()
-		c.promptVoters(c.knownVoter)
+		c.promptVoters()
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
 		return false

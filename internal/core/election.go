@@ -195,6 +195,8 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 	switch {
 	case granted:
 		c.deferElectionTo(m.From)
+		c.overtake(m, b)
+		c.giveWay(m.From)
 		if l := c.leading; l != nil && l.transfer.to == m.From {
 			l.transfer.agreed = true
 		}

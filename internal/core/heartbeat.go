@@ -50,7 +50,9 @@ func (c *Core) broadcast() {
 	c.beginRound()
 	c.offerSleep()
 	for _, p := range c.leading.peers {
-		c.sendHeartbeat(p)
+		if !c.sparesHeartbeat(p) {
+			c.sendHeartbeat(p)
+		}
 		if !p.InstallDue(c.now, c.o.HeartbeatInterval) {
 			continue
 		}

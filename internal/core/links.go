@@ -21,13 +21,9 @@ import (
 // Never is the deadline of a member that needs no Tick.
 const Never = never
 
-// lagMargin is how many queues an answer may wait in: a shard and a disk on either side.
-const lagMargin = 4
-
 // hosted is what a member of a Host keeps in every role. It stays zero in any other member.
 type hosted struct {
-	// lag is how long work has lately waited in this process, or in that of a voter. Timeouts grow
-	// with it, or an overloaded process would cause elections, and so more load.
+	// lag is how long work has lately waited in this process, or in that of a voter: see overload.go.
 	lag     time.Duration
 	stalled bool // this process is, see [beat.Self]
 	cutOff  bool // there is no leader, and the processes of too many voters are down to elect one
@@ -43,19 +39,19 @@ func (c *Core) ReadLinks(now time.Duration) {
 	}
 	c.advance(now)
 	h, self := &c.hosted, links.Self()
-	h.lag, h.stalled = min(self.Lag, c.o.ElectionTimeout), self.Stalled
+	h.lag, h.stalled = self.Lag, self.Stalled
+	if h.stalled {
+		h.lag = 0 // patience would not help
+	}
 	for _, v := range c.configuration().Voters {
 		if link := links.To(v.ID); link.Up {
 			h.lag = max(h.lag, link.Lag)
 		}
 	}
-	if !h.begun {
-		h.begun = true
-		c.promptVoters(c.precedes)
-		if !c.isMember() {
-			links.Announce()
-		}
+	if !h.begun && !c.isMember() {
+		links.Announce()
 	}
+	h.begun = true
 	if c.bond.agreed || c.Asleep() {
 		c.observeSleep()
 	}
@@ -141,31 +137,23 @@ func (c *Core) linksDeadline() time.Duration {
 	return at
 }
 
-// slack returns how much longer than usual an answer may take now.
-func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
-
-// promptVoters gives some voters in other Hosts a turn. A leader among them then sends a heartbeat,
-// and one that should campaign before this member does not miss its moment.
-func (c *Core) promptVoters(which func(raft.PeerID) bool) {
+// promptVoters asks for a heartbeat, on behalf of a member that can't ask for votes. Its leader may
+// sleep.
+func (c *Core) promptVoters() {
 	if c.o.Links == nil || c.removed() {
 		return
 	}
-	for _, v := range c.configuration().Voters {
-		if c.o.Links.To(v.ID).Up && which(v.ID) {
-			c.send(v.ID, &message.Hello{})
+	c.eachVoter(func(id raft.PeerID) {
+		if c.o.Links.To(id).Up {
+			c.send(id, &message.Hello{})
 		}
-	}
+	})
 }
 
-// onPrompt handles a sign that a peer is there, and waits for this member.
+// onPrompt handles a sign that a follower is there, and waits for this leader.
 func (c *Core) onPrompt(from raft.PeerID) {
-	if c.o.Links == nil {
-		return
-	}
-	if p := c.peer(from); p != nil {
+	if p := c.peer(from); p != nil && c.o.Links != nil {
 		c.followerBond(p).unsettle(c.leading.round)
-	} else if c.role == PreCandidate && c.configuration().IsVoter(from) && !c.precedes(from) {
-		c.plan(noLeader, min(c.candidacy.at, c.now+c.turn()))
 	}
 }
 

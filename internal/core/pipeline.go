@@ -33,7 +33,7 @@ func afterPause(oldest, newest time.Duration) time.Duration {
 }
 
 // repeatTime returns when a request to the leader that is sent now counts as overdue.
-func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat }
+func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
 
 // requestDeadline returns when the next request is to be sent or repeated. One that follows no
 // other needs no timer: it leaves with the next output.

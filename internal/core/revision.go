@@ -40,7 +40,7 @@ func (c *Core) speaker(id raft.PeerID) *speaker {
 }
 
 func (c *Core) expired(s speaker) bool {
-	return c.now-s.heardAt > c.times.revision
+	return c.now-s.heardAt > c.times.revision+c.slack()
 }
 
 // sharedRevision returns the newest revision that both this member and a peer understand.

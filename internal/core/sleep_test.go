@@ -168,7 +168,9 @@ func TestSleepingLeaderIsReplaced(t *testing.T) {
 			h.stop(m)
 		}, 3 * testHeartbeat},
 		"its disk hangs": {func(h *hosts, m *member) {
-			m.hold, h.levels[m.id] = true, beat.Levels{Lag: 5 * testElection}
+			m.hold = true
+			h.levels[m.id] = beat.Levels{Lag: time.Hour}
+			h.run(5 * testElection)
 		}, 3 * testHeartbeat},
 		"it hears nobody": {func(h *hosts, m *member) {
 			h.drop = func(msg *raft.Message) bool { return msg.To == m.id }

@@ -17,7 +17,7 @@ func (c *Core) jitter(d time.Duration) time.Duration {
 
 // drawTimeout draws a time between one and two election timeouts (§5.2).
 func (c *Core) drawTimeout() time.Duration {
-	timeout := c.o.ElectionTimeout + c.slack()
+	timeout := c.o.ElectionTimeout + c.timerSlack()
 	if c.leaderless.removed || c.hosted.cutOff && c.leader == "" {
 		timeout = c.times.removedPause
 	}
@@ -56,7 +56,7 @@ func (c *Core) allTurns() time.Duration {
 	return time.Duration(max(len(c.configuration().Voters), 1)) * c.turnLength()
 }
 
-func (c *Core) turnLength() time.Duration { return c.times.turn + 2*c.hosted.lag }
+func (c *Core) turnLength() time.Duration { return c.times.turn + c.timerSlack()/2 }
 
 // deference returns how long a member without a leader leaves elections to better ones: an election
 // timeout for each priority above its own, and one if it has just failed as the leader. A member
