@@ -143,7 +143,7 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 	if b.Pre {
 		c.onRequestPreVote(m, b)
-		if !b.Transfer {
+		if !b.Transfer || c.Asleep() {
 			c.remind(m.From)
 		}
 		return

@@ -138,16 +138,23 @@ func (c *Core) linksDeadline() time.Duration {
 }
 
 // promptVoters asks for a heartbeat, on behalf of a member that can't ask for votes. Its leader may
-// sleep.
+// sleep. The voters may be of any release, so it asks what all of them understand.
 func (c *Core) promptVoters() {
 	if c.o.Links == nil || c.removed() {
 		return
 	}
 	c.eachVoter(func(id raft.PeerID) {
-		if c.o.Links.To(id).Up {
-			c.send(id, &message.Hello{})
+		if !c.o.Links.To(id).Down() {
+			c.send(id, &message.AskMembers{Newest: c.configuration().Index})
 		}
 	})
+}
+
+// remindAbsent answers promptVoters.
+func (c *Core) remindAbsent(from raft.PeerID) {
+	if p := c.peer(from); p != nil && c.o.Links != nil && c.followerBond(p).absent {
+		c.remind(from)
+	}
 }
 
 // onPrompt handles a sign that a follower is there, and waits for this leader.

@@ -89,6 +89,7 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.AskMembers:
 		c.onAskMembers(m.From, b)
+		c.remindAbsent(m.From)
 	case *message.Members:
 		c.confirmOldMove(m.From)
 		c.onMembers(m.From, b)

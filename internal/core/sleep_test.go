@@ -367,3 +367,25 @@ func TestGroupsChooseDifferentLeaders(t *testing.T) {
 	}
 	require.Len(t, successions, 6)
 }
+
+func TestLateHeartbeatOfABlockedLeaderKeepsNobodyAwake(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	h.turn(leader).send(others[0].id, &message.Heartbeat{Round: 1, Blocked: true})
+	h.drop = func(m *raft.Message) bool { return m.From == others[0].id && m.To == others[1].id }
+	leader.pump()
+	h.run(3 * testElection)
+	h.requireSleep()
+}
+
+func TestLeaderAnswersAnAbsentMemberThatCannotAskForVotes(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	m := others[0]
+	h.stop(m)
+	h.run(5 * testElection)
+	m.start()
+	h.turn(m).promptVoters()
+	h.settle()
+	require.Equal(t, leader.id, m.leader)
+}
