@@ -76,7 +76,7 @@ func (c *Core) Asleep() bool {
 // idle reports whether this member has stored and applied its whole log, and nobody waits for it.
 func (c *Core) idle() bool {
 	last := c.tail.Last().Index
-	return c.applied == last && c.tail.Durable() == last && c.termDurable() &&
+	return c.applied == last && c.tail.Durable() == last && c.termDurable() && !c.hasBacklog() &&
 		c.pendingBytes == 0 && c.pendingReads()+len(c.held.proposals) == 0 && !c.needsRounds()
 }
 

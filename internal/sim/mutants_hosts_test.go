@@ -26,7 +26,7 @@ var hostScripted = []mutant{
 	{"on a host, a link is up although the peer is deaf", "internal/beat/peer.go", [][2]string{
 		{" && p.last.Hears == t.o.Run", ""}}},
 	{"on a host, the beat ignores a hung disk", "internal/beat/table.go", [][2]string{
-		{"Stalled: l.Lag >= stalledAfter*t.o.ElectionTimeout", "Stalled: false"}}},
+		{"Stalled: stalled,", "Stalled: stalled && false,"}}},
 	{"on a host, all groups wake at once", "internal/beat/table.go", [][2]string{
 		{"n := min(wakeBatch, len(t.waking))", "n := len(t.waking)"}}},
 	{"on a host, an earlier deadline keeps its place", "internal/shard/shard.go", [][2]string{
