@@ -174,7 +174,7 @@ func TestScenarioHostsWakeTheOnlyElectable(t *testing.T) {
 
 // TiKV 18916: the leaders on a hung disk stayed in office, because their machine still answered.
 func TestScenarioHostsLeaveAHungDisk(t *testing.T) {
-	playOnHosts(t, calmHosts(8), func(s *site) {
+	playOnHosts(t, calmHosts(13), func(s *site) {
 		l := s.first().leader()
 		require.True(t, slices.ContainsFunc(s.groups[1:], func(g *Cluster) bool {
 			return g.leader().host == l.host
