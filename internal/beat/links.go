@@ -84,7 +84,6 @@ func (l *Links) SetTies(ties []Tie) bool {
 		p := t.peer(tie.Peer)
 		p.ties, p.untiedAt = p.ties-1, t.now
 		if tie.Term != 0 {
-			p.bonds--
 			p.digest.toggle(l, tie.Term)
 		}
 	}
@@ -93,7 +92,7 @@ func (l *Links) SetTies(ties []Tie) bool {
 		p := t.ensurePeer(tie.Peer)
 		p.ties++
 		if tie.Term != 0 {
-			p.bonds, p.isHost = p.bonds+1, true
+			p.isHost = true
 			p.digest.toggle(l, tie.Term)
 			// One group's wrong address must not cut off the others.
 			if tie.Addr != "" && (!p.link.Up || p.selfNamed) {

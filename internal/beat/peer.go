@@ -76,9 +76,9 @@ type peer struct {
 	pings  uint64        // that have arrived
 	pingAt time.Duration // when it is sent the next one
 
-	ties, bonds int
-	untiedAt    time.Duration
-	digest      digest
+	ties     int
+	untiedAt time.Duration
+	digest   digest
 }
 
 // news is the part of a link whose change the groups must learn.

@@ -274,26 +274,3 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	clear(t.waking[:n])
 	t.waking = t.waking[n:]
 }
-
-// PeerStatus describes another Host, for people to look at.
-type PeerStatus struct {
-	ID                    raft.PeerID
-	Addr                  string
-	Up, Stalled, DiskFull bool
-	LastHeard             time.Duration // since its last beat
-	Bonds                 int           // groups in which one of the two leads the other
-}
-
-// Peers returns the Hosts that have been heard, sorted by id.
-func (t *Table) Peers(now time.Duration) (list []PeerStatus) {
-	t.lock(now)
-	defer t.mu.Unlock()
-	for _, p := range t.peers {
-		if k := &p.link; k.Run != 0 {
-			list = append(list, PeerStatus{
-				p.id, p.addr, k.Up, k.Stalled, k.DiskFull, t.now - k.HeardAt, p.bonds,
-			})
-		}
-	}
-	return list
-}

@@ -212,9 +212,9 @@ func TestStrangersAreBoundedAndForgotten(t *testing.T) {
 			Body: &message.Beat{Run: 2, Seq: 1, Hears: 1, Digest: 5},
 		})
 	}
-	require.Len(t, w.a.Peers(w.now), maxPeers)
+	require.Len(t, w.a.peers, maxPeers)
 	w.run((forgetAfter + 1) * election)
-	require.Len(t, w.a.Peers(w.now), 1)
+	require.Len(t, w.a.peers, 1)
 	require.Empty(t, w.a.woken)
 }
 
