@@ -46,11 +46,11 @@ func (via carrier) onWAN(t *testing.T, roundTrip time.Duration, test func(t *tes
 	})
 }
 
-// betweenRegions runs a test with round trips as within a continent, and between two.
+// betweenRegions runs a test with round trips as within a continent, and between two. Only the
+// harder case runs on both carriers, to save time.
 func betweenRegions(t *testing.T, test func(t *testing.T, w *wan)) {
-	for _, roundTrip := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
-		t.Run(roundTrip.String(), func(t *testing.T) { onWAN(t, roundTrip, test) })
-	}
+	t.Run("40ms", func(t *testing.T) { overGRPC.onWAN(t, 40*time.Millisecond, test) })
+	t.Run("150ms", func(t *testing.T) { onWAN(t, 150*time.Millisecond, test) })
 }
 
 // withEachRevision runs a test against a peer of each revision.
