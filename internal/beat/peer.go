@@ -126,6 +126,8 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	switch {
 	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
 		return // it was overtaken
+	case b.Addr == "" && p.addr == "":
+		return // a link that can't be answered would stay down; the peer soon sends its address
 	case b.Run != k.Run:
 		p.formerRun, p.heard, p.last = k.Run, false, message.Beat{}
 	default:

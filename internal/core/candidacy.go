@@ -142,6 +142,7 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
+	case round < c.bond.round: // it was overtaken, and a sleeping leader would not correct it
 	case !blocked:
 		c.dropCandidacy()
 	case c.likelyBlocked():

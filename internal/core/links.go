@@ -143,11 +143,22 @@ func (c *Core) promptVoters() {
 	if c.o.Links == nil || c.removed() {
 		return
 	}
+	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
 		if !c.o.Links.To(id).Down() {
-			c.send(id, &message.AskMembers{Newest: c.configuration().Index})
+			c.send(id, &message.AskMembers{Newest: c.configuration().Index, Addr: addr})
 		}
 	})
+}
+
+// leftOut reports whether a voter has answered promptVoters with a newer configuration that lacks
+// this member. It has probably missed its removal, so it asks seldom.
+func (c *Core) leftOut() bool {
+	if c.o.Links == nil || c.members.Index <= c.configuration().Index {
+		return false
+	}
+	_, member := c.members.Peer(c.o.ID)
+	return !member && !c.electable()
 }
 
 // remindAbsent answers promptVoters.

@@ -18,7 +18,7 @@ func (c *Core) jitter(d time.Duration) time.Duration {
 // drawTimeout draws a time between one and two election timeouts (§5.2).
 func (c *Core) drawTimeout() time.Duration {
 	timeout := c.o.ElectionTimeout + c.timerSlack()
-	if c.leaderless.removed || c.hosted.cutOff && c.leader == "" {
+	if c.leaderless.removed || c.leader == "" && (c.hosted.cutOff || c.leftOut()) {
 		timeout = c.times.removedPause
 	}
 	return timeout + c.jitter(timeout)
