@@ -19,6 +19,12 @@ var hostScripted = []mutant{
 		{"min(c.probeAbsent(), ", "min("}}},
 	{"on a host, a leader misses the pings before it sleeps", "internal/core/sleep.go", [][2]string{
 		{"\tc.observeLink(p) //", "\t//"}}},
+	{"on a host, an overtaken heartbeat starts a campaign", "internal/core/candidacy.go", [][2]string{
+		{"case round < c.bond.round:", "case false:"}}},
+	{"on a host, a former learner keeps asking", "internal/core/links.go", [][2]string{
+		{"return !member && !c.electable()", "return !member && false"}}},
+	{"on a host, a beat counts that can't be answered", "internal/beat/peer.go", [][2]string{
+		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
 	{"on a host, a member that ends keeps its bonds", "internal/beat/links.go", [][2]string{
 		{"\tl.SetTies(nil)\n", ""}}},
 	{"on a host, a silent peer is never given up", "internal/beat/peer.go", [][2]string{

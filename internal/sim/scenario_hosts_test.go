@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // Most of these scenarios are failures that other systems with sleeping groups have reported.
@@ -198,7 +199,7 @@ func TestScenarioHostsAbortAMove(t *testing.T) {
 	playOnHosts(t, w, func(s *site) {
 		busy, quiet, h := s.groups[0], s.groups[1], s.hosts[0]
 		quiet.writeTo(quiet.leader(), commands{n: 6, bytes: 500}) // a move takes several steps
-		s.settle()
+		s.elapse(s.election)
 		h.members[1].stop(never) // so it takes no snapshot
 		h.members[2].remove(never)
 		s.out = h.members[1:]
@@ -228,5 +229,72 @@ func TestScenarioHostsCreateAMemberAgain(t *testing.T) {
 		m.remove(70 * s.election)
 		s.elapse(70 * s.election)
 		s.await(catchesUp, notice, s.groups, s.lags)
+	})
+}
+
+// A learner that has missed its removal asks for no votes, so no refusal tells it.
+func TestScenarioHostsForgetALearner(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		g := s.first()
+		l, _, m := roles(g)
+		edit := func(kind message.EditKind) {
+			g.askChange(l, []message.Edit{{Kind: kind, Peers: []raft.Peer{{ID: m.ID}}}}, 0, 0)
+			s.elapse(5 * s.election)
+		}
+		edit(message.EditDemote)
+		m.stop(never)
+		edit(message.EditRemove)
+		require.Len(t, g.group(), 2)
+		m.boot()
+		s.elapse(5 * s.election)
+		n := s.traffic(40)
+		g.check(n <= 20, fallsSilent, "a former learner causes %d messages", n)
+	})
+}
+
+// A host restarts, and gets a last beat of a peer that then dies. That beat has no address.
+func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		l, m, _ := roles(s.first())
+		var last []byte
+		s.loses = func(msg *raft.Message) bool {
+			if _, ok := msg.Body.(*message.Beat); ok && msg.From == m.ID && msg.To == l.ID {
+				last = transport.Encode(nil, msg)
+			}
+			return false
+		}
+		s.elapse(s.election)
+		m.remove(never)
+		s.begin(powerLoss, m)
+		l.host.crash(false, never)
+		l.host.boot()
+		l.host.receiveBeat(last)
+		s.settle()
+		s.first().askTransfer(s.first().leader(), l.ID)
+		s.elapse(3 * s.election)
+		require.Same(t, l, s.first().leader())
+		s.repair()
+		s.await(catchesUp, notice, s.groups, s.lags)
+	})
+}
+
+// No later heartbeat corrects an overtaken one, in which the leader says that it is blocked.
+func TestScenarioHostsIgnoreAnOldHeartbeat(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		l, m, _ := roles(s.first())
+		var old raft.Message
+		s.loses = func(msg *raft.Message) bool {
+			if _, ok := msg.Body.(*message.Heartbeat); ok && msg.To == m.ID {
+				old = *msg
+			}
+			return false
+		}
+		s.first().writeOne(l)
+		s.elapse(3 * s.election)
+		blocked := *old.Body.(*message.Heartbeat)
+		blocked.Round, blocked.Blocked, old.Body = blocked.Round-1, true, &blocked
+		m.hear(old)
+		n := s.traffic(5)
+		m.c.check(n == 1, fallsSilent, "%d messages follow, not just the reply", n)
 	})
 }
