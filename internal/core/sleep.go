@@ -183,6 +183,9 @@ func (c *Core) judgeFollower(p *replicator.Progress, doubted bool) {
 		p.DiskFull = link.DiskFull
 		c.keepBeatReading(p.ID, link)
 	}
+	if p.DiskFull != link.DiskFull { // no beat would correct its last reply
+		b.unsettle(c.leading.round)
+	}
 }
 
 // vouchedQuorum reports whether the beat vouches for a quorum of this leader.
