@@ -83,6 +83,9 @@ func (c *Core) electable() bool {
 	if c.lacksState() && !c.mustStandIn() || c.foundedElsewhere() {
 		return false
 	}
+	if c.mustStandIn() && c.blocksFounding() {
+		return true
+	}
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
 }
 

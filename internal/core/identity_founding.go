@@ -64,6 +64,16 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	}
 }
 
+// blocksFounding reports whether the log of this voter ends with the first leader's first entry,
+// which does not list it. If nobody else has stored that entry, this member objects to every
+// founding, and has to campaign itself. It needs a majority of listed votes, as any candidate does.
+func (c *Core) blocksFounding() bool {
+	conf := c.configuration()
+	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
+		conf.Index == c.tail.Last().Index && conf.Index > c.box.Commit() &&
+		!c.tail.ConfigurationAt(conf.Index-1).Founded()
+}
+
 // loneFounderWait returns how long the only voter waits after its start. If it is to found the
 // group, it may have done so before, and then lost its disk. The group may have more members by
 // now, and their leader gets the time to say so.

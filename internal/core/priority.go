@@ -37,7 +37,8 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 	p, voter := peerOf(conf.Voters, candidate)
 	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked || !voter ||
-		c.priority(self) != raft.NeverLeader && !c.lacksState() || c.priority(p) == raft.NeverLeader {
+		c.priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
+		c.priority(p) == raft.NeverLeader {
 		return
 	}
 	if c.leaderless.refusedAt == 0 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/shard"
@@ -246,7 +247,7 @@ func (h *host) tick() {
 		m.shown.raise(h.s.now, wall)
 	}
 	lag := max(h.volume.Lag(), now-h.shard.Deadline())
-	h.beat.Tick(now, wall, beat.Levels{Lag: lag, DiskFull: h.volume.Room() == 0}, &h.beats)
+	h.beat.Tick(now, wall, beat.Levels{Lag: lag, DiskFull: core.Full(h.volume.Room())}, &h.beats)
 	for i := range h.beats.Beats {
 		h.send(h.beats.Beats[i].Addr, &h.beats.Beats[i].Message)
 	}

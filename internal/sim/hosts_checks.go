@@ -191,8 +191,8 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// stirs says which working member has written to another in the last two election timeouts, or has
-// a timer in a group that lacks nobody. A group with a member that can't sleep stays awake.
+// stirs says which working member is awake, has written to another in the last two election
+// timeouts, or has a timer although nobody is out. A member that can't sleep keeps its group awake.
 func (s *site) stirs(g *Cluster) string {
 	if slices.ContainsFunc(g.group(), func(m *member) bool { return m.host.sleepless }) {
 		s.count("a group can't sleep")
@@ -201,6 +201,9 @@ func (s *site) stirs(g *Cluster) string {
 	for _, m := range s.working(g) {
 		if s.now-m.sentAt < 2*s.election {
 			return fmt.Sprintf("m%d sent a message at %v", m.Index, m.sentAt)
+		}
+		if !m.Status.Asleep {
+			return fmt.Sprintf("m%d is awake", m.Index)
 		}
 		yields := m == g.leader() && !g.bestLeads() // after a pause, and for that it needs a timer
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {

@@ -66,19 +66,25 @@ func (h *host) unstick() {
 // loseData loses the whole volume, or removes one member's data from the running host. Members
 // start again empty, and don't found a group.
 func (h *host) loseData(m *member, e *episode, restart time.Duration) {
-	needed := func(m *member) bool { return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) }
 	switch {
 	case h.shard == nil || h.paused:
-	case e.sides[0] < 0.4 && !slices.ContainsFunc(h.members, needed):
+	case e.sides[0] < 0.4 && !slices.ContainsFunc(h.members, (*member).needed):
 		h.s.count("a volume is lost")
 		h.crash(true, restart)
 		h.volume.Replace()
 		for _, m := range h.members {
 			m.forget()
 		}
-	case m.core != nil && h.volume.Accepts(m.disk) && !needed(m):
+	case m.core != nil && h.volume.Accepts(m.disk) && !m.needed():
 		m.remove(restart)
 	}
+}
+
+// needed reports whether the group can't do without the member's data. Nor can it while another
+// member has not stored the founding: the two could found it again, see decision 15.
+func (m *member) needed() bool {
+	unsure := func(x *member) bool { return x.Configuration().Founded() && !x.OnDisk().Founded() }
+	return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) || slices.ContainsFunc(m.c.members, unsure)
 }
 
 // remove does what Host.Remove does, and creates the member again later.

@@ -25,6 +25,8 @@ var hostScripted = []mutant{
 		{"return !member && !c.electable()", "return !member && false"}}},
 	{"on a host, a beat counts that can't be answered", "internal/beat/peer.go", [][2]string{
 		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
+	{"on a host, a leader sleeps on a report of a full disk", "internal/core/sleep.go", [][2]string{
+		{"if p.DiskFull != link.DiskFull {", "if false {"}}},
 	{"on a host, a member that ends keeps its bonds", "internal/beat/links.go", [][2]string{
 		{"\tl.SetTies(nil)\n", ""}}},
 	{"on a host, a silent peer is never given up", "internal/beat/peer.go", [][2]string{

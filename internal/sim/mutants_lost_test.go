@@ -25,6 +25,8 @@ var lostMutants = []mutant{
 
 // lostScripted are found by a scenario.
 var lostScripted = []mutant{
+	{"a voter without a vote objects to the founding forever", "internal/core/priority.go",
+		[][2]string{{" && !c.blocksFounding()", ""}}},
 	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
 		[][2]string{{"if b.Renew && b.Acked", "if false && b.Acked"}}},
 	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",

@@ -22,6 +22,7 @@ func calmHosts(groups int) *swarm.Hosts {
 	for i := range groups {
 		w := calm(3)
 		w.Limits.Group, w.Limits.SuspicionTimeout = swarm.GroupID(i), 3*w.Heartbeat
+		w.Leases.On = true // so no wall clock jumps, which would give the groups a turn
 		w.Limits.Replication.BatchBytes, w.RestartTime = 1<<20, 0
 		h.Groups = append(h.Groups, *w)
 	}
@@ -202,6 +203,7 @@ func TestScenarioHostsAbortAMove(t *testing.T) {
 		s.elapse(s.election)
 		h.members[1].stop(never) // so it takes no snapshot
 		h.members[2].remove(never)
+		h.volume.Audit()
 		s.out = h.members[1:]
 		h.volume.Reclaims = func() bool {
 			h.volume.Audit()
@@ -242,13 +244,30 @@ func TestScenarioHostsForgetALearner(t *testing.T) {
 			s.elapse(5 * s.election)
 		}
 		edit(message.EditDemote)
-		m.stop(never)
+		s.loses = func(msg *raft.Message) bool { return msg.To == m.ID }
 		edit(message.EditRemove)
 		require.Len(t, g.group(), 2)
-		m.boot()
-		s.elapse(5 * s.election)
+		s.loses = nil
+		s.elapse(25 * s.election)
 		n := s.traffic(40)
 		g.check(n <= 20, fallsSilent, "a former learner causes %d messages", n)
+	})
+}
+
+// A disk is full for so short a time that a reply says so, and no beat does.
+func TestScenarioHostsForgetAFullDisk(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		s.loses = func(msg *raft.Message) bool {
+			if r, ok := msg.Body.(*message.HeartbeatReply); ok && r.Bond.Sleep {
+				r.DiskFull, s.loses = true, nil
+			}
+			return false
+		}
+		s.first().writeOne(s.first().leader())
+		s.elapse(3 * s.election)
+		require.Nil(t, s.loses)
+		v := s.first().leader().verdict()
+		s.first().check(len(v.Problems) == 0, sleepingVerdict, "the leader says %+v", v)
 	})
 }
 

@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
@@ -83,4 +85,27 @@ func TestScenarioGroupBeginsOnce(t *testing.T) {
 		}
 	}})
 	report(t, r.Failure)
+}
+
+// The first leader's entry reaches only the voter that has missed the election, and so has no vote.
+func TestScenarioOnlyAnUnlistedVoterHasTheFounding(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		late := c.members[2]
+		c.filter = func(from, to int, _ []byte) int {
+			if c.history.Elections > 0 == (from == late.Index || to == late.Index) {
+				return 1
+			}
+			return 0
+		}
+		l := c.elect()
+		l.disk.Halt() // its write never ends
+		c.runWhile(func() bool { return !late.OnDisk().Founded() }, c.now+c.swarm.Election)
+		l.disk.FS.Kill()
+		l.crash(true, 0)
+		c.elapse(c.swarm.Heartbeat)
+		for _, m := range c.members {
+			require.Equal(t, m == late, m.OnDisk().Founded())
+		}
+		require.Zero(t, late.OnDisk().Incarnation(late.ID))
+	})
 }
