@@ -17,7 +17,7 @@ import (
 // yet. So the log takes no more space than without reuse. If it returns false, the caller removes
 // the file.
 func (p *spares) reuse(old *segment) bool {
-	if !p.reusing.Load() {
+	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false
 	}
 	var replaced *segment

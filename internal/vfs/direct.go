@@ -13,6 +13,14 @@ type DirectFS interface {
 	OpenDirect(name string) (DirectFile, error)
 }
 
+// UsedElsewhere reports whether a file, which the caller has closed, may have another name or be
+// open. To overwrite it would then change what somebody else reads. Only the operating system's
+// [DirectFS] can tell.
+func UsedElsewhere(files FS, name string) bool {
+	f, ok := files.(interface{ usedElsewhere(name string) bool })
+	return ok && f.usedElsewhere(name)
+}
+
 // DirectFile is a file whose writes are durable when they return.
 type DirectFile interface {
 	io.Closer
@@ -58,8 +66,8 @@ func Zero(f File, from, to int64) error {
 		aligned := from + unit - from%unit
 		if err := r.zeroRange(aligned, to-aligned); err == nil {
 			to = aligned
-		} else if !errors.Is(err, errors.ErrUnsupported) {
-			return err
+		} else if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, ErrNoSpace) {
+			return err // to mark a range may take space, unlike overwriting it
 		}
 	}
 	return WriteZeros(f, from, to)

@@ -32,6 +32,24 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 	return osDirect{f}, nil
 }
 
+// usedElsewhere asks for a write lease, which the kernel refuses with EAGAIN while the file is open
+// elsewhere. Where there are no leases, only the names count.
+func (osFS) usedElsewhere(name string) bool {
+	fd, err := syscall.Open(name, syscall.O_RDWR|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return true
+	}
+	defer func() { _ = syscall.Close(fd) }() // nothing was written
+	var stat syscall.Stat_t
+	if syscall.Fstat(fd, &stat) != nil || stat.Nlink != 1 {
+		return true
+	}
+	if err := setLease(fd, syscall.F_WRLCK); err != nil {
+		return errors.Is(err, syscall.EAGAIN)
+	}
+	return setLease(fd, syscall.F_UNLCK) != nil
+}
+
 func wrapDirectError(err error) error {
 	if errors.Is(err, syscall.EINVAL) {
 		return errors.ErrUnsupported

@@ -8,13 +8,16 @@ func (o osFile) Orphaned() (sole bool) {
 		var stat syscall.Stat_t
 		err := syscall.Fstat(fd, &stat)
 		sole = err == nil && stat.Nlink == 0 &&
-			setLease(fd, syscall.F_WRLCK) && setLease(fd, syscall.F_UNLCK)
+			setLease(fd, syscall.F_WRLCK) == nil && setLease(fd, syscall.F_UNLCK) == nil
 		return err
 	})
 	return err == nil && sole
 }
 
-func setLease(fd int, kind uintptr) bool {
+func setLease(fd int, kind uintptr) error {
 	_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_SETLEASE, kind)
-	return errno == 0
+	if errno != 0 {
+		return errno
+	}
+	return nil
 }
