@@ -50,7 +50,10 @@ func (t *Table) compare(p *peer, b *message.Beat) {
 	if d.differs == nil {
 		d.differs = new([message.BeatBuckets]difference)
 	}
-	queues := 2 * (t.lag + p.link.Lag)
+	queues := 2 * p.link.Lag
+	if !t.Self().Stalled { // else patience would not help
+		queues += 2 * t.lag
+	}
 	for i := range d.differs {
 		switch was, by := &d.differs[i], d.buckets[i]^b.Buckets[i]; {
 		case by == 0 || was.by == 0:

@@ -145,6 +145,7 @@ func (s *site) end(finish func(*Cluster)) {
 		s.serves(g)
 	}
 	for _, g := range s.groups {
+		s.await("I21 one outcome", notice, []*Cluster{g}, unanswered)
 		g.await("all members agree and nothing is pending", g.allAgree, s.now+g.convergenceBound())
 		if g.checkEnd(); finish != nil {
 			finish(g)

@@ -276,6 +276,16 @@ func (s *site) compares(g *Cluster) {
 	s.settle()
 }
 
+// unanswered names a call without an answer. A removed member answers when it loses its leader.
+func unanswered(g *Cluster) string {
+	for _, o := range g.ops {
+		if o.Fate == witness.Open {
+			return fmt.Sprintf("m%d has not answered operation %d", o.m.Index, o.Serial)
+		}
+	}
+	return ""
+}
+
 // terms returns the highest term of each group.
 func (s *site) terms() []raft.Term {
 	terms := make([]raft.Term, len(s.groups))

@@ -27,6 +27,8 @@ var hostScripted = []mutant{
 		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
 	{"on a host, a leader sleeps on a report of a full disk", "internal/core/sleep.go", [][2]string{
 		{"if p.DiskFull != link.DiskFull {", "if false {"}}},
+	{"on a host, a hung disk puts off every doubt", "internal/beat/digest.go", [][2]string{
+		{"if !t.Self().Stalled {", "if true {"}}},
 	{"on a host, a member that ends keeps its bonds", "internal/beat/links.go", [][2]string{
 		{"\tl.SetTies(nil)\n", ""}}},
 	{"on a host, a silent peer is never given up", "internal/beat/peer.go", [][2]string{

@@ -271,6 +271,19 @@ func TestScenarioHostsForgetAFullDisk(t *testing.T) {
 	})
 }
 
+// A follower on a hung disk can't vote, but must not send its reads to a former leader for long.
+func TestScenarioHostsDoubtOnAHungDisk(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		l, m, _ := roles(s.first())
+		s.begin(hungDisk, m)
+		s.elapse(6 * s.election)
+		require.True(t, m.Status.Vouched)
+		l.stop(never)
+		s.elapse(4 * s.election)
+		m.c.check(!m.Status.Vouched, noFalseSleep, "m%d still relies on its leader", m.Index)
+	})
+}
+
 // A host restarts, and gets a last beat of a peer that then dies. That beat has no address.
 func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
