@@ -123,10 +123,11 @@ func TestFourMiBCommandsPassByDefault(t *testing.T) {
 	})
 }
 
-// slowHandler takes its time for bulk, and tells of each heartbeat.
+// slowHandler takes no bulk until resume is closed.
 type slowHandler struct {
 	bulk   atomic.Int64
 	rounds chan uint64
+	resume chan struct{}
 }
 
 func (h *slowHandler) Receive(msgs []raft.Message) {
@@ -135,7 +136,7 @@ func (h *slowHandler) Receive(msgs []raft.Message) {
 			h.rounds <- b.Round
 		} else {
 			h.bulk.Add(1)
-			time.Sleep(5 * time.Millisecond)
+			<-h.resume
 		}
 	}
 }
@@ -143,7 +144,8 @@ func (h *slowHandler) Receive(msgs []raft.Message) {
 func TestControlDoesNotWaitBehindBulk(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
-		h := &slowHandler{rounds: make(chan uint64, 1)}
+		h := &slowHandler{rounds: make(chan uint64, 1), resume: make(chan struct{})}
+		defer close(h.resume)
 		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, h))
 		a.Send(b.Addr(), meshtest.Heartbeat(0))
 		<-h.rounds
@@ -152,18 +154,11 @@ func TestControlDoesNotWaitBehindBulk(t *testing.T) {
 			a.Send(b.Addr(), batch)
 		}
 		meshtest.Until(t, func() bool { return h.bulk.Load() > 0 }, "bulk flows")
-		var took []time.Duration
-		for round := range uint64(30) {
-			start := time.Now()
+		for round := range uint64(3) {
 			a.Send(b.Addr(), meshtest.Heartbeat(round))
+			meshtest.Until(t, func() bool { return len(h.rounds) > 0 }, "the heartbeat arrives")
 			require.Equal(t, round, <-h.rounds)
-			took = append(took, time.Since(start))
 		}
-		require.Less(t, h.bulk.Load(), int64(128), "the queue was still full of bulk")
-		slices.Sort(took) // the slowest tells more of the machine than of the transport
-		t.Logf("30 heartbeats: %v (median), %v at most, beside %d of 128 appends", took[15], took[29],
-			128-h.bulk.Load())
-		require.Less(t, took[15], 100*time.Millisecond)
 	})
 }
 
