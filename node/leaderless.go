@@ -126,7 +126,7 @@ func (n *Node) whyNoLeader(s *Status) string {
 	up, sep := 0, ": "
 	for _, p := range voters {
 		at, heard := without.heard[p.ID]
-		if p.ID == s.ID || heard && now-at < 4*n.electionTimeout() {
+		if p.ID == s.ID || heard && now-at < 4*n.electionTimeout() && n.peerError(p.Addr) == nil {
 			up++
 			continue
 		}
