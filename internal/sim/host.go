@@ -304,7 +304,9 @@ func (h *host) streamEnded(
 			}
 		}
 		if h.beat != nil {
-			h.heard[peer.ID] = lastBeat{Beat: h.heard[peer.ID].Beat}
+			last := h.heard[peer.ID]
+			last.goodUntil = 0
+			h.heard[peer.ID] = last
 			toBeat(h.beat, h.clock(), peer.ID)
 			h.armBeat()
 		}

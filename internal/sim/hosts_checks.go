@@ -57,6 +57,9 @@ func (m *member) checkLease() {
 type lastBeat struct {
 	message.Beat
 	goodUntil time.Duration // it rules out silence; 0: the peer is stalled, or does not hear this host
+	// Runs have no order. So a late beat of an ended process may pass for a restart, until it is
+	// followed by silence.
+	ghostUntil time.Duration
 }
 
 // noteBeat extends I34 to followers that go by the beat: it counts as a heartbeat of their leader.
@@ -66,8 +69,10 @@ func (h *host) noteBeat(from *member, b *message.Beat) {
 	if last := h.heard[from.ID]; b.Run == last.Run && b.Seq <= last.Seq {
 		return
 	}
-	next := lastBeat{Beat: *b}
-	if t := from.host.beat; good && t != nil && t.Self().Run == b.Run {
+	next := lastBeat{Beat: *b, ghostUntil: h.heard[from.ID].ghostUntil}
+	if t := from.host.beat; t == nil || t.Self().Run != b.Run {
+		next.ghostUntil = h.s.now + 2*h.s.election
+	} else if good && h.s.now >= next.ghostUntil {
 		next.goodUntil = h.s.now + from.c.swarm.Limits.SuspicionTimeout*9/10
 	}
 	h.heard[from.ID] = next
@@ -198,8 +203,11 @@ func (s *site) stirs(g *Cluster) string {
 		s.count("a group can't sleep")
 		return ""
 	}
+	asked := slices.ContainsFunc(g.members, func(m *member) bool { // it has missed its removal
+		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
+	})
 	for _, m := range s.working(g) {
-		if s.now-m.sentAt < 2*s.election {
+		if s.now-m.sentAt < 2*s.election && !asked {
 			return fmt.Sprintf("m%d sent a message at %v", m.Index, m.sentAt)
 		}
 		if !m.Status.Asleep {
