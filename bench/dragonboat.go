@@ -33,9 +33,13 @@ const (
 	dragonboatTimeout = 10 * time.Second
 )
 
-func (s *dragonboats) listen(_, dir string) (string, error) { return s.open(dir, &s.log) }
+func (s *dragonboats) listen(_, dir string) (string, error) {
+	return s.open(dir, config.ExpertConfig{
+		LogDBFactory: &s.log, LogDB: config.GetTinyMemLogDBConfig(),
+	})
+}
 
-func (s *dragonboats) open(dir string, log config.LogDBFactory) (string, error) {
+func (s *dragonboats) open(dir string, expert config.ExpertConfig) (string, error) {
 	for _, name := range []string{
 		"config", "dragonboat", "logdb", "raft", "rsm", "settings", "tan",
 	} {
@@ -53,10 +57,7 @@ func (s *dragonboats) open(dir string, log config.LogDBFactory) (string, error) 
 		return "", err
 	}
 	s.host, err = dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: dir, RaftAddress: s.addr, RTTMillisecond: 20,
-		Expert: config.ExpertConfig{
-			LogDBFactory: log, LogDB: config.GetTinyMemLogDBConfig(),
-		},
+		NodeHostDir: dir, RaftAddress: s.addr, RTTMillisecond: 20, Expert: expert,
 	})
 	return s.addr, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	dclient "github.com/lni/dragonboat/v4/client"
+	"github.com/lni/dragonboat/v4/config"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -76,7 +77,9 @@ type dragonboatHost struct {
 	sessions []*dclient.Session
 }
 
-func (h *dragonboatHost) listen(_, dir string) (string, error) { return h.open(dir, nil) }
+func (h *dragonboatHost) listen(_, dir string) (string, error) {
+	return h.open(dir, config.GetDefaultExpertConfig())
+}
 
 func (h *dragonboatHost) startGroup(group int, peers []peer, m *machine) error {
 	h.sessions = append(h.sessions, h.host.GetNoOPSession(uint64(group+1)))
