@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"sync"
+	"unique"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
@@ -47,11 +49,12 @@ type wirePeer struct {
 	Priority int64  `codec:"priority,omitempty"`
 }
 
-func msgpack() *codec.MsgpackHandle {
+// msgpack returns the handle. A new one would study the types again.
+var msgpack = sync.OnceValue(func() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
 	h.Canonical = true // equal configurations are equal bytes on every member
 	return h
-}
+})
 
 // EncodeConfiguration returns the data of a configuration entry. It does not contain the index,
 // which is that of the entry.
@@ -106,7 +109,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 		c.Descriptions = append(c.Descriptions, Description(d))
 	}
 	for _, n := range w.Incarnations {
-		c.Incarnations = append(c.Incarnations, Incarnation{PeerID(n.ID), n.Number})
+		c.Incarnations = append(c.Incarnations, Incarnation{PeerID(shared(n.ID)), n.Number})
 	}
 	if err := c.Validate(); err != nil {
 		return Configuration{}, fmt.Errorf("raft: configuration at index %d: %w", i, err)
@@ -177,7 +180,11 @@ func toWire(list []Peer) (out []wirePeer) {
 
 func fromWire(list []wirePeer) (out []Peer) {
 	for _, p := range list {
-		out = append(out, Peer{PeerID(p.ID), p.Addr, int(p.Priority)})
+		out = append(out, Peer{PeerID(shared(p.ID)), shared(p.Addr), int(p.Priority)})
 	}
 	return out
 }
+
+// shared returns the copy of s that other configurations use. Thousands of groups name the same few
+// peers, and compare their ids in every turn.
+func shared(s string) string { return unique.Make(s).Value() }
