@@ -52,6 +52,9 @@ func (l *loop) tendMemory(now time.Duration) time.Duration {
 	if now < m.shrinkAt {
 		return m.shrinkAt
 	}
+	if l.stale { // shrink in the turn that publishes, or each would keep calling for the other
+		return shard.Never
+	}
 	l.member.Shrink()
 	if m.applied {
 		l.node.applier.Shrink()
