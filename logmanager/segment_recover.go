@@ -232,7 +232,7 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
-		seg.stale = false
+		seg.stale = seg.stale && last // after a kill the zeros may not be durable
 		return torn, err
 	}
 	var h batch
