@@ -69,6 +69,18 @@ func (in *inbox) accept(add func(*work)) error {
 	return nil
 }
 
+// serve is [engine.Slot.Serve], for a member that may get no turns yet.
+func (in *inbox) serve(input func()) {
+	in.mu.Lock()
+	slot := in.slot
+	in.mu.Unlock()
+	if slot == nil {
+		input()
+		return
+	}
+	slot.Serve(input)
+}
+
 // note is accept for news that means nothing to a member that has ended.
 func (in *inbox) note(add func(*work)) { _ = in.accept(add) }
 

@@ -86,6 +86,11 @@ func (h handler) Receive(msgs []raft.Message) {
 	}
 }
 
+// ReceiveAndAct is Receive for the transports of this module, see mesh.Actor.
+func (h handler) ReceiveAndAct(msgs []raft.Message) {
+	h.node.inbox.serve(func() { h.Receive(msgs) })
+}
+
 // Serve implements transport.Server.
 func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind == transport.AdminRequest {

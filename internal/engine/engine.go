@@ -55,8 +55,7 @@ func Start(o Options) *Engine {
 	e.writer.start(e)
 	e.reader.start(e)
 	for range o.Shards {
-		l := &loop{engine: e, wake: newSignal()}
-		l.noteDue()
+		l := newLoop(e)
 		e.loops = append(e.loops, l)
 		e.running.Go(l.run)
 	}

@@ -9,23 +9,33 @@ import (
 	"github.com/jraft-go/jraft/internal/shard"
 )
 
-// loop is the goroutine of a shard. It waits for work only: never for a disk, the network or a
-// state machine.
+// loop gives a shard its turns, in a goroutine of its own or in one that has brought an input (see
+// [Slot.Serve]). A turn never waits for a disk, the network or a state machine.
 type loop struct {
 	engine *Engine
 	wake   signal
 
-	mu    sync.Mutex
-	woken []*Slot       // each at most once
-	since time.Duration // when the first of them was woken
+	mu     sync.Mutex
+	woken  []*Slot       // each at most once
+	since  time.Duration // when the first of them was woken
+	held   bool          // a goroutine has the right to give a turn
+	missed bool          // the loop's own has wanted it meanwhile
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
 	due           atomic.Int64 // the shard's deadline, as it was before the turn in progress
 
-	// These belong to the goroutine.
+	// These belong to the goroutine that holds the loop.
 	shard shard.Shard[seated]
 	spare []*Slot
+	timer *time.Timer
+	armed time.Duration // when it fires
+}
+
+func newLoop(e *Engine) *loop {
+	l := &loop{engine: e, wake: newSignal(), timer: time.NewTimer(0)}
+	l.noteDue()
+	return l
 }
 
 func (l *loop) enqueue(s *Slot) {
@@ -35,48 +45,79 @@ func (l *loop) enqueue(s *Slot) {
 		l.since = l.engine.now()
 	}
 	l.woken = append(l.woken, s)
+	wake := first && !l.held
 	l.mu.Unlock()
-	if first {
+	if wake {
 		l.wake.send()
 	}
 }
 
-// run outlives a panic in the transport, because members need a turn to end.
+// run outlives a transport that ends the goroutine, because members need a turn to end.
 func (l *loop) run() {
-	guard("the loop", l.serve, func(err error) {
-		l.engine.o.Failed(err)
-		l.engine.running.Go(l.run)
-	})
+	guard("the loop", l.serve, func(error) { l.engine.running.Go(l.run) })
 }
 
 func (l *loop) serve() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	armed := time.Duration(0) // when the timer fires
 	for {
 		select {
 		case <-l.wake:
-		case <-timer.C:
-			armed = shard.Never
+		case <-l.timer.C:
 		case <-l.engine.stopping:
 			return
 		}
 		// Let callers that are about to call do so first: results wake many of them at once, and what is
 		// taken together costs one write, and one message to each peer.
 		runtime.Gosched()
-		now := l.turn()
-		// A timer that fires too early costs one idle turn. Setting it in each turn would cost more.
-		if next := l.shard.Deadline(); next <= now {
-			l.wake.send()
-		} else if next < armed {
-			timer.Reset(next - l.engine.now())
-			armed = next
+		if l.hold() {
+			l.turnAndRelease()
 		}
 	}
 }
 
-// turn gives the shard one turn, and returns when that began.
-func (l *loop) turn() time.Duration {
+// hold is for the loop's own goroutine. If it fails, that is woken again.
+func (l *loop) hold() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.missed, l.held = l.held, true
+	return !l.missed
+}
+
+// borrow is for other goroutines. It fails if a turn is running or about to.
+func (l *loop) borrow() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	idle := !l.held && len(l.woken) == 0
+	l.held = l.held || idle
+	return idle
+}
+
+func (l *loop) turnAndRelease() {
+	defer l.release()
+	guard("the loop", l.turn, l.engine.o.Failed)
+}
+
+// release ends hold or borrow, and leaves further turns to the loop's goroutine.
+func (l *loop) release() {
+	now, next := l.engine.now(), l.shard.Deadline()
+	if l.armed <= now {
+		l.armed = shard.Never
+	}
+	// A timer that fires too early costs one idle turn. Setting it in each turn would cost more.
+	if now < next && next < l.armed {
+		l.timer.Reset(next - now)
+		l.armed = next
+	}
+	l.mu.Lock()
+	again := next <= now || l.missed || len(l.woken) > 0
+	l.held, l.missed = false, false
+	l.mu.Unlock()
+	if again {
+		l.wake.send()
+	}
+}
+
+// turn gives the shard one turn.
+func (l *loop) turn() {
 	l.mu.Lock()
 	woken, since := l.woken, l.since
 	l.woken, l.spare = l.spare, woken[:0]
@@ -88,17 +129,15 @@ func (l *loop) turn() time.Duration {
 	l.noteDue()
 	defer l.noteDue()
 
-	now := l.engine.now()
-	served, waited := l.shard.Turn(now)
+	served, waited := l.shard.Turn(l.engine.now())
 	if served == 0 {
-		return now
+		return
 	}
+	l.shard.TakeMessages(l.engine.o.Send) // first: followers have their own syncs ahead of them
 	l.queueWrites()
-	l.shard.TakeMessages(l.engine.o.Send)
 	l.turns.Add(1)
 	l.served.Add(uint64(served))
 	l.waited.Add(int64(waited))
-	return now
 }
 
 func (l *loop) noteDue() { l.due.Store(int64(l.shard.Deadline())) }

@@ -45,6 +45,16 @@ func (s *Slot) Wake() {
 	}
 }
 
+// Serve calls input, which wakes the member. If the shard was idle, the turn then runs in this
+// goroutine: waking another one, and with it a thread, takes longer than a small turn does. The
+// caller must hold no lock that a turn needs.
+func (s *Slot) Serve(input func()) {
+	if s.loop.borrow() {
+		defer s.loop.turnAndRelease()
+	}
+	input()
+}
+
 // Write appends to the log. The member is woken when that is durable.
 func (s *Slot) Write(w logmanager.Write) {
 	s.loop.engine.writer.room.promise(w.Entries)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,11 +118,6 @@ func (w *writer) run() {
 		case <-w.engine.stopping:
 			stopped, err = true, w.flush()
 		case <-w.wake:
-			// Let the messages of the same turn leave first: followers wait for them, and a sync can keep
-			// other goroutines from running. Yield twice, because gRPC's writer yields, too, before it
-			// writes.
-			runtime.Gosched()
-			runtime.Gosched()
 			err = w.flush()
 		case <-w.probe.C:
 			w.measure()
@@ -179,7 +173,11 @@ func (w *writer) commit(b *shard.Batch[seated]) error {
 	w.room.settle(b.Bytes)
 	for i, s := range b.Members {
 		s.written.Store(b.Writes[i].Seq)
-		s.Wake()
+		if w.shared == nil && i == len(b.Members)-1 { // else other groups wait for the writer
+			s.Serve(s.Wake)
+		} else {
+			s.Wake()
+		}
 	}
 	return nil
 }

@@ -23,7 +23,9 @@ type Transport struct {
 	addr              string
 	connections       *connTable
 	registry          transport.Registry
-	peers             sync.Map // address to *peer
+	firstGroup        atomic.Pointer[raft.GroupID] // that was registered
+	severalGroups     atomic.Bool                  // have been
+	peers             sync.Map                     // address to *peer
 	controlStreams    controlStreams
 	kept              keptPeers
 	refused, dropped  atomic.Uint64
@@ -171,7 +173,7 @@ func (t *Transport) Addr() string { return t.addr }
 
 // Register implements [transport.Transport].
 func (t *Transport) Register(m transport.Member, h transport.Handler) error {
-	err := t.registry.Register(m, h)
+	err := t.registry.Register(m, t.adopt(m.Group, h))
 	if err == nil {
 		t.o.files.register(m, t.Addr())
 	}
