@@ -40,7 +40,7 @@ func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.ti
 func (c *Core) requestDeadline() time.Duration {
 	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
 	if len(c.reads.inRound) > 0 {
-		at = min(at, c.nextRoundAt())
+		at = min(at, c.nextRoundAt(), c.sparedUntil())
 	}
 	if len(c.forwards.sent) > 0 {
 		at = min(at, c.nextBatchAt(), c.forwards.repeatAt)

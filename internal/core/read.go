@@ -17,6 +17,7 @@ type reads struct {
 	// On a leader:
 	waiting []read // for the next round
 	inRound []read // of heartbeats that was sent, oldest round first
+	thrift  thrift
 
 	// On a follower. The two are kept apart, so that no read depends on clocks unless it says so.
 	byQuorum, byLease questions
@@ -108,6 +109,7 @@ func (c *Core) startReads() {
 	if c.now >= c.nextRoundAt() {
 		c.sendReadRound()
 	}
+	c.askSpared()
 	c.ask(&c.reads.byQuorum, false)
 	c.ask(&c.reads.byLease, true)
 }
@@ -133,7 +135,7 @@ func (c *Core) sendReadRound() {
 	c.beginRound()
 	l.heartbeatAt = regular
 	for _, p := range l.peers {
-		if conf.IsVoter(p.ID) {
+		if conf.IsVoter(p.ID) && !c.spare(p.ID) {
 			c.sendHeartbeat(p)
 		}
 	}
@@ -190,6 +192,9 @@ func (c *Core) confirmReads(answered uint64) {
 			c.send(w.from, &message.ReadIndexReply{ID: w.id, Index: w.index})
 		}
 		done++
+	}
+	if done > 0 {
+		c.noteQuorum(answered)
 	}
 	r.inRound = append(r.inRound[:0], r.inRound[done:]...)
 }

@@ -13,6 +13,8 @@ var pipelineScripted = []mutant{
 			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
 	{"a lease that has run out serves a follower's read", "internal/core/read.go", [][2]string{
 		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
+	{"a voter that a read has spared is never asked", "internal/core/pipeline.go", [][2]string{
+		{", c.sparedUntil())", ")"}}},
 	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
 		{"case c.lacksState():", "case true:"}}},
 }

@@ -81,3 +81,37 @@ func TestScenarioEntryAboveTheMessageLimit(t *testing.T) {
 		}, c.now+20*c.swarm.Election)
 	})
 }
+
+// On a fast network a read asks a bare quorum. If a member of that fails, the read asks the others,
+// and does not wait for the next regular round (I33).
+func TestScenarioReadsAskABareQuorum(t *testing.T) {
+	for _, members := range []int{3, 5} {
+		w := calm(members)
+		w.LinkDelay = 20 * time.Microsecond
+		playIn(t, w, func(c *Cluster) {
+			l := c.elect()
+			c.elapse(c.swarm.Election)
+			var asked []int
+			deaf := -1
+			c.filter = func(_, to int, data []byte) int {
+				if _, ok := c.decoded(data).Body.(*message.Heartbeat); ok {
+					if asked = append(asked, to); to == deaf {
+						return 0
+					}
+				}
+				return 1
+			}
+			const reads = 100
+			for i := range reads {
+				read := c.readIn(mode{}, nil, l, 0)
+				c.await("a read is served", func() bool { return read.Fate == witness.Acked },
+					c.now+3*time.Millisecond)
+				if i%20 == 10 {
+					deaf = asked[len(asked)-1]
+				}
+			}
+			c.check(len(asked) < reads*(members-1)*2/3, "I31 bounds", "%d reads take %d heartbeats",
+				reads, len(asked))
+		})
+	}
+}
