@@ -172,7 +172,7 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 	if !k.stores(b.group) {
 		return map[string]bool{"deleted": false}, nil
 	}
-	if err := k.checkObsolete(b); err != nil {
+	if err := k.checkObsolete(ctx, b); err != nil {
 		return nil, err
 	}
 	// Once begun, the deletion ends under the lock, also if the client has gone.
@@ -183,12 +183,20 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 	return map[string]bool{"deleted": true}, err
 }
 
-// checkObsolete returns an error if the replica may have become a member since the basis.
-func (k *keeper) checkObsolete(b basis) error {
+// checkObsolete returns an error if the replica may have become a member since the basis, or works
+// in a group that has split off.
+func (k *keeper) checkObsolete(ctx context.Context, b basis) error {
 	n, err := k.replica(b, nil) // only a running replica can say what it knows
 	if errors.Is(err, raft.ErrCorrupt) {
 		return nil // it can't have joined again
 	} else if err != nil {
+		return err
+	}
+	if worksAsMember(ctx, n) {
+		return &refusal{errors.New("the replica is kept, because a majority confirms that it is a " +
+			"member: if that lasts, there are two groups of this name"), http.StatusConflict}
+	}
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	// A log that ends in an earlier term has nothing newer than the basis, however long it is.
@@ -200,6 +208,22 @@ func (k *keeper) checkObsolete(b basis) error {
 			http.StatusConflict}
 	}
 	return nil
+}
+
+// worksAsMember reports whether a replica is still a member after a linearizable read.
+func worksAsMember(ctx context.Context, n *node.Node) bool {
+	follows := func() bool {
+		s := n.Status()
+		_, member := s.Configuration.Peer(s.ID)
+		return member && !s.Removed && s.Leader.ID != ""
+	}
+	if !follows() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	_, err := n.Read(ctx)
+	return err == nil && follows()
 }
 
 func (k *keeper) stores(g raft.GroupID) bool {

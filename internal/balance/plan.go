@@ -126,8 +126,8 @@ func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 type group struct {
 	Group
 	led         bool // the view is the leader's
-	life        uint64
-	forked      bool // its replicas have different lives
+	views       views
+	forked      bool // see views.split
 	firstLeader raft.PeerID
 	displaced   bool          // the first leader's replica moves, so any voter may succeed it
 	holders     []raft.PeerID // the processes that have a replica, members or not
@@ -156,16 +156,14 @@ func (c Cluster) newPlanner() *planner {
 	byID := map[raft.GroupID]*group{}
 	for _, id := range p.ids {
 		p.replicas[id] = 0
-		for _, view := range c[id].Groups {
+		for i, view := range c[id].Groups {
 			g := byID[view.ID]
 			if g == nil {
-				g = &group{Group: view}
+				g = &group{Group: view, views: views{}}
 				byID[view.ID], p.groups = g, append(p.groups, g)
 			}
 			g.holders = append(g.holders, id)
-			if g.life = cmp.Or(g.life, view.Life); view.Life != 0 && view.Life != g.life {
-				g.forked = true
-			}
+			g.views[id] = &c[id].Groups[i]
 			leads := view.Leader == id
 			if leads && (!g.led || view.Term > g.Term) || !g.led && view.Index > g.Index {
 				g.Group, g.led = view, leads
@@ -175,6 +173,7 @@ func (c Cluster) newPlanner() *planner {
 	slices.SortFunc(p.groups, func(a, b *group) int { return cmp.Compare(a.ID, b.ID) })
 	for _, g := range p.groups {
 		g.Members, g.firstLeader = slices.Clone(g.Members), g.Leader
+		g.forked = g.views.split()
 		p.leaders[g.Leader]++
 		for _, m := range g.Members {
 			if !m.Incoming() {
@@ -195,7 +194,8 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
 		switch err := g.CheckHealth(leaving); {
 		case g.forked:
-			g.skipped = errors.New("its replicas belong to different groups of the same name")
+			g.skipped = errors.New("its replicas belong to different groups of the same name: " +
+				"stop the side with the wrong data")
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
 		case !g.led:
