@@ -39,15 +39,24 @@ func without(groups []raft.GroupID, except []string) ([]raft.GroupID, error) {
 }
 
 // clientsOf returns a client for each of the groups, which asks the leader first. It fails if a
-// group runs nowhere.
+// group runs nowhere, or twice.
 func (c *client) clientsOf(v *hostsView, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
 	addrs := map[raft.GroupID][]string{}
+	var split []raft.GroupID
 	for _, g := range v.groups {
+		if g.split() && slices.Contains(groups, g.Group) {
+			split = append(split, g.Group)
+		}
 		for _, r := range g.replicas {
 			if r.State != verdicts.Unstarted && r.State != verdicts.Removed {
 				addrs[g.Group] = append(addrs[g.Group], r.host.addr)
 			}
 		}
+	}
+	if len(split) > 0 {
+		return nil, failed(fmt.Errorf("%s: the replicas belong to different groups of the same name",
+			verdicts.Some(split, len(split))),
+			"name only the processes with the right data, or leave the groups out with --except")
 	}
 	clients := map[raft.GroupID]*client{}
 	var missing []raft.GroupID

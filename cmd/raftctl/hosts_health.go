@@ -86,6 +86,12 @@ func (g *hostedGroup) findProblems(v *hostsView, reached uint64) (list []finding
 	}
 	for _, r := range g.replicas {
 		for _, f := range r.Problems {
+			// To its leader, a process that has lost the replica looks like one that is down.
+			if f.Kind == verdicts.Silent {
+				if kind, text := g.doubt(v, f.Member, reached); kind == kindMissing {
+					f.Kind, f.Text = kind, text
+				}
+			}
 			add(f)
 		}
 		if r.Life != "" && g.Life != "" && r.Life != g.Life || r.leads() && r != g.replicas[0] {
@@ -106,6 +112,20 @@ func (g *hostedGroup) findProblems(v *hostsView, reached uint64) (list []finding
 	return list
 }
 
+// split reports whether the group was founded twice, or has a leader that another one does not
+// count as a member.
+func (g *hostedGroup) split() bool {
+	for _, a := range g.replicas {
+		for _, b := range g.replicas {
+			if a.Life != "" && b.Life != "" && a.Life != b.Life ||
+				a != b && a.leads() && b.leads() && !slices.Contains(a.members(), b.host.ID) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // doubt returns why a member against which no verdict speaks can't be counted on.
 func (g *hostedGroup) doubt(v *hostsView, id string, reached uint64) (kind, text string) {
 	at := slices.IndexFunc(g.replicas, func(r *replica) bool { return r.host.ID == id })
@@ -113,7 +133,8 @@ func (g *hostedGroup) doubt(v *hostsView, id string, reached uint64) (kind, text
 	case !v.asked(id):
 		return kindUnasked, "has not answered: see that it runs, and name its address"
 	case at < 0:
-		return kindMissing, "is a member, but does not have the group: start it there, or remove it"
+		return kindMissing, "is a member, but does not have the group: check its directory. If the " +
+			"data is lost, raftctl rebalance copies it back"
 	}
 	switch r := g.replicas[at]; {
 	case r.Term != g.Term || r.Leader != g.Leader:

@@ -82,6 +82,7 @@ func TestHostsOnline(t *testing.T) {
 	ctlUntil(t, 0, "n1:unstarted", "groups", "--problems", "--state", "degraded")
 	require.NoError(t, c.Hosts["n1"].Remove(t.Context(), ".."))
 	ctl(t, exitFailed, "members", "--check")
+	require.Contains(t, ctl(t, 0, "drain", "n3"), "Nothing can be done")
 
 	c.Stop("n2")
 	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
@@ -120,6 +121,31 @@ func TestBackupOfHostsAndTheWayBack(t *testing.T) {
 	require.Equal(t, "new ..old Aold a", states())
 	ctlUntil(t, 0, "Restored 3 groups", "restore", "all.tar", "--yes")
 	require.Equal(t, "old ..old Aold a", states())
+}
+
+func TestLostReplicaIsNotTakenForADeadProcess(t *testing.T) {
+	leader := replica{Group: "a", Spare: new(uint), Voters: []string{"n1", "n2", "n3"},
+		Problems: []finding{{"n2", "silent", "not heard"}, {"n3", "silent", "not heard"}}}
+	v := &hostsView{Hosts: []*host{{ID: "n1", replicas: []replica{leader}}, {ID: "n2"}}}
+	v.merge()
+	v.judge(nil)
+	require.Len(t, v.Problems, 2)
+	require.Contains(t, strings.Join(v.Problems, "\n"), "n2: is a member, but does not have the group")
+	require.Contains(t, v.Problems, "group a: n3: not heard")
+}
+
+func TestBackupPicksNoSideOfASplitGroup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := hosttest.New(t, "n1", "n2", "n3")
+	for id, g := range map[raft.PeerID]raft.GroupID{"n1": "twice", "n2": "twice", "n3": "once"} {
+		c.Found(g, id)
+		c.Apply(id, g, string(id))
+	}
+	servers := serveHosts(t, c)
+	ctlUntil(t, 0, "done", "backup", "n1.tar", "--addr", servers[0].URL)
+	ctlUntil(t, 0, "done", "backup", "rest.tar", "--except", "twice")
+	require.Contains(t, ctl(t, exitFailed, "backup", "all.tar"), "of the same name")
+	require.Contains(t, ctl(t, exitFailed, "restore", "n1.tar", "--yes"), "of the same name")
 }
 
 // spoil changes a text in the files that match a pattern.
@@ -200,6 +226,7 @@ func TestRecoverHosts(t *testing.T) {
 		command := []string{"dir", "recover", c.Dir("n1"), c.Dir("n2")}
 		require.Contains(t, ctl(t, exitFailed, append(command, c.Dir("n3"))...), "no need")
 		require.Contains(t, ctl(t, exitFailed, append(command, c.Dir("n1"))...), "one directory for")
+		require.Contains(t, ctl(t, exitFailed, append(command, "typo")...), "typo is not the directory")
 		ctlUntil(t, 0, "Left alone, with a majority: 2 groups (first, intact)", command...)
 		ctlUntil(t, 0, "Taken for lost: n3, n4, n5", append(command, "--yes")...)
 		require.Contains(t, ctl(t, exitFailed, command...), "no need")

@@ -115,6 +115,9 @@ func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
 			return err
 		case len(plan.Steps)+len(plan.Skipped) == 0:
 			return t.print(placed{Plan: plan}, describePlan(plan, false)+"There is nothing to do.")
+		case !yes && len(plan.Steps) == 0:
+			return t.print(placed{Plan: plan}, describePlan(plan, false)+
+				"Nothing can be done until the reasons above are removed.")
 		case !yes:
 			return t.print(placed{Plan: plan}, describePlan(plan, true)+
 				"Nothing was changed. To do it, repeat the command with --yes.")

@@ -44,8 +44,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 			if err != nil {
 				return failed(err, "correct --voter")
 			}
-			single := func(dir string) bool { return !datadir.IsHost(dir) }
-			if t.group == "" && len(peers) == 0 && !slices.ContainsFunc(dirs, single) {
+			if t.group == "" && len(peers) == 0 && slices.ContainsFunc(dirs, datadir.IsHost) {
 				return t.recoverHosts(ctx, dirs, yes)
 			}
 			r := &recovery{Changed: yes}

@@ -73,6 +73,10 @@ func (t *tool) recoverHosts(ctx context.Context, dirs []string, yes bool) error 
 }
 
 func (r *hostRecovery) read(dir string) error {
+	if !datadir.IsHost(dir) {
+		return failed(fmt.Errorf("%s is not the directory of a Host", dir),
+			"correct the path. If it belongs to a single member, name its group with --group")
+	}
 	h, err := inspectHost(dir, "", false)
 	if err != nil {
 		return err
@@ -192,7 +196,8 @@ func (r *hostRecovery) String() string {
 	add("\ndone. What to do next:")
 	add("1. Start each of these processes with its directory as it is now.")
 	add("2. Check your data. A group that only lost processes had needs a backup.")
-	add("3. Start new processes, with empty directories and new ids, and add them to the groups.")
+	add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
+	add("   former number of voters, and raftctl drain for each lost process that is still a member.")
 	if lost != "" {
 		add("4. Remove the old directories of %s. Never start a process with one of them.", lost)
 	}
