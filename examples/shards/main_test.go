@@ -58,4 +58,9 @@ func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 	require.NoError(t, verify(t.Context(), c.Processes, []string{"k"}))
 	call("DELETE", "/kv/k", "")
 	require.ErrorContains(t, verify(t.Context(), c.Processes, []string{"k"}), "the key k is lost")
+
+	late := &service{layout: c.layout}
+	require.NoError(t, late.checkFirstStart(t.Context()))
+	late.layout.Processes = c.Processes[1:] // other founders
+	require.ErrorContains(t, late.checkFirstStart(t.Context()), "the cluster exists already")
 }

@@ -75,7 +75,7 @@ func serve(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	server := &http.Server{Addr: s.self.HTTP, Handler: s.handler(), ReadHeaderTimeout: requestTime}
-	if err = s.startShards(*bootstrap); err == nil {
+	if err = s.startShards(ctx, *bootstrap); err == nil {
 		ended := make(chan error, 2)
 		go func() { ended <- server.ListenAndServe() }()
 		if *attached {
@@ -95,12 +95,15 @@ func serve(ctx context.Context, args []string) (err error) {
 
 // startShards starts the replicas that are on disk. Only a process without any founds shards: one
 // that has moved away must not be founded again.
-func (s *service) startShards(bootstrap bool) error {
+func (s *service) startShards(ctx context.Context, bootstrap bool) error {
 	var all []node.Options
 	for g := range s.host.Stored() {
 		all = append(all, node.Options{Group: g})
 	}
 	if bootstrap && len(all) == 0 {
+		if err := s.checkFirstStart(ctx); err != nil {
+			return err
+		}
 		for i := range s.layout.Shards {
 			peers := s.layout.founders(i)
 			if slices.Contains(peers, raft.Peer{ID: s.self.ID, Addr: s.self.Raft}) {

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// checkFirstStart refuses --bootstrap if a process has shards that were not founded from this
+// layout. A process that joins with the flag would try to found them a second time.
+func (s *service) checkFirstStart(ctx context.Context) error {
+	founders := map[raft.GroupID][]raft.Peer{}
+	for i := range s.layout.Shards {
+		founders[s.layout.group(i)] = s.layout.founders(i)
+	}
+	for _, p := range s.layout.Processes {
+		for _, g := range groupsOf(ctx, p) {
+			for _, id := range g.Voters {
+				if !slices.ContainsFunc(founders[g.Group], func(f raft.Peer) bool { return f.ID == id }) {
+					return fmt.Errorf("the cluster exists already: %s has shard %s with the voters %v. "+
+						"Start without --bootstrap, and run raftctl rebalance", p.ID, g.Group, g.Voters)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+type listedGroup struct {
+	Group  raft.GroupID
+	Voters []raft.PeerID
+}
+
+// groupsOf returns the first page of a process's groups. At the first start, it may not run yet.
+func groupsOf(ctx context.Context, p process) []listedGroup {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	var page struct{ Groups []listedGroup }
+	answer, err := send(ctx, http.MethodGet, "http://"+p.HTTP+"/raft/groups", nil, nil)
+	if err != nil || json.Unmarshal(answer.body, &page) != nil {
+		return nil
+	}
+	return page.Groups
+}
