@@ -14,17 +14,23 @@ import (
 // [BootstrapIfEmpty] only for the group's very first start, and [BootstrapNever] from then on.
 type BootstrapMode uint8
 
-// The modes. None affects a member that has a log, or was made by [Import].
+// The modes. None affects a member that has stored an entry of a leader, or was
+// made by [Import].
 const (
 	// BootstrapDefault is [BootstrapIfEmpty] for [Start], and [BootstrapNever] for [Host.Start].
 	BootstrapDefault BootstrapMode = iota
 	// BootstrapIfEmpty founds the group if the member has no log, and is one of Options.Peers or
-	// Options.Learners. It is enough that one voter has this mode.
+	// Options.Learners. It is enough that one voter has this mode, if all voters are up. To begin
+	// while some are down, a majority needs it.
 	BootstrapIfEmpty
 	// BootstrapNever lets a member without a log wait for a leader. Options.Peers only says whom to
-	// expect, and where.
+	// expect, and where. Its vote helps another member to found the group only if all voters agree.
 	BootstrapNever
 )
+
+const whyAwaitsAll = "this election needs all of them, because members without data have " +
+	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
+	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
 
 // bootstraps reports whether this member founds the group if it has no log.
 func (o *Options) bootstraps() bool { return o.Bootstrap != BootstrapNever && o.founds() }

@@ -179,8 +179,14 @@ func TestBootstrapNeverWaitsForAMemberThatFounds(t *testing.T) {
 		require.Contains(t, s.refuses("n1"), "BootstrapNever")
 
 		s.stop("n1")
+		s.stop("n3")
 		s.bootstrap = node.BootstrapIfEmpty
 		s.start("n1")
+		time.Sleep(20 * time.Second)
+		require.Contains(t, s.refuses("n1"), "this election needs all of them")
+
+		s.bootstrap = node.BootstrapNever
+		s.start("n3")
 		s.put("n2", "new")
 		require.Equal(t, []string{"new"}, s.converge())
 

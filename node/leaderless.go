@@ -142,6 +142,9 @@ func (n *Node) whyNoLeader(s *Status) string {
 		}
 	}
 	fmt.Fprintf(&b, "; %d of %d voters are up, a leader needs %d", up, len(voters), len(voters)/2+1)
+	if s.awaitsAll {
+		b.WriteString(", but " + whyAwaitsAll)
+	}
 	if s.Configuration.Joint() {
 		b.WriteString(", and a majority of the voters before the membership change")
 	}

@@ -40,7 +40,7 @@ type Options struct {
 	// Peers are the first voters of a new group and Learners its first learners. Give the same lists
 	// to all members, also to those that join later: a new member that is not in the lists waits until
 	// [Node.ChangePeers] adds it to the group. The first election waits for all of Peers, for up to
-	// four election timeouts; see [Status].AwaitedVoters.
+	// four election timeouts; see [Status].AwaitedVoters, and [BootstrapNever] for an exception.
 	//
 	// Once Dir holds a log, that says who the members are. The lists then only say where else to look
 	// for a member that does not answer: if the addresses have changed, restart with the new ones.

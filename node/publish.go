@@ -39,7 +39,7 @@ func (l *loop) statusOf(e evidence) *Status {
 		Snapshot: c.Snapshot, Installing: c.Installing, InstallingBytes: c.InstalledBytes,
 		RefusedRequests: c.Refusals, Sleeping: c.Asleep,
 		Blocked: c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
-		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited,
+		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited, awaitsAll: c.AwaitsAll,
 		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded, doubting: c.Doubting,
 	}
 	if c.LeaderHeardAt != 0 {

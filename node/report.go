@@ -46,7 +46,8 @@ func (l *loop) report(before, s *Status, refused []core.Refused) {
 			}
 		}
 		log.Warn("raft: the first election of this group waits for voters that have not agreed yet; "+
-			"start them, or see why they can't be reached. Soon a majority will be enough, unless a voter "+
+			"start them, or see why they can't be reached. Soon a majority will be enough, not counting "+
+			"empty members with BootstrapNever, unless a voter "+
 			"refuses because it has data: then look for the data that is missing here. If such a voter is "+
 			"gone for good, restart the others, or see ResetPeers",
 			"members", s.AwaitedVoters, "unreachable", unreachable)

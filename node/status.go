@@ -141,6 +141,7 @@ type Status struct {
 	Changing *PendingChange
 
 	doubting   bool // see whyDoubting
+	awaitsAll  bool // see whyAwaitsAll
 	superseded bool // see whySuperseded
 	leaderless *leaderless
 	evidence   evidence

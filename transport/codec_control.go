@@ -35,6 +35,7 @@ type wireRequestVoteReply struct {
 	Pre     bool   `codec:"pre,omitempty"`
 	Granted bool   `codec:"granted,omitempty"`
 	Removed bool   `codec:"removed,omitempty"`
+	Blank   bool   `codec:"blank,omitempty"`
 	Asked   uint64 `codec:"asked,omitempty"`
 	Wall    uint64 `codec:"wall,omitempty"`
 
@@ -121,7 +122,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireRequestVote{b.Pre, b.Transfer, b.Addr, uint64(b.Last.Term), uint64(b.Last.Index),
 			b.Origin, b.Released}
 	case *message.RequestVoteReply:
-		w = &wireRequestVoteReply{b.Pre, b.Granted, b.Removed, uint64(b.Asked), b.Wall, b.Incarnation}
+		w = &wireRequestVoteReply{b.Pre, b.Granted, b.Removed, b.Blank, uint64(b.Asked), b.Wall,
+			b.Incarnation}
 	case *message.TimeoutNow:
 		w = &wireTimeoutNow{b.Round}
 	case *message.AskMembers:
@@ -173,7 +175,7 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		var w wireRequestVoteReply
 		err := decodeMap(body, &w, &w.Asked)
 		return &message.RequestVoteReply{Pre: w.Pre, Granted: w.Granted, Removed: w.Removed,
-			Asked: raft.Term(w.Asked), Wall: w.Wall, Incarnation: w.Incarnation}, err
+			Blank: w.Blank, Asked: raft.Term(w.Asked), Wall: w.Wall, Incarnation: w.Incarnation}, err
 	case kindTimeoutNow:
 		var w wireTimeoutNow
 		err := decodeMap(body, &w)

@@ -91,6 +91,7 @@ func goldenOfRevision1() map[string]raft.Message {
 		"located":                 &message.Located{ID: 7},
 		"request_vote_envelope":   &message.RequestVote{Pre: true, Origin: 9},
 		"append_entries_envelope": &message.AppendEntries{Commit: 4, Origin: 9},
+		"vote_reply_blank":        &message.RequestVoteReply{Granted: true, Blank: true, Asked: 3},
 		"members_notes": &message.Members{Configuration: raft.Configuration{
 			Index: 9, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}}, Version: 1,
 			Descriptions: []raft.Description{

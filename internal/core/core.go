@@ -54,6 +54,7 @@ type Options struct {
 	// older than the log, or newer.
 	Peers raft.Configuration
 	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
+	// While it has no data, its vote counts in a first election only if every voter agrees.
 	NeverFounds bool
 
 	Version        uint32            // of the state machine, see version.go

@@ -179,7 +179,7 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 		c.setRole(Follower, "", nil)
 	}
 	c.awaitElection()
-	c.promise(m.From, &message.RequestVoteReply{Granted: true, Asked: m.Term})
+	c.promise(m.From, &message.RequestVoteReply{Granted: true, Asked: m.Term, Blank: c.blank()})
 }
 
 // onRequestPreVote answers whether this member would vote for another. The answer promises nothing.
@@ -206,6 +206,7 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 	}
 	c.send(m.From, &message.RequestVoteReply{
 		Pre: true, Granted: granted, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,
+		Blank: c.blank(),
 	})
 }
 
@@ -262,7 +263,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	c.noteFoundingAnswer(from, b)
 	switch {
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
-		c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
+		c.recordReply(from, b)
 	case !asking || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.role != PreCandidate:
 		// An old answer: this member follows a leader, which would not write to it if it were removed.
@@ -277,6 +278,6 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.dropCandidacy()
 	default:
 		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted
-		c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
+		c.recordReply(from, b)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -13,11 +14,12 @@ import (
 // founding is about the very first election of a group. All voters should agree to it: one that is
 // silent may have the log of an earlier life of the group, and be about to say so. A majority is
 // enough after a while, but not once a voter has refused. Then that voter, or another directory in
-// its place, must agree: it may only be restarting.
+// its place, must agree: it may only be restarting. Blank voters are no part of that majority.
 type founding struct {
 	majorityAt time.Duration // when a majority may elect the leader
 	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
 	refusedAt  time.Duration // of the first refusal; 0: there was none
+	blank      []raft.PeerID // voters whose last grant said that they are blank
 }
 
 func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
@@ -30,13 +32,45 @@ func (c *Core) silenceConsents() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
+// blank reports whether this member may not found a group, and has nothing of one. It may have lost
+// a log of which only a silent voter has a copy. The first peers prove nothing: a leader sends
+// them, too.
+func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
+
+// foundersAgree reports whether a round of the first election is won without the blank voters.
+func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
+	conf := c.configuration()
+	return round.Won(conf) && ballotbox.Agreed(conf, func(id raft.PeerID) bool {
+		_, granted := round.Answer(id)
+		blank := slices.Contains(c.founding.blank, id) || id == c.o.ID && c.blank()
+		return granted && !blank
+	})
+}
+
+// recordReply counts another voter's answer in the current round.
+func (c *Core) recordReply(from raft.PeerID, b *message.RequestVoteReply) {
+	if f := &c.founding; b.Granted && !c.founded() {
+		f.blank = slices.DeleteFunc(f.blank, func(id raft.PeerID) bool { return id == from })
+		if b.Blank {
+			f.blank = append(f.blank, from)
+		}
+	}
+	c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
+}
+
+// awaitsAll reports whether the first election has a majority only with blank voters.
+func (c *Core) awaitsAll() bool {
+	return len(c.missingConsents()) > 0 && c.previousBallot.Won(c.configuration()) &&
+		!c.foundersAgree(&c.previousBallot)
+}
+
 // won reports whether the votes of the current round suffice. In a group's first election, a round
 // of pre-votes without an answer of every voter does not: endFoundingRound decides when that round
 // is over.
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
-		c.role != PreCandidate && c.silenceConsents())
+		c.role != PreCandidate && c.silenceConsents() && c.foundersAgree(&c.ballot))
 }
 
 // endFoundingRound ends a round of pre-votes of the first election, and reports whether it was won
@@ -45,7 +79,7 @@ func (c *Core) endFoundingRound() bool {
 	if c.role != PreCandidate || c.founded() {
 		return false
 	}
-	if !c.ballot.Won(c.configuration()) { // the other voters get their time once a majority agrees
+	if !c.foundersAgree(&c.ballot) { // the other voters get their time once a majority agrees
 		c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())
 		return false
 	}

@@ -29,8 +29,11 @@ type RequestVoteReply struct {
 	// Removed: the candidate is not in the voter's newest committed configuration, which is newer than
 	// the candidate's log.
 	Removed bool
-	Asked   raft.Term
-	Wall    uint64 // the voter's wall clock, see [raft.EncodeTime]; 0: it does not say
+	// Blank: the voter has no data and may not found a group. In a first election its grant counts
+	// only if every voter agrees.
+	Blank bool
+	Asked raft.Term
+	Wall  uint64 // the voter's wall clock, see [raft.EncodeTime]; 0: it does not say
 
 	Incarnation uint64 // of the voter, see [raft.Incarnation]
 }

@@ -47,8 +47,9 @@ const (
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
 	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) { // it knows whom to expect
-		o.Peers, o.NeverFounds = m.c.first, true
+		o.Peers = m.c.first
 	}
+	o.NeverFounds = o.NeverFounds || m.LostBefore()
 	m.snapshots.Applier.Compare = m.digest
 	if t := m.host.beat; t != nil {
 		m.links = t.Join(o.Group)

@@ -80,12 +80,8 @@ func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 	}
 }
 
-// needed reports whether the group can't do without the member's data. Nor can it while another
-// member has not stored the founding: the two could found it again, see decision 15.
-func (m *member) needed() bool {
-	unsure := func(x *member) bool { return x.Configuration().Founded() && !x.OnDisk().Founded() }
-	return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) || slices.ContainsFunc(m.c.members, unsure)
-}
+// needed reports whether the group can't do without the member's data.
+func (m *member) needed() bool { return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) }
 
 // remove does what Host.Remove does, and creates the member again later.
 func (m *member) remove(restart time.Duration) {

@@ -230,7 +230,8 @@ func (m *member) options() core.Options {
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	o.NeverFounds = m.c.swarm.Hostile.On // else it could pose as the old group of a lone founder
+	// A hostile peer could pose as the old group of a lone founder.
+	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
 	return o
 }
 

@@ -51,4 +51,6 @@ var hostScripted = []mutant{
 		{"s.buf = appendRemove(s.buf, id, string(note))\n\t\ts.open.records++", ""}}},
 	{"on a host, quiet groups are never moved", "logmanager/shared_reclaim.go", [][2]string{
 		{"if p.held || cost > p.room {", "if true || cost > p.room {"}}},
+	{"on a host, an emptied member helps to found again", "internal/core/identity_founding.go",
+		[][2]string{{"return granted && !blank", "return granted || false && blank"}}},
 }

@@ -330,3 +330,29 @@ func TestScenarioHostsIgnoreAnOldHeartbeat(t *testing.T) {
 		m.c.check(n == 1, fallsSilent, "%d messages follow, not just the reply", n)
 	})
 }
+
+// A voter has elected the first leader, and stored none of its entries. Another is emptied while
+// that leader is down. The two are a majority, and must wait for it.
+func TestScenarioHostsFoundOnce(t *testing.T) {
+	report(t, Run(Config{Swarm: calm(1), Script: func(c *Cluster) {
+		s := c.newSite(calmHosts(1))
+		g := s.first()
+		s.loses = func(msg *raft.Message) bool {
+			_, appends := msg.Body.(*message.AppendEntries)
+			return appends && g.member(msg.To).Index == (g.member(msg.From).Index+1)%3
+		}
+		s.elapse(5 * s.election)
+		l, late, emptied := roles(g)
+		g.writeOne(l)
+		s.elapse(s.election)
+		require.False(t, late.OnDisk().Founded())
+		s.begin(powerLoss, l)
+		emptied.remove(s.election)
+		s.loses = nil
+		s.elapse(30 * s.election)
+		g.check(!late.Configuration().Founded(), "I37 incarnations", "the group is founded again")
+		s.repair()
+		s.settle()
+		s.end(nil)
+	}}).Failure)
+}
