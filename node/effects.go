@@ -87,8 +87,8 @@ func (e effects) SetTenure(t member.Tenure) {
 }
 
 // connectVoters asks the transport of a voter to stay connected to the other voters.
-func (l *loop) connectVoters(c *raft.Configuration) {
-	o := &l.node.opts
+func (l *loop) connectVoters() {
+	o, c := &l.node.opts, &l.node.status.Load().Configuration
 	t, ok := o.Transport.(transport.Connector)
 	if !ok {
 		return

@@ -9,8 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// publish updates what Status returns, and logs what an operator should know about the difference.
+// publish updates the status, and the connections that follow from it.
 func (l *loop) publish(now time.Duration) {
+	l.updateStatus(now)
+	l.connectVoters()
+}
+
+// updateStatus sets what Status returns, and logs what an operator should know of the difference.
+func (l *loop) updateStatus(now time.Duration) {
 	facts := l.member.Facts()
 	c := facts.Status
 	s := l.statusOf(evidence{now, &facts, l.connected})
@@ -21,7 +27,6 @@ func (l *loop) publish(now time.Duration) {
 	l.reportHindrances(now, c.Peers)
 	l.reportClocks(now, s)
 	l.node.setStatus(s)
-	l.connectVoters(&c.Configuration)
 	l.published, l.stale = now, false
 }
 

@@ -170,10 +170,11 @@ func (n *Node) boot() error {
 		Propose: n.proposeRestore, MaxCommandBytes: n.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { n.metrics.snapshot.add(d, 1) },
 	}, meta)
+	l.updateStatus(n.now()) // first: requests may arrive at once, and are authorized by it
 	if err := n.opts.Transport.Register(n.opts.member(), n.handler()); err != nil {
 		return fmt.Errorf("raft: register with the transport: %w", err)
 	}
-	l.publish(n.now())
+	l.connectVoters()
 	applied := a.Applied()
 	if err := n.host.adopt(n, func() { n.run(l, a) }); err != nil {
 		n.opts.Transport.Unregister(n.opts.Group)
