@@ -66,6 +66,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	}
 	spareWork.Put(l.work)
 	l.work = nil
+	n.settled.store(l.core.Settled())
 	l.finishResets(now)
 	l.reportLeaderless(now)
 	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now),

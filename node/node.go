@@ -36,6 +36,7 @@ type Node struct {
 	tuned      atomic.Pointer[tuned] // replaces the same fields of opts
 	tuning     sync.Mutex            // held during Tune
 	ledger     *apply.Ledger
+	settled    settled
 	storeInUse sync.RWMutex // keeps the store open for ReadLog
 
 	over        atomic.Bool // says what ending does, without a cache miss in each turn

@@ -26,6 +26,7 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
 	l.reportClocks(now, s)
+	l.node.settled.store(l.core.Settled()) // never older than the status
 	l.node.setStatus(s)
 	l.published, l.stale = now, false
 }

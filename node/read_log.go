@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -74,6 +75,22 @@ func (n *Node) yieldCommands(
 	return nil
 }
 
+// settled is the range of entries that are committed and in the store. Each turn updates it,
+// whereas a status may have to wait for those of other groups.
+//
+// First is never older than last: a snapshot raises both, past entries that were not committed.
+type settled struct{ first, last atomic.Uint64 }
+
+func (s *settled) store(first, last raft.Index) {
+	s.first.Store(uint64(first))
+	s.last.Store(uint64(last))
+}
+
+func (s *settled) load() (first, last raft.Index) {
+	last = raft.Index(s.last.Load())
+	return raft.Index(s.first.Load()), last
+}
+
 // awaitStored waits until an entry is applied and in the store, and returns the last such entry.
 // Applied is not enough: until the disk has caught up, the store may have another leader's entry.
 func (n *Node) awaitStored(ctx context.Context, i raft.Index) (raft.Index, error) {
@@ -81,11 +98,11 @@ func (n *Node) awaitStored(ctx context.Context, i raft.Index) (raft.Index, error
 		return 0, err
 	}
 	for {
-		s := n.status.Load() // its indexes are of one moment, unlike those that Status returns
-		if i < s.First {
-			return 0, fmt.Errorf("%w: the log begins with entry %d, after %d", raft.ErrCompacted, s.First, i)
+		first, last := n.settled.load()
+		if i < first {
+			return 0, fmt.Errorf("%w: the log begins with entry %d, after %d", raft.ErrCompacted, first, i)
 		}
-		if last := min(s.Commit, s.Durable, n.Status().Applied); i <= last {
+		if last = min(last, n.applied.Load()); i <= last {
 			return last, nil
 		}
 		select {

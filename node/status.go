@@ -265,10 +265,14 @@ func (p PeerStatus) String() string {
 // Status returns what this member knows about itself and its group. It takes no lock and is cheap
 // enough for every request. The answer may be some milliseconds old. Only Applied, Commit and Last
 // are never older than a result that the caller has already received from this member.
+//
+// In a [Host] with many busy groups, details such as the progress of Peers may be as old as
+// ElectionTimeout/2. The role, the leader, the members and the commit index stay current.
 func (n *Node) Status() Status {
 	s := *n.status.Load()
 	s.Applied = max(s.Applied, n.applied.Load())
-	s.Commit = max(s.Commit, s.Applied)
+	_, settled := n.settled.load()
+	s.Commit, s.Durable = max(s.Commit, s.Applied, settled), max(s.Durable, settled)
 	s.Last, s.LeaderCommit = max(s.Last, s.Commit), max(s.LeaderCommit, s.Commit)
 	s.PendingBytes, s.PendingReads = n.pendingBytes.Load(), int(n.pendingReads.Load())
 	s.DroppedMessages = n.dropped.Load()

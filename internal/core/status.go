@@ -68,6 +68,11 @@ type PeerStatus struct {
 	Hindrance     Hindrance
 }
 
+// Settled returns the first index of the log, and the last one that is committed and durable.
+func (c *Core) Settled() (first, last raft.Index) {
+	return c.tail.First(), min(c.box.Commit(), c.tail.Durable())
+}
+
 // Status returns a copy of the state, for people to look at.
 func (c *Core) Status() Status {
 	s := Status{
