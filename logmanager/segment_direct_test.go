@@ -48,6 +48,36 @@ func TestOldBytesAreNoInterruptedWrite(t *testing.T) {
 	require.Contains(t, said.String(), "removed the last write")
 }
 
+// TestKillWhileOldBytesAreCleared: the next process sees zeros that are not durable. If the segment
+// has no batch, recovery has nothing to write again, and so syncs nothing.
+func TestKillWhileOldBytesAreCleared(t *testing.T) {
+	for first, written := 0, false; !written; first++ {
+		l := reusingLife(t, segmentsOf(4096))
+		open := func() (err error) {
+			l.Shared, err = logmanager.OpenShared(l.files, "log", l.options)
+			return err
+		}
+		l.reclaim()
+		l.files.StopAfter(first)
+		written = l.Write([]logmanager.Write{l.next("a", 2900)}) == nil // it begins a reused segment
+		begun := l.files
+		begun.Kill()
+		for second, opened := 0, false; !opened; second++ {
+			l.files = begun.Clone()
+			l.files.StopAfter(second)
+			opened = open() == nil // it clears the old bytes
+			l.files.Kill()
+			require.NoError(t, open())
+			large := l.next("busy", 5000) // all of it goes into the next segment
+			require.NoError(t, l.Write([]logmanager.Write{large}))
+			require.NoError(t, l.restart(), "kills after %d and %d steps", first, second)
+			stored, err := l.Load("busy")
+			require.NoError(t, err)
+			require.Equal(t, large.Entries[0].ID(), stored.Last)
+		}
+	}
+}
+
 func TestGoldenReusedSegment(t *testing.T) {
 	l := reusingLife(t, segmentsOf(4096))
 	l.openGolden("testdata/v2-reused")
