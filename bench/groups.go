@@ -44,20 +44,23 @@ type groupsResult struct {
 	Failover      time.Duration `json:"failover_ns"`
 	Restart       time.Duration `json:"restart_ns"`
 	PressedBytes  uint64        `json:"pressed_bytes"`
-	PeakDiskBytes int64         `json:"peak_disk_bytes"`
+	PeakDiskBytes [2]int64      `json:"peak_disk_bytes"` // in each half of that time
 }
 
 // measureFleet takes a new fleet through all steps, and removes its data.
-func measureFleet(o options, system string, groups int) (_ groupsResult, err error) {
+func measureFleet(o options, system string, groups, round int) (_ groupsResult, err error) {
 	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
 		return groupsResult{}, err
 	}
 	f := &fleet{cluster: cluster{system: system}, o: o}
-	f.result.System, f.result.Groups = system, groups
+	f.result = groupsResult{System: system, Groups: groups, Round: round}
 	defer func() { err = errors.Join(err, f.end(), os.RemoveAll(o.dir)) }()
 	steps := []func() error{f.start, f.load, f.agree, f.rest}
 	if _, ours := wires[system]; ours {
-		steps = append(steps, f.kill, f.restart, f.press, f.agree)
+		steps = append(steps, f.kill, f.restart)
+		if round == 1 && groups == slices.Max(o.groups) {
+			steps = append(steps, f.press, f.agree)
+		}
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -256,7 +259,7 @@ func (f *fleet) press() error {
 		return err
 	}
 	p := f.members[slices.IndexFunc(census, func(a answer) bool { return a.Hosted.Led > 0 })]
-	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 3 * f.o.time})
+	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 15 * f.o.time})
 	f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
 	f.result.Failed += a.Hosted.Failed
 	f.result.PressedBytes = a.Hosted.Written * uint64(pressCell.Bytes)

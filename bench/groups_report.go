@@ -37,8 +37,8 @@ func runGroups(o options, out, progress io.Writer) (err error) {
 	for round := 1; round <= o.rounds; round++ {
 		for _, c := range order {
 			fmt.Fprintf(progress, "round %d of %d: %s, %d groups\n", round, o.rounds, c.system, c.groups)
-			r, err := measureFleet(o, c.system, c.groups)
-			if r.Round = round; err == nil {
+			r, err := measureFleet(o, c.system, c.groups, round)
+			if err == nil {
 				err = lines.Encode(r)
 			}
 			if err != nil {
@@ -79,8 +79,10 @@ var groupsRows = []struct {
 		func(r groupsResult) float64 { return r.Restart.Seconds() }},
 	{"one busy group writes, MiB", "",
 		func(r groupsResult) float64 { return float64(r.PressedBytes) / (1 << 20) }},
-	{"its leader's directory meanwhile, MiB at most", "",
-		func(r groupsResult) float64 { return float64(r.PeakDiskBytes) / (1 << 20) }},
+	{"its leader's directory during the first half of that, MiB at most", "",
+		func(r groupsResult) float64 { return float64(r.PeakDiskBytes[0]) / (1 << 20) }},
+	{"during the second half", "",
+		func(r groupsResult) float64 { return float64(r.PeakDiskBytes[1]) / (1 << 20) }},
 }
 
 func groupsTable(columns []*groupsColumn) string {
@@ -100,7 +102,9 @@ func groupsTable(columns []*groupsColumn) string {
 		row(one.label, func(c *groupsColumn) string {
 			var values []float64
 			for _, r := range c.results {
-				values = append(values, one.value(r))
+				if v := one.value(r); v != 0 {
+					values = append(values, v)
+				}
 			}
 			switch v := middleOf(values); {
 			case v == 0:

@@ -30,7 +30,7 @@ type hosted struct {
 	LiveBytes       uint64 // of heap and stacks
 
 	Written, Failed uint64 // by a sweep or a press
-	PeakDiskBytes   int64
+	PeakDiskBytes   [2]int64
 }
 
 func newSharded(o memberOptions) (*sharded, error) {
@@ -138,9 +138,11 @@ func (s *sharded) press(c cell, d time.Duration) (h hosted, err error) {
 	}
 	s.led = s.led[:1]
 	l := startLoad(s, c, false, 0)
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		l.await(100 * time.Millisecond)
-		h.PeakDiskBytes = max(h.PeakDiskBytes, diskBytes(s.dir))
+	for half := range h.PeakDiskBytes {
+		for end := time.Now().Add(d / 2); time.Now().Before(end); {
+			l.await(100 * time.Millisecond)
+			h.PeakDiskBytes[half] = max(h.PeakDiskBytes[half], diskBytes(s.dir))
+		}
 	}
 	err = l.end()
 	for _, c := range l.clients {
