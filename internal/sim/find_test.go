@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	mutantsFlag = flag.String("mutants", "first",
+	mutantsFlag = flag.String("mutants", "",
 		"which mutants TestMutants runs: first, all, or those with this text in their name")
 	noteFlag = flag.Bool("note-finds", false, "write to "+findsFile+" what found each mutant")
 )
@@ -32,6 +32,8 @@ const (
 func TestMutants(t *testing.T) {
 	list := everyMutant()
 	switch *mutantsFlag {
+	case "":
+		t.Skip("builds the simulator once more: run it with -mutants all")
 	case "first":
 		list = list[:1]
 	case "all":

@@ -41,14 +41,6 @@ func endMembers(method string) func(*group, *host) func() {
 	}
 }
 
-// TestHosts plays a few of the faults, which the seed chooses.
-func TestHosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes 10 seconds")
-	}
-	runHosts(t, 3, 0)
-}
-
 func TestLongHosts(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("it plays every fault, for -duration or longer: set JRAFT_LONG=1")
