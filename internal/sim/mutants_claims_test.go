@@ -19,8 +19,6 @@ var claimMutants = []mutant{
 	{"a leader is busy when its buffer is half full", "internal/core/propose.go", [][2]string{
 		{"case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:",
 			"case 2*c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:"}}},
-	{"a batch forwarded before a restart is appended twice", "internal/core/forwarded.go",
-		[][2]string{{"const maxStarts = 64", "const maxStarts = 1"}}},
 	{"a blocked leader does not step down", "internal/core/blocked.go", [][2]string{
 		{"blocked() bool { return c.blockedBy() != nil }", "blocked() bool { return false }"}}},
 	{"a late rejection is mistaken for a lost log", "replicator/progress.go", [][2]string{

@@ -15,6 +15,8 @@ var pipelineScripted = []mutant{
 		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
 	{"a voter that a read has spared is never asked", "internal/core/pipeline.go", [][2]string{
 		{", c.sparedUntil())", ")"}}},
+	{"a batch forwarded before a restart is appended twice", "internal/core/forwarded.go",
+		[][2]string{{"const maxStarts = 64", "const maxStarts = 1"}}},
 	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
 		{"case c.lacksState():", "case true:"}}},
 }

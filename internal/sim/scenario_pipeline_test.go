@@ -115,3 +115,26 @@ func TestScenarioReadsAskABareQuorum(t *testing.T) {
 		})
 	}
 }
+
+// A copy of a forwarded batch arrives after its sender has restarted and forwarded another (I22).
+func TestScenarioBatchFromBeforeARestart(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		l := c.elect()
+		f := c.but(l)[0]
+		var first []byte
+		c.filter = func(_, _ int, data []byte) int {
+			if b, ok := c.decoded(data).Body.(*message.Propose); ok && len(b.Commands) > 0 && first == nil {
+				first = slices.Clone(data)
+			}
+			return 1
+		}
+		for range 2 {
+			f.crash(true, 0)
+			c.elapse(c.swarm.Election)
+			write := c.writeOne(f)
+			c.await("it commits", func() bool { return write.Fate == witness.Acked }, c.now+c.swarm.Election)
+		}
+		c.links[f.Index*len(c.members)+l.Index].deliver(first)
+		c.elapse(c.swarm.Election)
+	})
+}
