@@ -8,7 +8,7 @@ require (
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
 	github.com/hashicorp/raft-wal v0.4.2
-	github.com/jraft-go/jraft v0.0.0-20261225055435-d08125886238
+	github.com/jraft-go/jraft v0.0.0-20261225101829-d136a76fca4c
 	github.com/stretchr/testify v1.12.1
 )
 
