@@ -18,13 +18,13 @@ type tally struct {
 	puppet
 	inputs atomic.Int64
 	taken  int64
-	turns  int
+	turns  atomic.Int64
 	alarm  time.Duration
 }
 
 func (m *tally) Turn(*core.Output) (time.Duration, error) {
 	m.taken += m.inputs.Swap(0)
-	m.turns++
+	m.turns.Add(1)
 	if m.slot.loop.engine.now() < m.alarm {
 		return m.alarm, nil
 	}
@@ -39,11 +39,11 @@ func TestTurnRunsInTheGoroutineThatServes(t *testing.T) {
 		m.slot = started(t, 1, func(err error) { t.Error(err) }).Add("g", m)
 		synctest.Wait()
 		m.slot.Serve(m.input)
-		require.Equal(t, 1, m.turns)
+		require.EqualValues(t, 1, m.turns.Load())
 		synctest.Wait()
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		require.Equal(t, 2, m.turns, "the deadline is kept")
+		require.EqualValues(t, 2, m.turns.Load(), "the deadline is kept")
 
 		for round := range int64(500) {
 			var callers sync.WaitGroup

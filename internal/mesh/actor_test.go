@@ -1,0 +1,28 @@
+package mesh
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+type notedActor struct {
+	Actor
+	acted []bool
+}
+
+func (a *notedActor) Receive([]raft.Message)       { a.acted = append(a.acted, false) }
+func (a *notedActor) ReceiveAndAct([]raft.Message) { a.acted = append(a.acted, true) }
+
+func TestOnlyALoneGroupActsInTheStreamsGoroutine(t *testing.T) {
+	var mesh Transport
+	var a notedActor
+	mesh.adopt("a", &a).Receive(nil)
+	restarted := mesh.adopt("a", &a)
+	restarted.Receive(nil)
+	mesh.adopt("b", &a).Receive(nil)
+	restarted.Receive(nil)
+	require.Equal(t, []bool{true, true, false, false}, a.acted)
+}
