@@ -66,7 +66,20 @@ func (c *Core) formerLife() uint64 {
 	if k := c.newestConfiguration(func(k *raft.Configuration) bool { return k.Life != 0 }); k != nil {
 		return k.Life
 	}
-	return 0
+	return c.coveredLife
+}
+
+// recallLife looks for a former life among the stored configurations that the snapshot covers. The
+// tail starts without them, but a follower may still be sent them.
+func (c *Core) recallLife(stored []raft.Entry) {
+	for _, e := range slices.Backward(stored) {
+		if c.formerLife() != 0 || e.Index < c.tail.First() {
+			return
+		}
+		if k, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil && e.Index <= c.box.Commit() {
+			c.coveredLife = k.Life
+		}
+	}
 }
 
 // tentativeFrom returns the first entry of a life that may still give way to another; 0: none.

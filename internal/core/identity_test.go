@@ -67,6 +67,23 @@ func TestLifeComesBackAfterAnOldLeader(t *testing.T) {
 	}
 }
 
+// With a second life, a member that replays the log would stop at the first one.
+func TestLifeComesBackFromBehindASnapshot(t *testing.T) {
+	c := newCluster(t, "a")
+	a := c.elect("a")
+	life := a.life()
+	require.NotZero(t, life)
+	a.run(func(o *Options) { o.Revision0, o.TrailingEntries, o.TrailingBytes = true, 100, 1<<20 })
+	c.elect("a").propose("x")
+	c.pass(testElection)
+	a.save()
+	require.Zero(t, a.configuration().Life)
+
+	a.run(nil)
+	c.pass(5 * testElection)
+	require.Equal(t, life, a.life())
+}
+
 func TestOldDirectoryRefusesALifeFoundedWithoutIt(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(oldRelease, "a", "b", "c")
