@@ -262,7 +262,8 @@ func (s *logStore) append(writes []logmanager.Write) error {
 	}
 	if len(logs) > 0 {
 		if err := s.logs.StoreLogs(logs); err != nil {
-			return fmt.Errorf("store %d entries from %d on: %w", len(logs), logs[0].Index, err)
+			return fmt.Errorf("store %d entries from %d on: %w", len(logs), logs[0].Index,
+				explainSealed(err))
 		}
 		s.appended(logs)
 	}
@@ -273,6 +274,17 @@ func (s *logStore) append(writes []logmanager.Write) error {
 		s.configurations = s.configurations[1:]
 	}
 	return s.delete(0, compact)
+}
+
+// explainSealed adds the remedy to an error of raft-wal that no restart ends. That store refuses
+// all appends after a crash between sealing a segment and recording the next one. Only deleting its
+// last entry would help, and this member may have acknowledged that.
+func explainSealed(err error) error {
+	if err.Error() != "segment is sealed" { // its error value would make raft-wal a dependency
+		return err
+	}
+	return fmt.Errorf("%w: raft-wal can't recover from a crash while it changed segments; "+
+		"remove this member, empty its stores, and add it again", err)
 }
 
 // theirLog returns the stored form of the next entry.

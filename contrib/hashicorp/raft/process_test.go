@@ -18,7 +18,6 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/stretchr/testify/require"
 )
 
@@ -52,7 +51,7 @@ func must[T any](value T, err error) T {
 
 func (r role) open() (s stores, t Transport) {
 	if r.Store == "raft-wal" {
-		s = must(wal.Open(r.Dir))
+		s = openAtomicWAL(r.Dir)
 	} else {
 		s = must(boltdb.NewBoltStore(filepath.Join(r.Dir, "raft.db")))
 	}
