@@ -33,16 +33,16 @@ type hosted struct {
 	PeakDiskBytes   [2]int64
 }
 
-func newSharded(o memberOptions) (*sharded, error) {
-	s := &sharded{dir: o.dir, machines: make([]machine, o.groups)}
+func newSharded(o memberOptions) (s *sharded, err error) {
+	s = &sharded{dir: o.dir, machines: make([]machine, o.groups)}
 	if w, ours := wires[o.system]; ours {
-		s.host = &jraftHost{wire: w, addr: o.addr}
+		s.host, err = newJraftHost(w, o.addr)
 	} else if o.system == nameDragonboat {
 		s.host = &dragonboatHost{}
 	} else {
-		return nil, fmt.Errorf("%s runs one group only", o.system)
+		err = fmt.Errorf("%s runs one group only", o.system)
 	}
-	return s, nil
+	return s, err
 }
 
 func (s *sharded) start(peers []peer) error {

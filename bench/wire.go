@@ -12,7 +12,6 @@ import (
 
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
-	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 
 // wire is how members of this library reach each other.
@@ -24,21 +23,21 @@ var wires = map[string]wire{
 
 const anyPort = "127.0.0.1:0"
 
-func (w wire) listen(addr, id string) (transport.Transport, error) {
-	grpc := []grpctransport.Option{grpctransport.WithCluster(benchCluster)}
-	tcp := []tcptransport.Option{tcptransport.WithCluster(benchCluster)}
+func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
+	var config *tls.Config
 	if w.tls {
-		config, err := mutualTLS(id)
-		if err != nil {
+		if config, err = mutualTLS(id); err != nil {
 			return nil, err
 		}
-		grpc = append(grpc, grpctransport.WithTLS(config, config))
-		tcp = append(tcp, tcptransport.WithTLS(config, config))
 	}
 	if w.tcp {
-		return tcptransport.Listen(addr, tcp...)
+		return listenTCP(addr, config)
 	}
-	return grpctransport.Listen(addr, grpc...)
+	opts := []grpctransport.Option{grpctransport.WithCluster(benchCluster)}
+	if config != nil {
+		opts = append(opts, grpctransport.WithTLS(config, config))
+	}
+	return grpctransport.Listen(addr, opts...)
 }
 
 // mutualTLS makes a member's certificate. Every process derives the same key, so this has the cost

@@ -1,0 +1,18 @@
+//go:build baseline
+
+package main
+
+import (
+	"crypto/tls"
+	"errors"
+
+	"github.com/jraft-go/jraft/transport"
+)
+
+// The script build-baseline compiles this program against an older library. This file stands in
+// for the parts that such a library may lack.
+
+var errBaseline = errors.New("a baseline runs one group over gRPC")
+
+func listenTCP(string, *tls.Config) (transport.Transport, error) { return nil, errBaseline }
+func newJraftHost(wire, string) (host, error)                    { return nil, errBaseline }
