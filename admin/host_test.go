@@ -10,12 +10,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -42,7 +42,7 @@ func newHosts(t *testing.T) hosts {
 }
 
 func withHosts(t *testing.T, test func(*testing.T, hosts)) {
-	synctest.Test(t, func(t *testing.T) { test(t, newHosts(t)) })
+	bubble.Test(t, func(t *testing.T) { test(t, newHosts(t)) })
 }
 
 // ask sends a request to n1.

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -43,7 +43,7 @@ type site struct {
 
 func inSite(t *testing.T, f func(*site)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &site{T: t, network: transport.NewNetwork(1), dir: t.TempDir(), Options: autopilot.Options{
 			Seeds: []string{"m0:1", "m1:1", "m2:1"}, Expect: 3, Admit: autopilot.AdmitAll,
 			StableAfter: time.Second, DeadAfter: 5 * time.Second,

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -60,7 +60,7 @@ type forgetsCommands struct{ fsm.StateMachine }
 func (forgetsCommands) Apply(raft.Entry) any { return nil }
 
 func withSleepers(t *testing.T, test func(t *testing.T, s *sleepers)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &sleepers{t: t, network: transport.NewNetwork(1)}
 		for i := range 18 {
 			s.groups = append(s.groups, raft.GroupID(fmt.Sprint("g", i)))

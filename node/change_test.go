@@ -8,11 +8,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -221,7 +221,7 @@ func TestChangeIsRefused(t *testing.T) {
 }
 
 func TestCatchUpFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.Store = &memoryStore{} })
 		c.leader()
 		_, err := c.follower().ChangePeers(t.Context(), node.Add(peer(9)))
@@ -535,7 +535,7 @@ func TestStopWithoutSuccessor(t *testing.T) {
 
 // TestFailoverAfterBreak ends the leader's process: its connections break.
 func TestFailoverAfterBreak(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
 		require.Less(t, c.failover(c.leader()), time.Second/10, "well before silence is suspicious")
 	})

@@ -9,13 +9,13 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -125,7 +125,7 @@ func (s *scales) weigh(groups int) (fresh, used cost) {
 }
 
 func TestCostOfAnIdleMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const groups, members = 30, 3 * 30
 		s := newScales(t)
 		fresh, used := s.weigh(groups)
@@ -143,7 +143,7 @@ func TestCostOfAnIdleMember(t *testing.T) {
 }
 
 func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const groups, budget, size, commands = 4, 256 << 10, 64 << 10, 32
 		s, gate := newScales(t), make(chan struct{})
 		open := sync.OnceFunc(func() { close(gate) })

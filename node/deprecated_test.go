@@ -4,17 +4,17 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 )
 
 func TestDeprecatedStatusDuringAnInstall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		n, _ := c.startWithCarrier(id, stuckAfter(3, make(chan struct{}))) // the manifest, two chunks
 		wanted := lead.Status().Snapshot.Last
@@ -29,7 +29,7 @@ func TestDeprecatedStatusDuringAnInstall(t *testing.T) {
 }
 
 func TestDeprecatedStatusDuringASnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var n *node.Node
 		during := make(chan node.Status, 1)
 		c := newCluster(t, 1, func(o *node.Options) {

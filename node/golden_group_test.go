@@ -4,11 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -24,7 +24,7 @@ func TestGroupOf833aa33(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, "testdata/v0.0.0-833aa33/"+store+".tar.gz", dir)
 			for commands := 40; commands <= 41; commands++ { // the second start finds them migrated
-				synctest.Test(t, func(t *testing.T) { continueOldGroup(t, dir, store, commands) })
+				bubble.Test(t, func(t *testing.T) { continueOldGroup(t, dir, store, commands) })
 			}
 		})
 	}

@@ -4,17 +4,17 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var log logBuffer
 		stores := map[raft.PeerID]*memoryStore{}
 		c := newCluster(t, 4, func(o *node.Options) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -60,7 +61,7 @@ func TestLongLeadershipsNeverOverlap(t *testing.T) {
 // disturbLeaders cuts leaders off, hangs their state machines and transfers leadership, in virtual
 // time.
 func disturbLeaders(t *testing.T, rounds int) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var hung sync.Map // of the gates of members whose state machine does not return
 		c := newCluster(t, 3, func(o *node.Options) {
 			id := o.ID
@@ -119,7 +120,7 @@ func disturbLeaders(t *testing.T, rounds int) {
 }
 
 func TestWhileLeading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store = time.Second, &memoryStore{}
 		})
@@ -192,7 +193,7 @@ func (h hungLog) Handle(context.Context, slog.Record) error {
 // TestWorkEndsAlthoughTheMemberHangs: a leader that hangs in its logger is replaced, and must not
 // need its loop to notice that.
 func TestWorkEndsAlthoughTheMemberHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		gates := map[raft.PeerID]chan struct{}{}
 		c := newCluster(t, 3, func(o *node.Options) {
 			gates[o.ID] = make(chan struct{}, 1)

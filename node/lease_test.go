@@ -3,11 +3,11 @@ package node_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -37,7 +37,7 @@ func (c *cluster) delayMessages() {
 }
 
 func TestLeaseReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := leasedGroup(t)
 		lead := c.leader()
 		time.Sleep(time.Second)
@@ -71,7 +71,7 @@ func TestLeaseReads(t *testing.T) {
 }
 
 func TestMaxStale(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.ElectionTimeout, o.Store = time.Second, &memoryStore{}
 		})
@@ -139,7 +139,7 @@ func TestReadsWithoutMessagesDoNotAllocate(t *testing.T) {
 
 // A crash of the leader costs a group with leases an election timeout, and a transfer nothing.
 func TestFailoverWithLeases(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := leasedGroup(t)
 		old := c.leader().Status().Leader
 		time.Sleep(time.Second)

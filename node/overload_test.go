@@ -4,11 +4,11 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,7 +16,7 @@ import (
 // TestOverload offers twelve times what the state machines can take, on all members at once. It
 // runs in a synctest bubble, so that it does not depend on the machine.
 func TestOverload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const (
 			rate  = 1000 // commands in a second that a state machine can take
 			bytes = 100

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -21,7 +21,7 @@ const replayTime = 20 * time.Second
 // and applies slowly from now on.
 func withReplayingFavorite(t *testing.T, test func(*testing.T, *cluster)) {
 	const entries = 100
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Peers = slices.Clone(o.Peers)

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -28,7 +28,7 @@ type regions struct {
 func acrossRegions(t *testing.T, leases bool, test func(*testing.T, *regions)) {
 	for _, trip := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(trip.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3, func(o *node.Options) {
 					o.ElectionTimeout, o.LeaseReads = 0, leases
 					o.Store, o.StateMachine, o.Snapshot.Bytes = &memoryStore{}, &tally{}, -1

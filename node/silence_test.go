@@ -3,11 +3,11 @@ package node_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -23,7 +23,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 		"across an ocean":  {0, 150 * ms, 900 * ms, 1200 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3, func(o *node.Options) {
 					o.ElectionTimeout, o.SuspicionTimeout, o.Store = 0, k.option, &memoryStore{}
 					o.Peers = slices.Clone(o.Peers)

@@ -2,17 +2,17 @@ package node_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestStatusShowsHowFarAFollowerIsBehind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Replication.WindowMessages, o.Replication.BatchBytes = 1, raft.FrameHead
 		})

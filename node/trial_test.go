@@ -11,12 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -69,7 +69,7 @@ func (g *trialGroup) restart(id raft.PeerID) {
 func inTrialGroups(t *testing.T, test func(*testing.T, *trialGroup)) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable=", durable), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, newTrialGroup(t, durable)) })
+			bubble.Test(t, func(t *testing.T) { test(t, newTrialGroup(t, durable)) })
 		})
 	}
 }
@@ -185,7 +185,7 @@ func TestMemberThatEndsInATrialGetsItsStateBack(t *testing.T) {
 }
 
 func TestDatabaseLeftByATrialIsNeverUsed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := newTrialGroup(t, true)
 		g.onBackup(func(raft.PeerID) error { panic(errOtherVersion) })
 		refused(t, g.restore("n2"), raft.ErrFailed, raft.NotAppended)

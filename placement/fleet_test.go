@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -60,7 +60,7 @@ func peer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) 
 
 // withFleet runs a test with the groups g0 and up on a, b and c, and nothing on d and e.
 func withFleet(t *testing.T, groups int, test func(*testing.T, *fleet)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, net: transport.NewNetwork(1), processes: map[raft.PeerID]*process{},
 			written: map[raft.GroupID]int64{}}
 		for _, id := range []raft.PeerID{"a", "b", "c", "d", "e"} {

@@ -13,12 +13,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -31,7 +31,7 @@ func apply(g *rafttest.Group, names string) {
 }
 
 func TestFaults(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally)
 		old := g.Leader()
 		g.Partition([]raft.PeerID{old})
@@ -138,7 +138,7 @@ func (d *diary) Restore(r fsm.SnapshotReader) error {
 
 func TestSeedRepeatsARun(t *testing.T) {
 	run := func(seed uint64) (all string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 3, func() fsm.StateMachine { return &diary{} },
 				rafttest.WithCommands(func(*rand.Rand) []byte { return nil }))
 			g.Chaos(seed, 20*time.Second)
@@ -175,7 +175,7 @@ func (g *gobTally) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestEqualStatesMayBeSavedDifferently(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &gobTally{*newTally().(*tally)} },
 			rafttest.WithState(func(m fsm.StateMachine) any { return m.(*gobTally).votes }))
 		apply(g, "cid ann ann bob dan")
@@ -209,7 +209,7 @@ func (c *cache) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestRestoreMayLeaveOutWhatHasExpired(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &cache{map[string]time.Time{}} })
 		apply(g, "ann bob")
 		time.Sleep(2 * time.Minute)
@@ -262,7 +262,7 @@ var _ io.Closer = &filed{}
 
 func TestFilesInSnapshots(t *testing.T) {
 	open, top := 0, t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine {
 			dir, err := os.MkdirTemp(top, "")
 			require.NoError(t, err)
@@ -285,7 +285,7 @@ func TestFilesInSnapshots(t *testing.T) {
 }
 
 func TestRestoredBackup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, newTally)
 		apply(g, "ann bob")
 		var backup bytes.Buffer
@@ -316,7 +316,7 @@ func (w *working) work(stop chan struct{}) { <-stop }
 
 func TestGoroutinesThatStayAreNamed(t *testing.T) {
 	l := &logged{TB: t}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		t.Cleanup(func() { close(stop) })
 		l.TB = t

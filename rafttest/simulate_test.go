@@ -10,12 +10,12 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
@@ -292,7 +292,7 @@ func TestMessagesAreReadable(t *testing.T) {
 func TestSimulateSaysWhatIsMissing(t *testing.T) {
 	machine := func() fsm.StateMachine { return store{} }
 	require.Contains(t, rafttest.Simulated(t, 1, machine), "use rafttest.WithCommands")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		require.Contains(t, rafttest.Simulated(t, 1, machine, rafttest.WithCommands(anyCommand)),
 			"outside of synctest.Test")
 	})

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -162,7 +162,7 @@ func spoil(t *testing.T, pattern, text string) {
 
 func TestDirectoryOfAHost(t *testing.T) {
 	t.Chdir(t.TempDir())
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := threeHosts(t, "first")
 		dir := c.Dir("n3")
 		_, err := c.Member("n3", "..").Snapshot(t.Context())
@@ -204,7 +204,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 
 func TestRecoverHosts(t *testing.T) {
 	t.Setenv(addrVariable, "")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		all := []raft.PeerID{"n1", "n2", "n3", "n4", "n5"}
 		c := hosttest.New(t, all...)
 		c.Found("intact", "n1", "n2", "n3")

@@ -13,10 +13,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/bubble"
 )
 
 const (
@@ -125,7 +126,7 @@ func TestFrozenMembers(t *testing.T) {
 		{hosts: "freezes,up", posted: "freezes", timeout: time.Minute, took: time.Minute + graceTime,
 			code: exitUnknown},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var network freezing
 			c := client{addrs: []string{row.hosts}, timeout: row.timeout}
 			require.NoError(t, c.connect())

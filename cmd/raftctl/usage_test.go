@@ -6,10 +6,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/bubble"
 )
 
 func TestMisspelledSubcommands(t *testing.T) {
@@ -68,7 +69,7 @@ func TestProgressIsShownOnATerminalOnly(t *testing.T) {
 	for interactive, want := range map[bool]string{
 		true: eraseLine + "0s  sent 1.0 MiB of 3.0 MiB" + eraseLine, false: "",
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var screen bytes.Buffer
 			u := &upload{size: 3 << 20}
 			restoring := &tool{messages: &screen, interactive: interactive}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,7 +34,7 @@ func enqueueOne(r *Runner, i raft.Index) *outcome {
 
 // The test also fails if a goroutine is left in the end, although nothing was stopped.
 func TestStuckStateMachinesHoldUpNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w, gate := NewWorkers(), make(chan struct{})
 		var quick, stuck []*outcome
 		for range 100 {
@@ -58,7 +59,7 @@ func TestStuckStateMachinesHoldUpNoOther(t *testing.T) {
 }
 
 func TestOneWorkerServesCommandsThatComeOneByOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := NewWorkers()
 		defer w.Close()
 		seen := map[chan struct{}]bool{}
@@ -77,7 +78,7 @@ func TestOneWorkerServesCommandsThatComeOneByOne(t *testing.T) {
 }
 
 func TestShrinkingBetweenCommandsLosesNone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := NewWorkers()
 		defer w.Close()
 		var outcomes [8][500]*outcome
@@ -104,7 +105,7 @@ func TestShrinkingBetweenCommandsLosesNone(t *testing.T) {
 }
 
 func TestShrinkFreesEntriesButNotResultsThatAreWanted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w, reports := NewWorkers(), 0
 		defer w.Close()
 		r := w.Start(New(&recorder{}, 0), func() { reports++ }, nil)

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -103,7 +103,7 @@ func TestOneBadSourceEndsTheArchive(t *testing.T) {
 			return sound(ctx, "other", w)
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			err := WriteArchive(t.Context(), io.Discard, "shop", numbered(20),
 				func(ctx context.Context, g raft.GroupID, w io.Writer) error {
 					if g == "g03" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/shard"
 	"github.com/jraft-go/jraft/logmanager"
@@ -79,7 +80,7 @@ func started(t *testing.T, shards int, failed func(error)) *Engine {
 }
 
 func TestShardsShareSyncsAndRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		e := started(t, 4, func(err error) { t.Error(err) })
 		time.Sleep(2 * probePause)
 		var members []*puppet
@@ -104,7 +105,7 @@ func TestShardsShareSyncsAndRoom(t *testing.T) {
 }
 
 func TestPanicInAReadCostsOneMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		e := started(t, 1, func(err error) { t.Error(err) })
 		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1}) }
 		require.ErrorContains(t, play(e, "bad", fetch).fault, "panic in the log reader: defect")
@@ -113,7 +114,7 @@ func TestPanicInAReadCostsOneMember(t *testing.T) {
 }
 
 func TestTurnsContinueAfterGoexit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var fault error
 		e, served := started(t, 1, func(err error) { fault = err }), false
 		play(e, "a", func(*Slot) { runtime.Goexit() })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/shard"
 )
@@ -34,7 +35,7 @@ func (m *tally) Turn(*core.Output) (time.Duration, error) {
 func (m *tally) input() { m.inputs.Add(1); m.slot.Wake() }
 
 func TestTurnRunsInTheGoroutineThatServes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &tally{alarm: time.Second}
 		m.slot = started(t, 1, func(err error) { t.Error(err) }).Add("g", m)
 		synctest.Wait()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/bubble"
 )
 
 type writerFunc func([]byte) (int, error)
@@ -16,7 +18,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestQueueCountsRepeatedLines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		q := NewQueue(slog.New(slog.NewTextHandler(&out, nil)))
 		for i := range 1000 {
@@ -38,7 +40,7 @@ func TestQueueCountsRepeatedLines(t *testing.T) {
 }
 
 func TestQueueIsBoundedBehindABrokenHandler(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
 		q := NewQueue(slog.New(slog.NewTextHandler(writerFunc(func([]byte) (int, error) {
 			<-thaw

@@ -6,12 +6,12 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 )
@@ -44,7 +44,7 @@ func leaveDeadline(c net.Conn, err error) (net.Conn, error) {
 
 func TestListenerOfAMultiplexer(t *testing.T) {
 	onBoth(t, func(t *testing.T, via carrier) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			m := &mux{Listener: bufconn.Listen(64 << 10)}
 			b := via.open(t, "shared:4002", mesh.WithListener(m), mesh.WithLogger(nil))
 			a := via.open(t, "", mesh.WithListener(bufconn.Listen(1)), mesh.WithDialer(m.dial),

@@ -6,11 +6,11 @@ import (
 	"net"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/certs/certstest"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
@@ -77,7 +77,7 @@ func TestBadRenewalLeavesTheGoodCertificate(t *testing.T) {
 
 // The clock of the authority may be ahead.
 func TestRenewalIsUsedOnceItIsValid(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		root, own, o := certstest.Authority(t, nil, year), newFiles(t), mesh.Defaults("test")
 		own.save(t, root, certstest.Member(t, root, "A"))
 		own.option()(o)

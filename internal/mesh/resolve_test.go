@@ -4,10 +4,11 @@ import (
 	"context"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/bubble"
 )
 
 // NameServer answers a look-up when the test sends it an answer.
@@ -32,7 +33,7 @@ func (s NameServer) Option(o *Options) {
 func loopback(last byte) []net.IPAddr { return []net.IPAddr{{IP: net.IPv4(127, 0, 0, last)}} }
 
 func TestWhichAddressesServe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		server := make(NameServer, 1)
 		tr := withoutCarrier(t)
 		server.Option(tr.o)

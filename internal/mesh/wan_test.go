@@ -6,11 +6,11 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
@@ -34,7 +34,7 @@ func onWAN(t *testing.T, roundTrip time.Duration, test func(t *testing.T, w *wan
 }
 
 func (via carrier) onWAN(t *testing.T, roundTrip time.Duration, test func(t *testing.T, w *wan)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ca := meshtest.NewAuthority(t)
 		w := &wan{Network: netproxy.New(), t: t, via: via, roundTrip: roundTrip}
 		w.tls = func(id raft.PeerID) meshtest.Configs {

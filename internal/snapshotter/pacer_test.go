@@ -3,12 +3,12 @@ package snapshotter
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
@@ -60,7 +60,7 @@ func TestSavePausesOnlyWhileItKeepsUpWithTheLog(t *testing.T) {
 		"the next is due by entries": {
 			policy: snapshot.Policy{Entries: 5}, during: func(r *replica) { r.Applied(9, 1000) }},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			h := newHost(t, 0)
 			var r *replica
 			var begun time.Time

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -19,7 +20,7 @@ var dueAtOnce = snapshot.Policy{Entries: 1}
 func lacksSnapshot(r *replica) bool { return !r.hasSnapshot() }
 
 func TestFewSaveAtATimeAndCallersGoFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const each = machinePatience / 2
 		h, saving := newHost(t, 0), &gauge{}
 		var all []*replica
@@ -40,7 +41,7 @@ func TestFewSaveAtATimeAndCallersGoFirst(t *testing.T) {
 }
 
 func TestSaveThatMakesProgressKeepsItsSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h, saving := newHost(t, 0), &gauge{}
 		for range maxSaves {
 			h.start(func(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -57,7 +58,7 @@ func TestSaveThatMakesProgressKeepsItsSlot(t *testing.T) {
 }
 
 func TestStuckSaversHoldUpNoOtherGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := newHost(t, 0)
 		var stuck []*replica
 		for range 2 * maxSaves {
@@ -77,7 +78,7 @@ func TestStuckSaversHoldUpNoOtherGroup(t *testing.T) {
 }
 
 func TestSilentSourcesHoldUpNoOtherInstall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h, other := newHost(t, 0), newHost(t, 0)
 		meta := h.startInstall(other, 10).source.o.Store.All()[0]
 		pass(time.Second)
@@ -96,7 +97,7 @@ func TestSilentSourcesHoldUpNoOtherInstall(t *testing.T) {
 
 func TestGroupsShareTheBandwidth(t *testing.T) {
 	for _, limit := range []struct{ send, receive int64 }{{1 << 20, -1}, {-1, 1 << 20}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			from, to := newHost(t, limit.send), newHost(t, limit.receive)
 			var all []*replica
 			for range 8 {
@@ -111,7 +112,7 @@ func TestGroupsShareTheBandwidth(t *testing.T) {
 }
 
 func TestGroupsThatStartTogetherSaveAndVerifyApart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := newHost(t, 0)
 		var all []*replica
 		for range 60 {

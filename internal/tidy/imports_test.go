@@ -13,6 +13,7 @@ import (
 var mayImport = map[string][]string{
 	"raft":                     {"internal/address"},
 	"internal/address":         nil,
+	"internal/bubble":          nil,
 	"internal/certs":           nil,
 	"internal/certs/certstest": nil,
 	"internal/backupfile":      {"raft", "snapshot"},
@@ -118,7 +119,7 @@ var mayImport = map[string][]string{
 
 // testsMayImport is what a test of any package may import in addition.
 var testsMayImport = []string{
-	"internal/certs/certstest", "internal/mesh/meshtest",
+	"internal/bubble", "internal/certs/certstest", "internal/mesh/meshtest",
 	"raft", "internal/vfs", "internal/invariant", "transport/transporttest",
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -76,7 +77,7 @@ func TestGoldenStream(t *testing.T) {
 }
 
 func TestGoldenRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, socket := newCaller(10), new(recorder)
 		c.wg.Go(func() { _ = c.send(socket) })
 		defer c.Close()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/raft"
@@ -55,7 +56,7 @@ type server struct {
 }
 
 func withServer(t *testing.T, test func(t *testing.T, s server)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := pipes{make(chan net.Conn), make(chan struct{})}
 		tr, err := Listen("", WithListener(l), WithLogger(nil), WithMaxMessageBytes(1<<20))
 		require.NoError(t, err)
