@@ -23,7 +23,7 @@ type site struct {
 
 // onSite runs a test on a group that has applied the command "old".
 func onSite(t *testing.T, size int, test func(*testing.T, *site)) {
-	t.Parallel()
+	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := &site{}
 		s.cluster = newCluster(t, size, func(o *node.Options) {

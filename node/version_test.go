@@ -21,7 +21,7 @@ type fleet struct {
 }
 
 func onFleet(t *testing.T, size int, program func(*node.Options), test func(*testing.T, *fleet)) {
-	t.Parallel()
+	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := &fleet{&site{}, program}
 		f.cluster = newCluster(t, size, func(o *node.Options) {

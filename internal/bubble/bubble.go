@@ -13,34 +13,25 @@ import (
 	"testing/synctest"
 )
 
-// Test is [synctest.Test]. Under the race detector, the process has one processor while it runs.
+// Parallel is t.Parallel for a test that calls [Test]. Under the race detector it does nothing: a
+// bubble would starve the tests that run beside it in real time, on the same processor.
+func Parallel(t *testing.T) {
+	if !raceDetector {
+		t.Parallel()
+	}
+}
+
+// turn is held by the bubble that has set the number of processors.
+var turn sync.Mutex
+
+// Test is [synctest.Test]. Under the race detector, bubbles run one after the other, and the
+// process has one processor meanwhile.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if raceDetector {
-		enter()
-		defer leave()
+		turn.Lock()
+		defer turn.Unlock()
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	synctest.Test(t, f)
-}
-
-var (
-	mu         sync.Mutex
-	running    int // bubbles
-	processors int // before the first of them began
-)
-
-func enter() {
-	mu.Lock()
-	defer mu.Unlock()
-	if running++; running == 1 {
-		processors = runtime.GOMAXPROCS(1)
-	}
-}
-
-func leave() {
-	mu.Lock()
-	defer mu.Unlock()
-	if running--; running == 0 {
-		runtime.GOMAXPROCS(processors)
-	}
 }
