@@ -157,5 +157,5 @@ func readFull(r io.Reader, p []byte) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("snapshot: %w: the exported snapshot is truncated", raft.ErrCorrupt)
 	}
-	return failed("import", err)
+	return failed("read the backup", err)
 }

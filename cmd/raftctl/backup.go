@@ -21,8 +21,7 @@ import (
 const standardStream = "-"
 
 func (t *tool) backupCommand() *cobra.Command {
-	var stale bool
-	var except []string
+	var flags backupFlags
 	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
 		Long: `The file gets its name when all checksums of the backup are verified. - is the standard output:
 then only the exit code tells whether the backup is complete.
@@ -34,17 +33,19 @@ them has. The groups are backed up one after the other: it is no consistent cut 
 			return t.writeBackup(args[0], func(w io.Writer) error {
 				var received meter
 				stop := t.showProgress(ctx, received.line("received"))
-				err := t.download(ctx, stale, io.MultiWriter(w, &received))
+				err := t.download(ctx, flags.stale, io.MultiWriter(w, &received))
 				stop()
 				if errors.Is(err, errHost) {
-					return t.downloadAll(ctx, stale, items(except...), w)
+					return t.downloadAll(ctx, flags, w)
 				}
 				return err
 			})
 		})}
-	c.Flags().BoolVar(&stale, "stale", false,
+	c.Flags().BoolVar(&flags.stale, "stale", false,
 		"accept what the first member that answers has applied: this needs no leader")
-	exceptFlag(c, &except)
+	c.Flags().BoolVar(&flags.partial, "partial", false,
+		"of many groups, accept that those are missing that only absent processes have")
+	exceptFlag(c, &flags.except)
 	return t.limited(c)
 }
 

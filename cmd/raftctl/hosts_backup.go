@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,43 +95,60 @@ func inContext(err error) *failure {
 	return &out
 }
 
-// downloadAll writes an archive of all groups of the Hosts.
-func (t *tool) downloadAll(ctx context.Context, stale bool, except []string, w io.Writer) error {
-	v, err := t.lookAtHosts(ctx)
-	if err != nil {
-		return err
-	}
-	var groups []raft.GroupID
+// backupFlags are those of the command backup.
+type backupFlags struct {
+	stale, partial bool
+	except         []string
+}
+
+// unheard returns the processes that are missing from the view, and whether they are enough to hide
+// a whole group. Fewer must not prevent a backup.
+func (v *hostsView) unheard() (names string, mayHide bool) {
 	fewest := 0 // voters of any group
 	for _, g := range v.groups {
-		groups = append(groups, g.Group)
 		if n := len(g.Voters); n > 0 && (fewest == 0 || n < fewest) {
 			fewest = n
 		}
 	}
-	// One process that is down must not prevent backups. But enough of them can hide a whole group.
-	silent := strings.Join(slices.Sorted(maps.Keys(v.Silent)), ", ")
-	if len(v.Silent) >= max(fewest, 1) {
-		return failed(fmt.Errorf("no answer from %s, so groups may be missing", silent),
-			"start these processes, or leave out their addresses")
+	missing := v.unasked()
+	if len(v.Silent) > len(missing) { // some have none of the known groups, and so no known id
+		missing = slices.Sorted(maps.Keys(v.Silent))
 	}
-	if groups, err = without(groups, except); err != nil {
+	return strings.Join(missing, ", "), len(missing) >= max(fewest, 1)
+}
+
+// downloadAll writes an archive of all groups of the Hosts.
+func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) error {
+	v, err := t.lookAtHosts(ctx)
+	if err != nil {
+		return err
+	}
+	unheard, mayHide := v.unheard()
+	if mayHide && !flags.partial {
+		return failed(fmt.Errorf("%s did not answer or were not named, so groups may be missing",
+			unheard), "start these processes and name their addresses, or add --partial")
+	}
+	var groups []raft.GroupID
+	for _, g := range v.groups {
+		groups = append(groups, g.Group)
+	}
+	if groups, err = without(groups, items(flags.except...)); err != nil {
 		return err
 	}
 	clients, err := t.clientsOf(v, groups)
 	if err != nil {
 		return err
 	}
-	if unheard := cmp.Or(strings.Join(v.unasked(), ", "), silent); unheard != "" {
-		fmt.Fprintf(t.messages, "warning: no answer from %s: a group that runs only there is not in "+
-			"the backup\n", printable(unheard))
+	if unheard != "" {
+		fmt.Fprintf(t.messages, "warning: no answer from %s, or no address: a group that runs only "+
+			"there is not in the backup\n", printable(unheard))
 	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(groups)))()
 	err = backupfile.WriteArchive(ctx, io.MultiWriter(w, &m.bytes), v.Hosts[0].Cluster, groups,
 		func(ctx context.Context, g raft.GroupID, w io.Writer) error {
 			defer m.groups.Add(1)
-			return clients[g].download(ctx, stale, w)
+			return clients[g].download(ctx, flags.stale, w)
 		})
 	if err != nil {
 		return inContext(err)
@@ -171,10 +187,13 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		}
 	}
 	if !yes {
-		return t.planned(fmt.Sprintf("replace the state of %s by the backup %s, from %s. What they "+
-			"have now is lost, unless you back it up first. Other groups, of which there are %d, keep "+
-			"their state", verdicts.Some(groups, len(groups)), b.name,
-			b.archive.Time.Local().Format(time.DateTime), len(v.groups)-len(groups)))
+		plan := fmt.Sprintf("replace the state of %s by the backup %s, from %s. What they have now is "+
+			"lost, unless you back it up first", verdicts.Some(groups, len(groups)), b.name,
+			b.archive.Time.Local().Format(time.DateTime))
+		if others := len(v.groups) - len(groups); others > 0 {
+			plan += ". That leaves " + countGroups(others) + " unchanged"
+		}
+		return t.planned(plan)
 	}
 	if b.file != nil {
 		if b, err = b.reopen(ctx); err != nil {

@@ -123,6 +123,18 @@ func TestBackupOfHostsAndTheWayBack(t *testing.T) {
 	require.Equal(t, "old ..old Aold a", states())
 }
 
+func TestBackupOfTooFewHostsIsRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := hosttest.New(t, "n1", "n2", "n3")
+	c.Found("shared", "n1", "n2", "n3")
+	c.Found("own", "n1")
+	c.Found("hidden", "n3")
+	first := serveHosts(t, c)[0].URL
+	ctlUntil(t, exitFailed, "n2, n3 did not answer or were not named", "backup", "f", "--addr", first)
+	require.NoFileExists(t, "f")
+	ctlUntil(t, 0, "warning: no answer from n2, n3", "backup", "f", "--addr", first, "--partial")
+}
+
 func TestLostReplicaIsNotTakenForADeadProcess(t *testing.T) {
 	leader := replica{Group: "a", Spare: new(uint), Voters: []string{"n1", "n2", "n3"},
 		Problems: []finding{{"n2", "silent", "not heard"}, {"n3", "silent", "not heard"}}}
@@ -242,5 +254,31 @@ func TestRecoverHosts(t *testing.T) {
 			states = append(states, c.State("n1", g))
 		}
 		require.Equal(t, []string{"ac", "ac", "ac", "abc"}, states)
+	})
+}
+
+func TestRecoverRefusesDirectoriesOfTwoFoundings(t *testing.T) {
+	t.Setenv(addrVariable, "")
+	bubble.Test(t, func(t *testing.T) {
+		found := func(only raft.GroupID, on raft.PeerID) string {
+			c := hosttest.New(t, "n1", "n2", "n3")
+			c.Found("both", "n1", "n2", "n3")
+			c.Found(only, on, "n3")
+			c.Apply(on, "both", "a")
+			c.Apply(on, only, "a")
+			time.Sleep(5 * time.Second)
+			c.Stop("n1", "n2", "n3")
+			return c.Dir(on)
+		}
+		stale, current := found("old", "n1"), found("new", "n2")
+		command := []string{"dir", "recover", stale, current, "--yes"}
+		out := ctl(t, exitFailed, command...)
+		require.Contains(t, out, "are of two groups with one name")
+		require.Contains(t, out, "name only directories that ran together")
+		require.NoFileExists(t, filepath.Join(stale, "audit.log"))
+
+		require.Contains(t, ctl(t, exitFailed, append(command, "--except", "x")...), `no group "x"`)
+		require.Contains(t, ctl(t, 0, append(command, "--except", "both")...), "In 2 groups")
+		require.FileExists(t, filepath.Join(stale, "audit.log"))
 	})
 }

@@ -36,7 +36,7 @@ that have a majority are left alone. --voter needs --group.`
 
 func (t *tool) recoverCommand() *cobra.Command {
 	var yes bool
-	var voters []string
+	var voters, except []string
 	c := &cobra.Command{Use: "recover DIR...", Args: cobra.MinimumNArgs(1),
 		Short: "Let the survivors of a lost quorum continue, with the longest log", Long: recoverHelp,
 		RunE: action(func(ctx context.Context, dirs []string) error {
@@ -45,7 +45,11 @@ func (t *tool) recoverCommand() *cobra.Command {
 				return failed(err, "correct --voter")
 			}
 			if t.group == "" && len(peers) == 0 && slices.ContainsFunc(dirs, datadir.IsHost) {
-				return t.recoverHosts(ctx, dirs, yes)
+				return t.recoverHosts(ctx, dirs, items(except...), yes)
+			}
+			if len(except) > 0 {
+				return failed(errors.New("--except is for recovering all groups of Hosts"),
+					"leave it out")
 			}
 			r := &recovery{Changed: yes}
 			for _, dir := range dirs {
@@ -84,6 +88,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 	c.Flags().StringArrayVar(&voters, "voter", nil, "a voter from now on, as `ID=HOST:PORT`: the "+
 		"chosen survivor, and others that have data and will be started (default: all whose "+
 		"directories are given)")
+	exceptFlag(c, &except)
 	return yesFlag(c, &yes)
 }
 

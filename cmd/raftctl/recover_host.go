@@ -38,14 +38,17 @@ type hostRecovery struct {
 	hosts []*hostDirectory
 }
 
-func (t *tool) recoverHosts(ctx context.Context, dirs []string, yes bool) error {
+func (t *tool) recoverHosts(ctx context.Context, dirs, except []string, yes bool) error {
 	r := &hostRecovery{Recovered: map[raft.GroupID]*recovery{}, Stuck: map[raft.GroupID]string{}}
 	for _, dir := range dirs {
 		if err := r.read(dir); err != nil {
 			return err
 		}
 	}
-	if r.decide(); len(r.Recovered)+len(r.Stuck) == 0 {
+	if err := r.decide(except); err != nil {
+		return err
+	}
+	if len(r.Recovered)+len(r.Stuck) == 0 {
 		return failed(errors.New("there is no need to recover: these processes are a majority of each "+
 			"of their groups"), "start them: the groups continue, and nothing is lost")
 	}
@@ -96,7 +99,7 @@ func (r *hostRecovery) read(dir string) error {
 	return nil
 }
 
-func (r *hostRecovery) decide() {
+func (r *hostRecovery) decide(except []string) error {
 	replicas, survives := map[raft.GroupID][]*directory{}, map[string]bool{}
 	for _, h := range r.hosts {
 		survives[string(h.ID)] = true
@@ -104,8 +107,16 @@ func (r *hostRecovery) decide() {
 			replicas[d.Group] = append(replicas[d.Group], d)
 		}
 	}
-	for _, g := range slices.Sorted(maps.Keys(replicas)) {
+	groups, err := without(slices.Sorted(maps.Keys(replicas)), except)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
 		one := &recovery{Directories: replicas[g]}
+		if err := one.checkSameGroup(); err != nil { // then a whole directory may be the wrong one
+			return failed(fmt.Errorf("group %s: %w", g, err), "name only directories that ran together. "+
+				"If they did, leave the group out with --except, and recover it with --group")
+		}
 		mayLead := func(p raft.Peer) bool {
 			return p.ID == one.Survivor && p.Priority != raft.NeverLeader
 		}
@@ -123,6 +134,7 @@ func (r *hostRecovery) decide() {
 	}
 	slices.Sort(r.Lost)
 	r.Lost = slices.DeleteFunc(slices.Compact(r.Lost), func(id string) bool { return survives[id] })
+	return nil
 }
 
 // refuseIfRunning fails if a process answers that has one of the groups: it is not lost.
@@ -195,7 +207,7 @@ func (r *hostRecovery) String() string {
 	}
 	add("\ndone. What to do next:")
 	add("1. Start each of these processes with its directory as it is now.")
-	add("2. Check your data. A group that only lost processes had needs a backup.")
+	add("2. Check your data. If all replicas of a group were lost, restore it from a backup.")
 	add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
 	add("   former number of voters, and raftctl drain for each lost process that is still a member.")
 	if lost != "" {
