@@ -60,8 +60,8 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 	return nil
 }
 
-// formerLife returns the newest life in the log; 0: none. A leader of revision 0 drops the life
-// when it repeats a configuration.
+// formerLife returns the newest life in the log, including the entries that the snapshot covers;
+// 0: none. A leader of revision 0 drops the life when it repeats a configuration.
 func (c *Core) formerLife() uint64 {
 	if k := c.newestConfiguration(func(k *raft.Configuration) bool { return k.Life != 0 }); k != nil {
 		return k.Life

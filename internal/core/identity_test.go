@@ -84,6 +84,58 @@ func TestLifeComesBackFromBehindASnapshot(t *testing.T) {
 	require.Equal(t, life, a.life())
 }
 
+// A log that conflicts with the snapshot is not the group's history, and neither is its life.
+func TestNoLifeIsRecalledFromADiscardedLog(t *testing.T) {
+	for _, index := range []raft.Index{1, 100} { // before and after the entry with the life
+		c := newCluster(t, "a", "b", "c")
+		c.foundAnew(nil, "a", "b", "c")
+		c.elect("a").hand("b")
+		c.pass(testElection)
+		m := c.member("c")
+		require.NotZero(t, m.formerLife())
+		conf := m.configuration().Clone()
+		conf.Index, conf.Life = 1, 0
+		m.snap = raft.SnapshotMeta{Last: raft.LogID{Term: m.term(), Index: index}, Configuration: conf}
+		m.restart()
+		require.Zero(t, m.formerLife(), index)
+	}
+}
+
+// The remedy of decision 15 for a group that has had two lives.
+func TestEmptyMemberJoinsOnceTheFirstLifeIsCompacted(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	c.foundAnew(nil, "a", "b", "c")
+	a, b, empty := c.elect("a"), c.member("b"), c.member("c")
+	first := a.life()
+	compact := func(leader *member) {
+		for range 2 {
+			leader.propose("x")
+			c.pass(testElection)
+			leader.save()
+		}
+		c.pass(testElection)
+	}
+	a.run(oldRelease)
+	compact(c.elect("a"))
+	a.run(nil)
+	c.elect("a")
+	c.pass(5 * testElection)
+	require.NotContains(t, []uint64{0, first}, a.life())
+	a.hand("b")
+	c.pass(testElection)
+
+	compact(b)
+	empty.wipe()
+	c.pass(5 * testElection)
+	require.NotNil(t, empty.install)
+	empty.snap = empty.install.Meta
+	empty.Installed(c.now, empty.snap, true)
+	b.propose("y")
+	c.pass(5 * testElection)
+	require.Equal(t, b.index(), empty.index())
+	require.Equal(t, b.life(), empty.life())
+}
+
 func TestOldDirectoryRefusesALifeFoundedWithoutIt(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(oldRelease, "a", "b", "c")
