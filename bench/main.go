@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 )
@@ -137,7 +138,8 @@ func openLines(o options, out io.Writer) (*json.Encoder, func() error, error) {
 }
 
 // measureRound measures the machine, and then each cell in all systems before the next cell: so a
-// disturbance affects all systems.
+// disturbance affects all systems. Their order is shuffled, because a measurement also depends on
+// what ran before it.
 func measureRound(
 	o options, clusters []*cluster, round int, lines *json.Encoder,
 ) (all []measurement, err error) {
@@ -153,11 +155,9 @@ func measureRound(
 	if err != nil {
 		return nil, err
 	}
+	order, chance := slices.Clone(clusters), rand.New(rand.NewPCG(uint64(round), 0))
 	for _, one := range o.cells {
-		order := slices.Clone(clusters)
-		if round%2 == 0 {
-			slices.Reverse(order)
-		}
+		chance.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		for _, c := range order {
 			if !supports(c.system, one) ||
 				o.peers && wires[c.system].tls && !slices.Contains(tlsCells, one) {
