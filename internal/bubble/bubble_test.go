@@ -9,11 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// With synctest.Test in place of Test, this crashes under the race detector.
+// With synctest.Test in place of Test, this can crash under the race detector.
 func TestManyTimersAreDueAtOnce(t *testing.T) {
 	const rounds = 20_000
 	before := runtime.GOMAXPROCS(0)
 	Test(t, func(t *testing.T) {
+		if raceDetector {
+			require.Equal(t, 1, runtime.GOMAXPROCS(0))
+		}
 		start := time.Now()
 		var wg sync.WaitGroup
 		for range 8 {
