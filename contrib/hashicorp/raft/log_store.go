@@ -276,11 +276,11 @@ func (s *logStore) append(writes []logmanager.Write) error {
 	return s.delete(0, compact)
 }
 
-// explainSealed adds the remedy to an error of raft-wal that no restart ends. That store refuses
-// all appends after a crash between sealing a segment and recording the next one. Only deleting its
-// last entry would help, and this member may have acknowledged that.
+// explainSealed adds the remedy to a raft-wal error that persists across restarts. That store
+// refuses all appends after a crash between sealing a segment and recording the next one. Only
+// deleting its last entry would help, and this member may have acknowledged that.
 func explainSealed(err error) error {
-	if err.Error() != "segment is sealed" { // its error value would make raft-wal a dependency
+	if err.Error() != "segment is sealed" { // compare the text, to avoid importing raft-wal
 		return err
 	}
 	return fmt.Errorf("%w: raft-wal can't recover from a crash while it changed segments; "+
