@@ -79,6 +79,22 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	if o.peers || o.timeline {
 		where.idle = idleShare()
 	}
+	all, err := measureAll(o, out, progress)
+	if err != nil {
+		return err
+	}
+	if o.json == "-" {
+		return nil
+	}
+	if o.peers || o.timeline {
+		return report(o, out, all, where)
+	}
+	return writeTable(out, all)
+}
+
+// measureAll starts the systems, measures all rounds, and stops them again. Even idle, their
+// processes would make the machine look busy to the report.
+func measureAll(o options, out, progress io.Writer) (all []measurement, err error) {
 	var clusters []*cluster
 	defer func() {
 		for _, c := range clusters {
@@ -88,39 +104,32 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	for _, name := range o.systems {
 		c, err := startCluster(name, o)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		clusters = append(clusters, c)
 	}
 	lines, closeLines, err := openLines(o, out)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeLines()) }()
-	var all []measurement
 	for round := range o.rounds {
 		fmt.Fprintf(progress, "round %d of %d", round+1, o.rounds)
 		for _, c := range clusters {
 			leader, err := c.leader()
 			if err != nil {
-				return err
+				return nil, err
 			}
 			fmt.Fprintf(progress, "; %s leads %s", leader.id, c.system)
 		}
 		fmt.Fprintln(progress)
 		some, err := measureRound(o, clusters, round+1, lines)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		all = append(all, some...)
 	}
-	if o.json == "-" {
-		return nil
-	}
-	if o.peers || o.timeline {
-		return report(o, out, all, where)
-	}
-	return writeTable(out, all)
+	return all, nil
 }
 
 func openLines(o options, out io.Writer) (*json.Encoder, func() error, error) {
