@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -49,18 +50,21 @@ func (o *SegmentOptions) drawSalt() {
 }
 
 func (s *stream) startPreparer() {
-	s.preparer = preparer{wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		ended: make(chan struct{})}
-	s.preparer.notify()
-	go s.prepareLoop()
+	p := &s.preparer
+	p.wake, p.stop = make(chan struct{}, 1), make(chan struct{})
+	p.freeing, s.spares.freeLater = make(chan vfs.File, maxFreeing), p.freeLater
+	p.notify()
+	p.running.Go(s.prepareLoop)
+	p.running.Go(p.freeLoop)
 }
 
-// preparer is the goroutine that prepares segments. The zero value is none.
+// preparer has the goroutines that prepare segments and free their space. The zero value has none.
 type preparer struct {
 	wake    chan struct{} // capacity 1
-	stop    chan struct{} // closed to end the goroutine
-	ended   chan struct{} // closed when it has ended
-	failing bool          // the last attempt has failed, and that was logged
+	stop    chan struct{} // closed to end them
+	freeing chan vfs.File // removed files that wait for freeLoop
+	running sync.WaitGroup
+	failing bool // the last attempt has failed, and that was logged
 }
 
 // notify wakes the goroutine, if there is one: a segment was begun, or segments can be removed.
@@ -71,10 +75,12 @@ func (p *preparer) notify() {
 	}
 }
 
-func (p *preparer) close() {
-	if p.stop != nil {
+// stopPreparer ends the goroutines. No file may be removed from now on.
+func (s *stream) stopPreparer() {
+	if p := &s.preparer; p.stop != nil {
 		close(p.stop)
-		<-p.ended
+		close(p.freeing)
+		p.running.Wait()
 	}
 }
 
@@ -90,7 +96,6 @@ const (
 )
 
 func (s *stream) prepareLoop() {
-	defer close(s.preparer.ended)
 	for {
 		var probe <-chan time.Time
 		if s.preparer.failing || s.spares.room.Load() < lowRoom {
@@ -127,4 +132,35 @@ func (s *stream) prepareSome() (more bool) {
 		return false
 	}
 	return true
+}
+
+// Removed files are shortened by one step every freePause. At most maxFreeing wait for that.
+const (
+	freePause  = 25 * time.Millisecond
+	maxFreeing = 4
+)
+
+func (p *preparer) freeLater(file vfs.File) bool {
+	select {
+	case p.freeing <- file:
+		return true
+	default:
+		return false
+	}
+}
+
+// freeLoop shortens and closes removed files. Once the store is closed it only closes them.
+func (p *preparer) freeLoop() {
+	pause := func() bool {
+		select {
+		case <-time.After(freePause):
+			return true
+		case <-p.stop:
+			return false
+		}
+	}
+	for file := range p.freeing {
+		shorten(file, pause)
+		_ = file.Close() // frees the rest
+	}
 }

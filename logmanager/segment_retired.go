@@ -12,7 +12,7 @@ import (
 )
 
 // retired are the segments that the log no longer needs. Their files are removed when nobody reads
-// them, and closed before, so that their space is free at once on every system.
+// them, and closed before, so that their space can be freed at once on every system.
 type retired struct {
 	removing sync.Mutex // held while files are removed
 
@@ -163,7 +163,7 @@ func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p 
 		if p.reuse(s) {
 			continue
 		}
-		if err := files.Remove(s.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := p.removeFile(s.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return storageError("remove "+s.name, err)
 		}
 	}

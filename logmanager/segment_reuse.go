@@ -25,7 +25,7 @@ func (p *spares) reuse(old *segment) bool {
 	defer func() {
 		p.mu.Unlock()
 		if replaced != nil {
-			_ = replaced.file.Close() // frees its blocks, for which no Write should wait
+			p.free(replaced.file) // no Write should wait for that
 		}
 	}()
 	m := &p.maker

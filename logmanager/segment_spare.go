@@ -21,6 +21,10 @@ type spares struct {
 
 	room    atomic.Int64 // bytes that can follow the current segment, see Segments.Room
 	reusing atomic.Bool  // see reuse
+
+	// freeLater takes a removed file to shorten and close, or returns false. It is nil in a store
+	// without goroutines.
+	freeLater func(vfs.File) bool
 }
 
 func (p *spares) init(m segmentMaker) {

@@ -140,7 +140,7 @@ func (s *stream) check() error {
 
 func (s *stream) release() error {
 	err := errors.Join(s.spares.close(), s.retired.close())
-	s.preparer.close()
+	s.stopPreparer()
 	s.direct.close()
 	for _, seg := range s.segments {
 		err = errors.Join(err, s.retired.closeLive(seg))
