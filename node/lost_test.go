@@ -75,14 +75,19 @@ func TestLostDirectory(t *testing.T) {
 			_, err := c.nodes[third].WaitLeader(within(t, 3*time.Second))
 			require.Error(t, err, "the two must not continue without the writes that only the first has")
 
+			listed := c.nodes[third].Status().Configuration
 			c.start(first)
 			require.Equal(t, first, c.leader().Status().ID)
+			// NoVote is also empty until the new leader has heard from the second member.
 			c.eventually(func() bool {
 				s := c.nodes[first].Status()
-				return len(s.NoVote) == 0 && s.Configuration.Index <= s.Commit &&
-					c.nodes[second].Status().Role == node.Follower
+				now := s.Configuration.Incarnation(second)
+				return now != 0 && now != listed.Incarnation(second) && s.Configuration.Index <= s.Commit
 			})
-			require.Positive(t, log.count("that had lost its log counts again"))
+			c.eventually(func() bool {
+				return len(c.nodes[first].Status().NoVote) == 0 &&
+					c.nodes[second].Status().Role == node.Follower && log.count("lost its log counts again") > 0
+			})
 			require.Len(t, c.converge(), 100)
 			c.stop(first)
 			c.write(c.leader(), 100, 101)

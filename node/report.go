@@ -13,9 +13,9 @@ type logged struct {
 	mismatched []raft.PeerID
 	superseded bool
 	relocated  []raft.Peer
-	refused    int           // messages
-	noVote     []raft.PeerID // voters whose vote does not count
-	awaited    []raft.PeerID // voters that the first election waits for
+	refused    int                    // messages
+	noVote     map[raft.PeerID]uint64 // with the incarnation that was listed then
+	awaited    []raft.PeerID          // voters that the first election waits for
 	rolledBack bool
 }
 
@@ -68,8 +68,15 @@ func (l *loop) reportRollback(rolledBack bool) {
 func (l *loop) reportVotes(s *Status) {
 	log, hasLeader := l.node.log, s.Leader.ID != ""
 	for _, id := range s.NoVote {
+		if _, known := l.logged.noVote[id]; known {
+			continue
+		}
+		if l.logged.noVote == nil {
+			l.logged.noVote = map[raft.PeerID]uint64{}
+		}
+		l.logged.noVote[id] = s.Configuration.Incarnation(id)
 		switch {
-		case slices.Contains(l.logged.noVote, id), s.superseded, slices.Contains(s.MismatchedPeers, id):
+		case s.superseded, slices.Contains(s.MismatchedPeers, id):
 		case id == s.ID:
 			log.Warn("raft: this member has lost its log, or a part of it, so its vote does not count " +
 				"until the leader has brought it up to date; nothing needs to be done")
@@ -82,12 +89,14 @@ func (l *loop) reportVotes(s *Status) {
 				"none, see ResetPeers and Recover", "member", id)
 		}
 	}
-	for _, id := range l.logged.noVote {
-		if hasLeader && !slices.Contains(s.NoVote, id) {
+	for id, before := range l.logged.noVote {
+		if !hasLeader || slices.Contains(s.NoVote, id) { // without a leader the list proves nothing
+			continue
+		}
+		delete(l.logged.noVote, id)
+		// A change of role empties the list, too. Only a new incarnation proves that the vote is back.
+		if now := s.Configuration.Incarnation(id); now != 0 && now != before {
 			log.Info("raft: the vote of a voter that had lost its log counts again", "member", id)
 		}
-	}
-	if hasLeader || len(s.NoVote) > 0 { // without a leader an empty list proves nothing
-		l.logged.noVote = s.NoVote
 	}
 }
