@@ -43,7 +43,8 @@ step_race() {
     local cc
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
-    gotest -race -vet=off $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)')
+    # The detector makes tests so slow that more of them at once would miss their deadlines.
+    gotest -race -vet=off -parallel 4 -timeout 20m $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)')
 }
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }

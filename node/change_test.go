@@ -105,32 +105,33 @@ func TestAddTakesNoHeartbeat(t *testing.T) {
 }
 
 func TestRemovedLeaderHandsOver(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, calm)
-	lead := c.leader()
-	id := lead.Status().ID
-	conf := c.changed(lead, node.Remove(id))
-	require.Len(t, conf.Voters, 2)
-	start := time.Now()
-	var next raft.PeerID
-	c.eventually(func() bool {
-		for other, n := range c.nodes {
-			if s := n.Status(); other != id && s.Role == node.Leader {
-				next = other
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, calm)
+		lead := c.leader()
+		id := lead.Status().ID
+		conf := c.changed(lead, node.Remove(id))
+		require.Len(t, conf.Voters, 2)
+		start := time.Now()
+		var next raft.PeerID
+		c.eventually(func() bool {
+			for other, n := range c.nodes {
+				if s := n.Status(); other != id && s.Role == node.Leader {
+					next = other
+				}
 			}
-		}
-		return next != ""
+			return next != ""
+		})
+		require.Less(t, time.Since(start), 4*electionTimeout,
+			"leadership was handed over: there was no election timeout")
+		c.eventually(func() bool {
+			s := lead.Status()
+			return s.Removed && s.Role == node.Learner
+		})
+		_, err := c.nodes[next].Apply(within(t, 10*time.Second), []byte("x"))
+		require.NoError(t, err)
+		c.changed(c.nodes[next], node.Add(peer(number3(id))))
+		c.eventually(func() bool { s := lead.Status(); return !s.Removed && s.Role == node.Follower })
 	})
-	require.Less(t, time.Since(start), 4*electionTimeout,
-		"leadership was handed over: there was no election timeout")
-	c.eventually(func() bool {
-		s := lead.Status()
-		return s.Removed && s.Role == node.Learner
-	})
-	_, err := c.nodes[next].Apply(within(t, 10*time.Second), []byte("x"))
-	require.NoError(t, err)
-	c.changed(c.nodes[next], node.Add(peer(number3(id))))
-	c.eventually(func() bool { s := lead.Status(); return !s.Removed && s.Role == node.Follower })
 }
 
 func number3(id raft.PeerID) (i int) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -114,15 +115,16 @@ func TestRemovalEndsWaiting(t *testing.T) {
 
 // TestJoinerWaits: calls on a member that was never in the group wait until it is added.
 func TestJoinerWaits(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	c.join(2)
-	result := make(chan error, 1)
-	go func() {
-		_, err := c.nodes["n2"].Apply(context.Background(), []byte("x"))
-		result <- err
-	}()
-	require.False(t, c.nodes["n2"].Status().Removed)
-	c.changed(c.nodes["n1"], node.Add(peer(2)))
-	require.NoError(t, <-result)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.join(2)
+		result := make(chan error, 1)
+		go func() {
+			_, err := c.nodes["n2"].Apply(context.Background(), []byte("x"))
+			result <- err
+		}()
+		require.False(t, c.nodes["n2"].Status().Removed)
+		c.changed(c.nodes["n1"], node.Add(peer(2)))
+		require.NoError(t, <-result)
+	})
 }
