@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
@@ -211,35 +212,37 @@ func TestLearnerCannotPoisonTheLog(t *testing.T) {
 
 // TestAuthorize: Options.Authorize decides on requests, and knows who sent them.
 func TestAuthorize(t *testing.T) {
-	asked := make(chan node.Request, 100)
-	var logs logBuffer
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		o.Logger = slog.New(slog.NewTextHandler(&logs, nil))
-		o.Authorize = func(r node.Request) error {
-			asked <- r
-			switch {
-			case r.Action == node.ActionTransfer:
-				return errors.New("not today")
-			case r.Standing == node.Learning:
-				panic("not that one")
+	bubble.Test(t, func(t *testing.T) {
+		asked := make(chan node.Request, 100)
+		var logs logBuffer
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			o.Logger = slog.New(slog.NewTextHandler(&logs, nil))
+			o.Authorize = func(r node.Request) error {
+				asked <- r
+				switch {
+				case r.Action == node.ActionTransfer:
+					return errors.New("not today")
+				case r.Standing == node.Learning:
+					panic("not that one")
+				}
+				return node.AuthorizeMembers(r)
 			}
-			return node.AuthorizeMembers(r)
-		}
+		})
+		f := c.follower()
+		_, err := f.TransferLeadership(within(t, 10*time.Second), "")
+		refused(t, err, raft.ErrNotAllowed, raft.NotAppended)
+		require.ErrorContains(t, err, "not today")
+		require.Equal(t, node.Request{
+			From: f.Status().ID, Standing: node.Voting, Action: node.ActionTransfer,
+		}, <-asked)
+		require.NotZero(t, logs.count(fmt.Sprintf(" member=%s standing=voter action=transfer-leadership",
+			f.Status().ID)), "peer is the member that logs, so the other one has another name")
+		c.join(4)
+		c.changed(f, node.AddLearner(peer(4)))
+		_, err = c.nodes["n4"].ChangePeers(within(t, 10*time.Second), node.Promote("n4"))
+		refused(t, err, raft.ErrNotAllowed, raft.NotAppended)
+		_, err = c.leader().TransferLeadership(within(t, 10*time.Second), "")
+		require.NoError(t, err, "a member's own requests need no permission")
 	})
-	f := c.follower()
-	_, err := f.TransferLeadership(within(t, 10*time.Second), "")
-	refused(t, err, raft.ErrNotAllowed, raft.NotAppended)
-	require.ErrorContains(t, err, "not today")
-	require.Equal(t, node.Request{
-		From: f.Status().ID, Standing: node.Voting, Action: node.ActionTransfer,
-	}, <-asked)
-	require.NotZero(t, logs.count(fmt.Sprintf(" member=%s standing=voter action=transfer-leadership",
-		f.Status().ID)), "peer is the member that logs, so the other one has another name")
-	c.join(4)
-	c.changed(f, node.AddLearner(peer(4)))
-	_, err = c.nodes["n4"].ChangePeers(within(t, 10*time.Second), node.Promote("n4"))
-	refused(t, err, raft.ErrNotAllowed, raft.NotAppended)
-	_, err = c.leader().TransferLeadership(within(t, 10*time.Second), "")
-	require.NoError(t, err, "a member's own requests need no permission")
 }

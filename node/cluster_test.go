@@ -24,6 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -164,8 +165,8 @@ func (j *journal) counts() map[string]int {
 	return seen
 }
 
-// electionTimeout is short to make tests fast. Tests in which leadership must not change, however
-// busy the machine is, use calm.
+// electionTimeout is short to make tests fast. Tests whose faults must not cause an election use
+// calm.
 const electionTimeout = 100 * time.Millisecond
 
 func calm(o *node.Options) { o.ElectionTimeout = 8 * electionTimeout }
@@ -183,7 +184,17 @@ type cluster struct {
 	transports map[raft.PeerID]transport.Transport
 }
 
+// newCluster starts a group in the test's bubble. Syncs are real, but take no virtual time, so a
+// busy machine causes no election and misses no deadline.
 func newCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
+	t.Helper()
+	require.True(t, bubble.Inside(), "run this test in virtual time, with bubble.Test")
+	return newRealTimeCluster(t, size, change)
+}
+
+// newRealTimeCluster is for tests that need sockets or several processors. They must tolerate an
+// election at any moment.
+func newRealTimeCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 	t.Helper()
 	c := &cluster{
 		t: t, net: transport.NewNetwork(1), change: change, dirs: map[raft.PeerID]string{},
@@ -252,6 +263,18 @@ func (c *cluster) stopAll() {
 		_ = c.net.Transport(string(id) + ":1").Close()
 	}
 }
+
+// setLinks sets the links between all first peers.
+func (c *cluster) setLinks(l transport.Link) {
+	for _, from := range c.peers {
+		for _, to := range c.peers {
+			c.net.SetLink(from.Addr, to.Addr, l)
+		}
+	}
+}
+
+// lan is a link that takes time. Without it, virtual time stands still while members have work.
+var lan = transport.Link{DelayMin: 500 * time.Microsecond, DelayMax: time.Millisecond}
 
 // leader waits until a running member leads and can serve reads, and returns it.
 func (c *cluster) leader() *node.Node {

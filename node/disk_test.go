@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -72,125 +73,132 @@ func (s *tally) Restore(r fsm.SnapshotReader) error {
 // TestEqualSmallDisks: three members with equally small disks write many times what these hold. The
 // policy takes no snapshots; full disks do. No member fails.
 func TestEqualSmallDisks(t *testing.T) {
-	t.Parallel()
-	const capacity = 12 << 20
-	c, _ := smallDisks(t, capacity, func(o *node.Options) {
-		o.StateMachine = &tally{}
-		o.Snapshot.Entries, o.Snapshot.Bytes = -1, -1
-	})
-	command := make([]byte, 50<<10)
-	refusals, total := 0, uint64(0)
-	for total*uint64(len(command)) < 5*capacity {
-		r, err := c.leader().Apply(within(t, 20*time.Second), command)
-		switch {
-		case err == nil:
-			require.Greater(t, r.Value, total)
-			total = r.Value.(uint64)
-		case errors.Is(err, raft.ErrDiskFull):
-			refusals++
-			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
-		default: // leadership moves to a member with room
-			require.NotErrorIs(t, err, raft.ErrFailed)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		const capacity = 12 << 20
+		c, _ := smallDisks(t, capacity, func(o *node.Options) {
+			o.StateMachine = &tally{}
+			o.Snapshot.Entries, o.Snapshot.Bytes = -1, -1
+		})
+		command := make([]byte, 50<<10)
+		refusals, total := 0, uint64(0)
+		for total*uint64(len(command)) < 5*capacity {
+			r, err := c.leader().Apply(within(t, 20*time.Second), command)
+			switch {
+			case err == nil:
+				require.Greater(t, r.Value, total)
+				total = r.Value.(uint64)
+			case errors.Is(err, raft.ErrDiskFull):
+				refusals++
+				time.Sleep(electionTimeout / 10)
+				require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+			default: // leadership moves to a member with room
+				require.NotErrorIs(t, err, raft.ErrFailed)
+			}
 		}
-	}
-	for id, n := range c.nodes {
-		require.NoError(t, n.Err(), "member %s", id)
-	}
-	t.Logf("%d commands, %d refusals", total, refusals)
+		for id, n := range c.nodes {
+			require.NoError(t, n.Err(), "member %s", id)
+		}
+		t.Logf("%d commands, %d refusals", total, refusals)
+	})
 }
 
 // TestFullDisksServe: given disks that another program has filled, the group refuses commands, but
 // votes, serves reads, and survives the loss of its leader and a restart. It continues by itself
 // when there is space.
 func TestFullDisksServe(t *testing.T) {
-	t.Parallel()
-	c, disks := smallDisks(t, 16<<20, func(o *node.Options) {
-		o.Snapshot.Entries, o.Snapshot.Bytes = -1, -1
-	})
-	c.write(c.leader(), 0, 10)
-	for _, d := range disks {
-		d.SetSpace(0)
-	}
-	accepted := 10
-	command := func() []byte { return append(number(accepted), make([]byte, 50<<10)...) }
-	writeUntilFull := func() { // until a quorum is full, leadership moves to a member with room
-		c.eventually(func() bool {
-			full := 0
-			for _, n := range c.nodes {
-				if n.Status().DiskFull {
-					full++
-				}
-			}
-			_, err := c.leader().Apply(within(t, 10*time.Second), command())
-			if err == nil {
-				accepted++
-				return false
-			}
-			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err), "%v", err)
-			return full >= 2 && errors.Is(err, raft.ErrDiskFull)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, disks := smallDisks(t, 16<<20, func(o *node.Options) {
+			o.Snapshot.Entries, o.Snapshot.Bytes = -1, -1
 		})
-	}
-	writeUntilFull()
-	lead := c.leader()
-	first := lead.Status().ID
-	_, err := lead.Read(within(t, 10*time.Second))
-	require.NoError(t, err)
+		c.write(c.leader(), 0, 10)
+		for _, d := range disks {
+			d.SetSpace(0)
+		}
+		accepted := 10
+		command := func() []byte { return append(number(accepted), make([]byte, 50<<10)...) }
+		writeUntilFull := func() { // until a quorum is full, leadership moves to a member with room
+			c.eventually(func() bool {
+				full := 0
+				for _, n := range c.nodes {
+					if n.Status().DiskFull {
+						full++
+					}
+				}
+				_, err := c.leader().Apply(within(t, 10*time.Second), command())
+				if err == nil {
+					accepted++
+					return false
+				}
+				require.Equal(t, raft.NotAppended, raft.OutcomeOf(err), "%v", err)
+				return full >= 2 && errors.Is(err, raft.ErrDiskFull)
+			})
+		}
+		writeUntilFull()
+		lead := c.leader()
+		first := lead.Status().ID
+		_, err := lead.Read(within(t, 10*time.Second))
+		require.NoError(t, err)
 
-	c.stop(first)
-	_, err = c.leader().Read(within(t, 10*time.Second))
-	require.NoError(t, err)
-	c.start(first)
-	writeUntilFull() // a restart gives back the space that was reserved
+		c.stop(first)
+		_, err = c.leader().Read(within(t, 10*time.Second))
+		require.NoError(t, err)
+		c.start(first)
+		writeUntilFull() // a restart gives back the space that was reserved
 
-	for _, d := range disks {
-		d.SetCapacity(-1)
-	}
-	c.eventually(func() bool {
-		_, err := c.leader().Apply(within(t, 10*time.Second), command())
-		return err == nil
+		for _, d := range disks {
+			d.SetCapacity(-1)
+		}
+		c.eventually(func() bool {
+			_, err := c.leader().Apply(within(t, 10*time.Second), command())
+			return err == nil
+		})
+		require.Len(t, c.converge(), accepted+1)
+		for _, n := range c.nodes {
+			c.eventually(func() bool { return !n.Status().DiskFull })
+		}
 	})
-	require.Len(t, c.converge(), accepted+1)
-	for _, n := range c.nodes {
-		c.eventually(func() bool { return !n.Status().DiskFull })
-	}
 }
 
 // TestDamagedOldEntry: the leader can't read an old entry that only a slow follower needs. The
 // follower installs a snapshot instead; the leader continues and can be restarted.
 func TestDamagedOldEntry(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		o.Snapshot.Entries, o.Snapshot.Bytes, o.Snapshot.TrailingBytes = -1, -1, -1
-		o.Snapshot.TrailingEntries = 1 << 20
-	})
-	fill := func(n int) {
-		for range n {
-			_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 200<<10))
-			require.NoError(t, err)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			o.Snapshot.Entries, o.Snapshot.Bytes, o.Snapshot.TrailingBytes = -1, -1, -1
+			o.Snapshot.TrailingEntries = 1 << 20
+		})
+		fill := func(n int) {
+			for range n {
+				_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 200<<10))
+				require.NoError(t, err)
+			}
 		}
-	}
-	fill(10)
-	lagging := c.follower().Status().ID
-	c.stop(lagging)
-	fill(150) // more than the leader keeps in memory
-	c.converge()
-	for id, n := range c.nodes { // the leader, whichever member that is
-		c.snapshot(n)
-		flip(t, filepath.Join(c.dirs[id], "log", "log-00000003.seg"), 1_000_000)
-	}
-	c.start(lagging)
-	c.converge()
-	for _, n := range c.nodes {
-		require.NoError(t, n.Err())
-	}
-	require.NotZero(t, c.nodes[lagging].Status().Snapshot.Last)
+		fill(10)
+		lagging := c.follower().Status().ID
+		c.stop(lagging)
+		fill(150) // more than the leader keeps in memory
+		c.converge()
+		for id, n := range c.nodes { // the leader, whichever member that is
+			c.snapshot(n)
+			flip(t, filepath.Join(c.dirs[id], "log", "log-00000003.seg"), 1_000_000)
+		}
+		c.start(lagging)
+		c.converge()
+		for _, n := range c.nodes {
+			require.NoError(t, n.Err())
+		}
+		require.NotZero(t, c.nodes[lagging].Status().Snapshot.Last)
 
-	id := c.leader().Status().ID
-	c.stop(id)
-	c.start(id)
-	c.write(c.leader(), 0, 1)
-	c.converge()
+		id := c.leader().Status().ID
+		c.stop(id)
+		c.start(id)
+		c.write(c.leader(), 0, 1)
+		c.converge()
+	})
 }
 
 func flip(t *testing.T, name string, at int64) {
@@ -207,23 +215,25 @@ func flip(t *testing.T, name string, at int64) {
 // TestLostEndOfLog: a member whose log has lost acknowledged entries must not vote as if it had
 // never had them.
 func TestLostEndOfLog(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	for range 30 {
-		_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 100<<10))
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		for range 30 {
+			_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 100<<10))
+			require.NoError(t, err)
+		}
+		c.stop("n1")
+		names, err := filepath.Glob(filepath.Join(c.dirs["n1"], "log", "*.seg"))
 		require.NoError(t, err)
-	}
-	c.stop("n1")
-	names, err := filepath.Glob(filepath.Join(c.dirs["n1"], "log", "*.seg"))
-	require.NoError(t, err)
-	newest := names[len(names)-1]
-	require.NoError(t, os.Rename(newest, newest+".away"))
-	_, err = node.Start(c.options("n1"))
-	require.ErrorIs(t, err, raft.ErrCorrupt)
-	require.ErrorContains(t, err, newest)
-	require.ErrorContains(t, err, "start this member with an empty one")
-	require.NoError(t, os.Rename(newest+".away", newest))
-	c.start("n1")
+		newest := names[len(names)-1]
+		require.NoError(t, os.Rename(newest, newest+".away"))
+		_, err = node.Start(c.options("n1"))
+		require.ErrorIs(t, err, raft.ErrCorrupt)
+		require.ErrorContains(t, err, newest)
+		require.ErrorContains(t, err, "start this member with an empty one")
+		require.NoError(t, os.Rename(newest+".away", newest))
+		c.start("n1")
+	})
 }
 
 // scarce is a store without file descriptors for the next snapshots that are verified.
@@ -242,22 +252,24 @@ func (s *scarce) Verify(last raft.LogID) error {
 // TestShortageAtStart: a file that can't be opened at the moment is not reported as damaged. An
 // operator would delete the member's data.
 func TestShortageAtStart(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.TrailingEntries = -1 })
-	c.write(c.leader(), 0, 100)
-	c.snapshot(c.leader())
-	c.stop("n1")
-	files, err := snapshot.OpenDir(filepath.Join(c.dirs["n1"], "snapshot"),
-		snapshot.Options{Cluster: "test", Group: "default", Peer: "n1"})
-	require.NoError(t, err)
-	o := c.options("n1")
-	store := &scarce{Store: files}
-	store.times.Store(1)
-	o.Snapshots = store
-	_, err = node.Start(o)
-	require.ErrorIs(t, err, vfs.ErrNoFiles)
-	require.NotErrorIs(t, err, raft.ErrCorrupt)
-	require.NoError(t, files.Close())
-	c.start("n1")
-	require.Len(t, c.converge(), 100)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.TrailingEntries = -1 })
+		c.write(c.leader(), 0, 100)
+		c.snapshot(c.leader())
+		c.stop("n1")
+		files, err := snapshot.OpenDir(filepath.Join(c.dirs["n1"], "snapshot"),
+			snapshot.Options{Cluster: "test", Group: "default", Peer: "n1"})
+		require.NoError(t, err)
+		o := c.options("n1")
+		store := &scarce{Store: files}
+		store.times.Store(1)
+		o.Snapshots = store
+		_, err = node.Start(o)
+		require.ErrorIs(t, err, vfs.ErrNoFiles)
+		require.NotErrorIs(t, err, raft.ErrCorrupt)
+		require.NoError(t, files.Close())
+		c.start("n1")
+		require.Len(t, c.converge(), 100)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -21,16 +22,24 @@ import (
 // troubled is a store whose writes can be delayed or made to fail.
 type troubled struct {
 	logmanager.Store
-	gate  sync.RWMutex // held while writes are stalled
-	begun atomic.Int64 // writes
+	gate  atomic.Pointer[chan struct{}] // writes wait until it is closed
+	begun atomic.Int64                  // writes
 	write atomic.Pointer[func() error]
 	read  atomic.Pointer[func() error]
 }
 
+// stall holds up all writes until resume is called.
+func (s *troubled) stall() (resume func()) {
+	gate := make(chan struct{})
+	s.gate.Store(&gate)
+	return func() { close(gate) }
+}
+
 func (s *troubled) Write(batch []logmanager.Write) error {
 	s.begun.Add(1)
-	s.gate.RLock()
-	defer s.gate.RUnlock()
+	if gate := s.gate.Load(); gate != nil {
+		<-*gate
+	}
 	if f := s.write.Load(); f != nil {
 		if err := (*f)(); err != nil {
 			return err
@@ -101,76 +110,82 @@ func (c *cluster) failed(n *node.Node, cause string) {
 }
 
 func TestStalledDiskDelaysNothingElse(t *testing.T) {
-	t.Parallel()
-	c, stores := troubledCluster(t, 3, calm)
-	lead := c.leader()
-	id, term := lead.Status().ID, lead.Status().Term
-	c.eventually(func() bool { s := lead.Status(); return s.Durable == s.Last })
-	durable := lead.Status().Durable
-	stores[id].gate.Lock()
-	begun := time.Now()
-	for i := range 5 { // the followers are a quorum without the leader's disk
-		r, err := lead.Apply(within(t, 10*time.Second), number(i))
-		require.NoError(t, err)
-		require.Equal(t, i+1, r.Value)
-	}
-	for time.Since(begun) < 20*electionTimeout { // heartbeats continue, so no follower campaigns
-		s := lead.Status()
-		require.Equal(t, node.Leader, s.Role)
-		_, err := lead.Read(within(t, 10*electionTimeout))
-		require.NoError(t, err)
-		require.Equal(t, durable, lead.Status().Durable)
-		time.Sleep(electionTimeout / 10)
-	}
-	for _, n := range c.nodes {
-		require.Equal(t, term, n.Status().Term)
-	}
-	stores[id].gate.Unlock()
-	c.eventually(func() bool { return lead.Status().Durable > durable })
-	require.Len(t, c.converge(), 5)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := troubledCluster(t, 3, calm)
+		lead := c.leader()
+		id, term := lead.Status().ID, lead.Status().Term
+		c.eventually(func() bool { s := lead.Status(); return s.Durable == s.Last })
+		durable := lead.Status().Durable
+		resume := stores[id].stall()
+		begun := time.Now()
+		for i := range 5 { // the followers are a quorum without the leader's disk
+			r, err := lead.Apply(within(t, 10*time.Second), number(i))
+			require.NoError(t, err)
+			require.Equal(t, i+1, r.Value)
+		}
+		for time.Since(begun) < 20*electionTimeout { // heartbeats continue, so no follower campaigns
+			s := lead.Status()
+			require.Equal(t, node.Leader, s.Role)
+			_, err := lead.Read(within(t, 10*electionTimeout))
+			require.NoError(t, err)
+			require.Equal(t, durable, lead.Status().Durable)
+			time.Sleep(electionTimeout / 10)
+		}
+		for _, n := range c.nodes {
+			require.Equal(t, term, n.Status().Term)
+		}
+		resume()
+		c.eventually(func() bool { return lead.Status().Durable > durable })
+		require.Len(t, c.converge(), 5)
+	})
 }
 
 func TestWriteErrorFailsOneMember(t *testing.T) {
-	t.Parallel()
-	c, stores := troubledCluster(t, 3, calm)
-	lead := c.leader()
-	id := lead.Status().ID
-	calls := 0
-	fail := func() error { calls++; return raft.ErrDiskFull }
-	stores[id].write.Store(&fail)
-	_, err := lead.Apply(within(t, 10*time.Second), number(1))
-	if err != nil { // a new leader may be elected before
-		require.ErrorIs(t, err, raft.ErrDiskFull)
-	}
-	c.failed(lead, "disk full")
-	require.ErrorIs(t, lead.Err(), raft.ErrDiskFull)
-	require.Equal(t, 1, calls, "a failed write is never retried")
-	_, err = c.leader().Apply(within(t, 10*time.Second), number(2))
-	require.NoError(t, err)
-	c.converge()
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := troubledCluster(t, 3, calm)
+		lead := c.leader()
+		id := lead.Status().ID
+		calls := 0
+		fail := func() error { calls++; return raft.ErrDiskFull }
+		stores[id].write.Store(&fail)
+		_, err := lead.Apply(within(t, 10*time.Second), number(1))
+		if err != nil { // a new leader may be elected before
+			require.ErrorIs(t, err, raft.ErrDiskFull)
+		}
+		c.failed(lead, "disk full")
+		require.ErrorIs(t, lead.Err(), raft.ErrDiskFull)
+		require.Equal(t, 1, calls, "a failed write is never retried")
+		_, err = c.leader().Apply(within(t, 10*time.Second), number(2))
+		require.NoError(t, err)
+		c.converge()
+	})
 }
 
 func TestPanicInStoreAndReadError(t *testing.T) {
-	c, stores := troubledCluster(t, 1, nil)
-	_, err := c.leader().Apply(within(t, 10*time.Second), number(1))
-	require.NoError(t, err)
-	boom := func() error { panic("boom") }
-	stores["n1"].write.Store(&boom)
-	_, err = c.nodes["n1"].Apply(within(t, 10*time.Second), number(2))
-	refused(t, err, raft.ErrFailed, raft.Unknown)
-	c.failed(c.nodes["n1"], "panic in the log writer: boom")
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := troubledCluster(t, 1, nil)
+		_, err := c.leader().Apply(within(t, 10*time.Second), number(1))
+		require.NoError(t, err)
+		boom := func() error { panic("boom") }
+		stores["n1"].write.Store(&boom)
+		_, err = c.nodes["n1"].Apply(within(t, 10*time.Second), number(2))
+		refused(t, err, raft.ErrFailed, raft.Unknown)
+		c.failed(c.nodes["n1"], "panic in the log writer: boom")
 
-	exit := func() error { runtime.Goexit(); return nil }
-	stores["n1"].write.Store(nil)
-	stores["n1"].read.Store(&exit) // a restart reads the log
-	c.failed(c.start("n1"), "has ended its goroutine")
+		exit := func() error { runtime.Goexit(); return nil }
+		stores["n1"].write.Store(nil)
+		stores["n1"].read.Store(&exit) // a restart reads the log
+		c.failed(c.start("n1"), "has ended its goroutine")
 
-	unreadable := func() error { return raft.ErrCorrupt }
-	stores["n1"].read.Store(&unreadable)
-	c.failed(c.start("n1"), "read entries 1 to")
-	stores["n1"].read.Store(nil)
-	c.start("n1")
-	c.leader()
+		unreadable := func() error { return raft.ErrCorrupt }
+		stores["n1"].read.Store(&unreadable)
+		c.failed(c.start("n1"), "read entries 1 to")
+		stores["n1"].read.Store(nil)
+		c.start("n1")
+		c.leader()
+	})
 }
 
 // poisoned is a state machine with a way to fail.
@@ -214,8 +229,7 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 		},
 		"batch": {func() fsm.StateMachine { return &poisonedBatch{} }, "poisoned"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, func(o *node.Options) {
 				calm(o)
 				if o.ID == "n1" {
@@ -250,82 +264,88 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 // TestPoisonedCommand: every state machine panics on one command. It stays in the log, so members
 // fail after each start until they run a program that can apply it. Nothing is lost.
 func TestPoisonedCommand(t *testing.T) {
-	t.Parallel()
-	var repaired atomic.Bool
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		o.StateMachine = &journal{before: func(e raft.Entry) {
-			if string(e.Data) == "poison" && !repaired.Load() {
-				panic("poisoned")
-			}
-		}}
-	})
-	lead := c.leader()
-	_, err := lead.Apply(within(t, 10*time.Second), []byte("before"))
-	require.NoError(t, err)
-	_, err = lead.Apply(within(t, 10*time.Second), []byte("poison"))
-	refused(t, err, raft.ErrFailed, raft.Committed)
-
-	restart := func() {
-		ended, cancel := context.WithCancel(t.Context())
-		cancel()
-		for _, p := range c.peers {
-			_ = c.nodes[p.ID].Stop(ended) // leadership need not be handed on
-			c.stop(p.ID)
-		}
-		for _, p := range c.peers {
-			c.start(p.ID)
-		}
-	}
-	majorityFails := func() {
-		// The last member may continue, because nobody tells it that the command is committed.
-		c.eventually(func() bool {
-			failed := 0
-			for _, n := range c.nodes {
-				if n.Err() != nil {
-					require.ErrorContains(t, n.Err(), "panic in the state machine at index")
-					failed++
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			o.StateMachine = &journal{before: func(e raft.Entry) {
+				if string(e.Data) == "poison" && !repaired.Load() {
+					panic("poisoned")
 				}
-			}
-			return failed >= 2
+			}}
 		})
-	}
-	majorityFails()
-	restart()
-	majorityFails()
-	repaired.Store(true)
-	restart()
-	_, err = c.leader().Apply(within(t, 10*time.Second), []byte("after"))
-	require.NoError(t, err)
-	require.Equal(t, []string{"before", "poison", "after"}, c.converge())
+		lead := c.leader()
+		_, err := lead.Apply(within(t, 10*time.Second), []byte("before"))
+		require.NoError(t, err)
+		_, err = lead.Apply(within(t, 10*time.Second), []byte("poison"))
+		refused(t, err, raft.ErrFailed, raft.Committed)
+
+		restart := func() {
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			for _, p := range c.peers {
+				_ = c.nodes[p.ID].Stop(ended) // leadership need not be handed on
+				c.stop(p.ID)
+			}
+			for _, p := range c.peers {
+				c.start(p.ID)
+			}
+		}
+		majorityFails := func() {
+			// The last member may continue, because nobody tells it that the command is committed.
+			c.eventually(func() bool {
+				failed := 0
+				for _, n := range c.nodes {
+					if n.Err() != nil {
+						require.ErrorContains(t, n.Err(), "panic in the state machine at index")
+						failed++
+					}
+				}
+				return failed >= 2
+			})
+		}
+		majorityFails()
+		restart()
+		majorityFails()
+		repaired.Store(true)
+		restart()
+		_, err = c.leader().Apply(within(t, 10*time.Second), []byte("after"))
+		require.NoError(t, err)
+		require.Equal(t, []string{"before", "poison", "after"}, c.converge())
+	})
 }
 
 func TestPanicInDoneFailsTheMember(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	n := c.leader()
-	n.Submit(number(1), func(node.Result, error) { panic("boom") })
-	c.failed(n, "panic in the function given to Submit: boom")
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.leader()
+		n.Submit(number(1), func(node.Result, error) { panic("boom") })
+		c.failed(n, "panic in the function given to Submit: boom")
+	})
 }
 
 // TestGoexitInDone: a function given to Submit ends its goroutine, as t.FailNow does. The member
 // fails, and the other functions are called nevertheless.
 func TestGoexitInDone(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	n := c.leader()
-	tooLarge, called := make([]byte, 5<<20), make(chan error, 1)
-	n.Submit(tooLarge, func(node.Result, error) {
-		n.Submit(tooLarge, func(_ node.Result, err error) { called <- err })
-		runtime.Goexit()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.leader()
+		tooLarge, called := make([]byte, 5<<20), make(chan error, 1)
+		n.Submit(tooLarge, func(node.Result, error) {
+			n.Submit(tooLarge, func(_ node.Result, err error) { called <- err })
+			runtime.Goexit()
+		})
+		refused(t, <-called, raft.ErrTooLarge, raft.NotAppended)
+		c.failed(n, "has ended its goroutine")
 	})
-	refused(t, <-called, raft.ErrTooLarge, raft.NotAppended)
-	c.failed(n, "has ended its goroutine")
 }
 
 // TestEndCompletesEverything: all pending calls are completed when a member stops or fails, even if
 // its state machine hangs.
 func TestEndCompletesEverything(t *testing.T) {
 	for name, fault := range map[string]string{"stop": "", "failure": "panic in the function"} {
-		t.Run(name, func(t *testing.T) { endWhileHanging(t, fault) })
+		bubble.Run(t, name, func(t *testing.T) { endWhileHanging(t, fault) })
 	}
 }
 
@@ -396,38 +416,42 @@ func endWhileHanging(t *testing.T, fault string) {
 }
 
 func TestStopFromCallbacks(t *testing.T) {
-	var n atomic.Pointer[node.Node]
-	stopped := make(chan error, 2)
-	c := newCluster(t, 1, func(o *node.Options) {
-		o.StateMachine = &journal{before: func(raft.Entry) {
+	bubble.Test(t, func(t *testing.T) {
+		var n atomic.Pointer[node.Node]
+		stopped := make(chan error, 2)
+		c := newCluster(t, 1, func(o *node.Options) {
+			o.StateMachine = &journal{before: func(raft.Entry) {
+				ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+				defer cancel()
+				stopped <- n.Load().Stop(ctx)
+			}}
+		})
+		n.Store(c.leader())
+		n.Load().Submit(number(1), func(node.Result, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 			defer cancel()
 			stopped <- n.Load().Stop(ctx)
-		}}
+		})
+		require.ErrorIs(t, <-stopped, context.DeadlineExceeded)
+		require.ErrorIs(t, <-stopped, context.DeadlineExceeded)
+		c.stop("n1")
 	})
-	n.Store(c.leader())
-	n.Load().Submit(number(1), func(node.Result, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
-		defer cancel()
-		stopped <- n.Load().Stop(ctx)
-	})
-	require.ErrorIs(t, <-stopped, context.DeadlineExceeded)
-	require.ErrorIs(t, <-stopped, context.DeadlineExceeded)
-	c.stop("n1")
 }
 
 func TestStopWhileTheDiskStalls(t *testing.T) {
-	c, stores := troubledCluster(t, 1, nil)
-	n := c.leader()
-	stores["n1"].gate.Lock()
-	begun := stores["n1"].begun.Load()
-	result := make(chan error, 1)
-	n.Submit(number(1), func(_ node.Result, err error) { result <- err })
-	c.eventually(func() bool { return stores["n1"].begun.Load() > begun })
-	require.ErrorIs(t, n.Stop(within(t, 10*time.Millisecond)), context.DeadlineExceeded)
-	refused(t, <-result, raft.ErrStopped, raft.Unknown)
-	stores["n1"].gate.Unlock()
-	c.stop("n1")
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := troubledCluster(t, 1, nil)
+		n := c.leader()
+		resume := stores["n1"].stall()
+		begun := stores["n1"].begun.Load()
+		result := make(chan error, 1)
+		n.Submit(number(1), func(_ node.Result, err error) { result <- err })
+		c.eventually(func() bool { return stores["n1"].begun.Load() > begun })
+		require.ErrorIs(t, n.Stop(within(t, 10*time.Millisecond)), context.DeadlineExceeded)
+		refused(t, <-result, raft.ErrStopped, raft.Unknown)
+		resume()
+		c.stop("n1")
+	})
 }
 
 // watcher records the calls of a LeaderWatcher and a ConfigurationWatcher.
@@ -463,31 +487,33 @@ func (w *watcher) seen() []string {
 }
 
 func TestWatchers(t *testing.T) {
-	t.Parallel()
-	machines := map[raft.PeerID]*watcher{}
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		machines[o.ID] = &watcher{}
-		o.StateMachine = machines[o.ID]
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		machines := map[raft.PeerID]*watcher{}
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			machines[o.ID] = &watcher{}
+			o.StateMachine = machines[o.ID]
+		})
+		first := c.leader()
+		w := machines[first.Status().ID]
+		c.eventually(func() bool { return len(w.seen()) == 1 })
+		require.Equal(t, []string{"start"}, w.seen())
+		c.net.Partition([]string{first.Status().Leader.Addr})
+		c.eventually(func() bool { return len(w.seen()) == 2 })
+		require.Contains(t, w.seen()[1], "stop: ")
+		second := c.leader()
+		require.NotEqual(t, first, second)
+		id := second.Status().ID
+		c.net.Heal()
+		c.eventually(func() bool { return len(machines[id].seen()) == 1 })
+		c.stop(id)
+		require.Equal(t, []string{"start", "stop: a higher term was seen"}, machines[id].seen(),
+			"it handed leadership on before it stopped")
+		require.GreaterOrEqual(t, len(machines[id].configurations), 2)
+		require.Equal(t, raft.Index(1), machines[id].configurations[0].Index)
+		require.Equal(t, c.peers, machines[id].configurations[0].Voters)
 	})
-	first := c.leader()
-	w := machines[first.Status().ID]
-	c.eventually(func() bool { return len(w.seen()) == 1 })
-	require.Equal(t, []string{"start"}, w.seen())
-	c.net.Partition([]string{first.Status().Leader.Addr})
-	c.eventually(func() bool { return len(w.seen()) == 2 })
-	require.Contains(t, w.seen()[1], "stop: ")
-	second := c.leader()
-	require.NotEqual(t, first, second)
-	id := second.Status().ID
-	c.net.Heal()
-	c.eventually(func() bool { return len(machines[id].seen()) == 1 })
-	c.stop(id)
-	require.Equal(t, []string{"start", "stop: a higher term was seen"}, machines[id].seen(),
-		"it handed leadership on before it stopped")
-	require.GreaterOrEqual(t, len(machines[id].configurations), 2)
-	require.Equal(t, raft.Index(1), machines[id].configurations[0].Index)
-	require.Equal(t, c.peers, machines[id].configurations[0].Voters)
 }
 
 // deaf is a transport that panics, or ends the goroutine that calls it.
@@ -499,54 +525,58 @@ type deaf struct {
 func (d *deaf) Send(string, []raft.Message) { d.send() }
 
 func TestPanicInTransportFailsTheMember(t *testing.T) {
-	for cause, send := range map[string]func(){
-		"panic in the loop: boom":             func() { panic("boom") },
-		"has ended its goroutine":             runtime.Goexit,
-		"panic in the loop: runtime error: i": func() { _ = []int{}[len(t.Name())] },
-	} {
-		c := newCluster(t, 3, nil)
-		c.leader()
-		c.stop("n1")
-		o := c.options("n1")
-		o.Transport = &deaf{o.Transport, send}
-		n, err := node.Start(o)
-		require.NoError(t, err)
-		c.nodes["n1"] = n
-		c.failed(n, cause)
-		c.leader()
-	}
+	bubble.Test(t, func(t *testing.T) {
+		for cause, send := range map[string]func(){
+			"panic in the loop: boom":             func() { panic("boom") },
+			"has ended its goroutine":             runtime.Goexit,
+			"panic in the loop: runtime error: i": func() { _ = []int{}[len(t.Name())] },
+		} {
+			c := newCluster(t, 3, nil)
+			c.leader()
+			c.stop("n1")
+			o := c.options("n1")
+			o.Transport = &deaf{o.Transport, send}
+			n, err := node.Start(o)
+			require.NoError(t, err)
+			c.nodes["n1"] = n
+			c.failed(n, cause)
+			c.leader()
+		}
+	})
 }
 
 func TestSlowStateMachineDelaysNothingElse(t *testing.T) {
-	t.Parallel()
-	gate := make(chan struct{})
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		gate := make(chan struct{})
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
+		})
+		lead := c.leader()
+		first := lead.Status()
+		result := make(chan error, 1)
+		lead.Submit(number(1), func(_ node.Result, err error) { result <- err })
+		c.eventually(func() bool { return lead.Status().Commit > first.Commit })
+		read := make(chan error, 1)
+		go func() { _, err := lead.Read(context.Background()); read <- err }()
+		time.Sleep(20 * electionTimeout) // longer than any follower waits for a leader
+		for _, n := range c.nodes {
+			s := n.Status()
+			require.Equal(t, first.Term, s.Term)
+			require.Equal(t, first.Applied, s.Applied)
+			require.Equal(t, lead.Status().Commit, s.Commit)
+		}
+		select {
+		case <-read:
+			require.Fail(t, "a read must wait until committed commands are applied")
+		case <-result:
+			require.Fail(t, "nothing was applied")
+		default:
+		}
+		close(gate)
+		require.NoError(t, <-result)
+		require.NoError(t, <-read)
+		require.Len(t, c.converge(), 1)
 	})
-	lead := c.leader()
-	first := lead.Status()
-	result := make(chan error, 1)
-	lead.Submit(number(1), func(_ node.Result, err error) { result <- err })
-	c.eventually(func() bool { return lead.Status().Commit > first.Commit })
-	read := make(chan error, 1)
-	go func() { _, err := lead.Read(context.Background()); read <- err }()
-	time.Sleep(20 * electionTimeout) // longer than any follower waits for a leader
-	for _, n := range c.nodes {
-		s := n.Status()
-		require.Equal(t, first.Term, s.Term)
-		require.Equal(t, first.Applied, s.Applied)
-		require.Equal(t, lead.Status().Commit, s.Commit)
-	}
-	select {
-	case <-read:
-		require.Fail(t, "a read must wait until committed commands are applied")
-	case <-result:
-		require.Fail(t, "nothing was applied")
-	default:
-	}
-	close(gate)
-	require.NoError(t, <-result)
-	require.NoError(t, <-read)
-	require.Len(t, c.converge(), 1)
 }

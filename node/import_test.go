@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -22,15 +22,13 @@ func backupOfTen(t *testing.T) []byte {
 	c := newCluster(t, 1, snapshotsOnRequest)
 	defer c.stopAll()
 	c.write(c.leader(), 0, 10)
-	var backup bytes.Buffer
-	_, err := c.leader().Backup(within(t, 10*time.Second), &backup)
-	require.NoError(t, err)
-	return backup.Bytes()
+	return c.backup(c.leader())
 }
 
 func TestImportWorksWhereverStartDoes(t *testing.T) {
-	t.Parallel()
-	backup := backupOfTen(t)
+	bubble.Parallel(t)
+	var backup []byte
+	bubble.Test(t, func(t *testing.T) { backup = backupOfTen(t) })
 	holding := func(name string) func(*testing.T, *node.Options) {
 		return func(t *testing.T, o *node.Options) {
 			dir := filepath.Join(o.Dir, name)
@@ -60,7 +58,7 @@ func TestImportWorksWhereverStartDoes(t *testing.T) {
 			t.Cleanup(func() { require.NoError(t, s.Close()) })
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newCluster(t, 1, func(o *node.Options) {
 				o.Cluster, o.Group, o.Dir = "staging", "g", t.TempDir()
 				prepare(t, o)

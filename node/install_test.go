@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -90,126 +91,136 @@ func (c *cluster) startWithCarrier(id raft.PeerID, gate func(context.Context, in
 }
 
 func TestFollowerInstallsSnapshot(t *testing.T) {
-	t.Parallel()
-	c, lead, id := withStoppedFollower(t, nil)
-	term := lead.Status().Term
-	n, counted := c.startWithCarrier(id, nil)
-	var wrote sync.WaitGroup
-	wrote.Go(func() { c.write(lead, 50, 500) }) // concurrently with the install
-	c.eventually(func() bool { return n.Status().Snapshot.Last == lead.Status().Snapshot.Last })
-	wrote.Wait()
-	require.Len(t, c.converge(), 500)
-	require.Equal(t, int64(1), c.machine[id].restores.Load())
-	require.LessOrEqual(t, counted.calls.Load(), int64(ballast>>20+2))
-	require.Equal(t, term, lead.Status().Term, "heartbeats continue")
-	for command, count := range c.machine[id].counts() {
-		require.Equal(t, 1, count, "%x", command)
-	}
-	c.stop(id) // it must be able to start from the installed snapshot
-	c.start(id)
-	require.Equal(t, int64(1), c.machine[id].restores.Load())
-	require.Len(t, c.converge(), 500)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, id := withStoppedFollower(t, nil)
+		term := lead.Status().Term
+		n, counted := c.startWithCarrier(id, nil)
+		var wrote sync.WaitGroup
+		wrote.Go(func() { c.write(lead, 50, 500) }) // concurrently with the install
+		c.eventually(func() bool { return n.Status().Snapshot.Last == lead.Status().Snapshot.Last })
+		wrote.Wait()
+		require.Len(t, c.converge(), 500)
+		require.Equal(t, int64(1), c.machine[id].restores.Load())
+		require.LessOrEqual(t, counted.calls.Load(), int64(ballast>>20+2))
+		require.Equal(t, term, lead.Status().Term, "heartbeats continue")
+		for command, count := range c.machine[id].counts() {
+			require.Equal(t, 1, count, "%x", command)
+		}
+		c.stop(id) // it must be able to start from the installed snapshot
+		c.start(id)
+		require.Equal(t, int64(1), c.machine[id].restores.Load())
+		require.Len(t, c.converge(), 500)
+	})
 }
 
 func TestInstallProgress(t *testing.T) {
-	t.Parallel()
-	c, lead, id := withStoppedFollower(t, nil)
-	stuck := make(chan struct{})
-	n, _ := c.startWithCarrier(id, stuckAfter(4, stuck))
-	<-stuck
-	want := lead.Status().Snapshot
-	c.eventually(func() bool {
-		s := n.Status()
-		return s.Installing.Last == want.Last && s.InstallingBytes > 0
-	})
-	c.eventually(func() bool {
-		for _, p := range lead.Status().Peers {
-			if p.ID == id {
-				return p.State == node.StateSnapshot && p.Installing.Last == want.Last &&
-					p.InstallingBytes > 0 &&
-					p.LastHeard < electionTimeout*4
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, id := withStoppedFollower(t, nil)
+		stuck := make(chan struct{})
+		n, _ := c.startWithCarrier(id, stuckAfter(4, stuck))
+		<-stuck
+		want := lead.Status().Snapshot
+		c.eventually(func() bool {
+			s := n.Status()
+			return s.Installing.Last == want.Last && s.InstallingBytes > 0
+		})
+		c.eventually(func() bool {
+			for _, p := range lead.Status().Peers {
+				if p.ID == id {
+					return p.State == node.StateSnapshot && p.Installing.Last == want.Last &&
+						p.InstallingBytes > 0 &&
+						p.LastHeard < electionTimeout*4
+				}
 			}
-		}
-		return false
+			return false
+		})
+		require.Equal(t, ballast, int(want.Bytes/ballast*ballast))
+		c.write(lead, 50, 100) // the others continue, and the member itself serves reads
+		_, err := n.Read(within(t, 100*time.Millisecond), node.Mode(node.Stale))
+		require.NoError(t, err)
+		begun := time.Now()
+		c.stop(id) // in the middle of the install
+		require.Less(t, time.Since(begun), 5*time.Second)
 	})
-	require.Equal(t, ballast, int(want.Bytes/ballast*ballast))
-	c.write(lead, 50, 100) // the others continue, and the member itself serves reads
-	_, err := n.Read(within(t, 100*time.Millisecond), node.Mode(node.Stale))
-	require.NoError(t, err)
-	begun := time.Now()
-	c.stop(id) // in the middle of the install
-	require.Less(t, time.Since(begun), 5*time.Second)
 }
 
 func TestReceiverRestartsMidway(t *testing.T) {
-	t.Parallel()
-	c, _, id := withStoppedFollower(t, nil)
-	stuck := make(chan struct{})
-	n, first := c.startWithCarrier(id, stuckAfter(4, stuck))
-	<-stuck
-	c.eventually(func() bool { return n.Status().InstallingBytes == 3<<20 }) // that, and the manifest
-	c.stop(id)
-	_, second := c.startWithCarrier(id, nil)
-	c.eventually(func() bool { return c.machine[id].restores.Load() == 1 })
-	require.Len(t, c.converge(), 50)
-	require.Less(t, first.bytes.Load()+second.bytes.Load(), int64(ballast+1<<20),
-		"no chunk was sent twice")
-	require.Greater(t, first.bytes.Load(), int64(3<<20))
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, _, id := withStoppedFollower(t, nil)
+		stuck := make(chan struct{})
+		n, first := c.startWithCarrier(id, stuckAfter(4, stuck))
+		<-stuck
+		c.eventually(func() bool { return n.Status().InstallingBytes == 3<<20 }) // that, and the manifest
+		c.stop(id)
+		_, second := c.startWithCarrier(id, nil)
+		c.eventually(func() bool { return c.machine[id].restores.Load() == 1 })
+		require.Len(t, c.converge(), 50)
+		require.Less(t, first.bytes.Load()+second.bytes.Load(), int64(ballast+1<<20),
+			"no chunk was sent twice")
+		require.Greater(t, first.bytes.Load(), int64(3<<20))
+	})
 }
 
 func TestSourceStopsMidway(t *testing.T) {
-	t.Parallel()
-	c, lead, id := withStoppedFollower(t, nil)
-	var other *node.Node
-	for _, n := range c.nodes {
-		if n != lead {
-			other = n
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, id := withStoppedFollower(t, nil)
+		var other *node.Node
+		for _, n := range c.nodes {
+			if n != lead {
+				other = n
+			}
 		}
-	}
-	require.NoError(t, other.WaitApplied(within(t, 10*time.Second), lead.Status().Applied))
-	// The same snapshot, taken by another member.
-	require.Equal(t, c.snapshot(lead).Last, c.snapshot(other).Last)
-	stuck, open := make(chan struct{}), make(chan struct{})
-	var once sync.Once
-	n, counted := c.startWithCarrier(id, func(ctx context.Context, begun int64) {
-		if begun <= 4 {
-			return
-		}
-		once.Do(func() { close(stuck) })
-		select {
-		case <-open:
-		case <-ctx.Done():
-		}
+		require.NoError(t, other.WaitApplied(within(t, 10*time.Second), lead.Status().Applied))
+		// The same snapshot, taken by another member.
+		require.Equal(t, c.snapshot(lead).Last, c.snapshot(other).Last)
+		stuck, open := make(chan struct{}), make(chan struct{})
+		var once sync.Once
+		n, counted := c.startWithCarrier(id, func(ctx context.Context, begun int64) {
+			if begun <= 4 {
+				return
+			}
+			once.Do(func() { close(stuck) })
+			select {
+			case <-open:
+			case <-ctx.Done():
+			}
+		})
+		<-stuck
+		c.eventually(func() bool { return n.Status().InstallingBytes == 3<<20 })
+		c.stop(lead.Status().ID)
+		close(open)
+		c.eventually(func() bool { return n.Status().Snapshot.Last == other.Status().Snapshot.Last })
+		require.Len(t, c.converge(), 50)
+		require.Equal(t, c.leader().Status().ID, other.Status().ID)
+		require.Less(t, counted.bytes.Load(), int64(ballast+2<<20),
+			"chunks that had been received were not sent again")
 	})
-	<-stuck
-	c.eventually(func() bool { return n.Status().InstallingBytes == 3<<20 })
-	c.stop(lead.Status().ID)
-	close(open)
-	c.eventually(func() bool { return n.Status().Snapshot.Last == other.Status().Snapshot.Last })
-	require.Len(t, c.converge(), 50)
-	require.Equal(t, c.leader().Status().ID, other.Status().ID)
-	require.Less(t, counted.bytes.Load(), int64(ballast+2<<20),
-		"chunks that had been received were not sent again")
 }
 
 // TestInstallWithoutReplies: a follower whose requests for a snapshot all fail logs why, and keeps
 // trying.
 func TestInstallWithoutReplies(t *testing.T) {
-	t.Parallel()
-	c, lead, id := withStoppedFollower(t, nil)
-	var logs logBuffer
-	before, open := c.change, atomic.Bool{}
-	c.change = func(o *node.Options) {
-		before(o)
-		o.Logger = slog.New(slog.NewTextHandler(&logs, nil))
-		o.Transport = dropping{o.Transport, &open}
-	}
-	n := c.start(id)
-	c.eventually(func() bool { return logs.count("nobody there") > 0 })
-	open.Store(true)
-	c.eventually(func() bool { return n.Status().Snapshot.Last == lead.Status().Snapshot.Last })
-	require.Equal(t, 1, logs.count("nobody there"))
-	require.Len(t, c.converge(), 50)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, id := withStoppedFollower(t, nil)
+		var logs logBuffer
+		before, open := c.change, atomic.Bool{}
+		c.change = func(o *node.Options) {
+			before(o)
+			o.Logger = slog.New(slog.NewTextHandler(&logs, nil))
+			o.Transport = dropping{o.Transport, &open}
+		}
+		n := c.start(id)
+		c.eventually(func() bool { return logs.count("nobody there") > 0 })
+		open.Store(true)
+		c.eventually(func() bool { return n.Status().Snapshot.Last == lead.Status().Snapshot.Last })
+		require.Equal(t, 1, logs.count("nobody there"))
+		require.Len(t, c.converge(), 50)
+	})
 }
 
 // dropping is a transport that fails all requests until it is open.
@@ -226,7 +237,7 @@ func (d dropping) Call(ctx context.Context, addr string, r *transport.Request) (
 }
 
 func TestThrottle(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t)
 	const rate = 4 << 20
 	for name, change := range map[string]func(o *node.Options, receiver bool){
 		"receiver": func(o *node.Options, receiver bool) {
@@ -240,8 +251,7 @@ func TestThrottle(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			var receiver atomic.Pointer[raft.PeerID]
 			c, lead, id := withStoppedFollower(t, func(o *node.Options) {
 				r := receiver.Load()
@@ -261,13 +271,12 @@ func TestThrottle(t *testing.T) {
 }
 
 func TestInstallFails(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t)
 	for name, fail := range map[string]func(fsm.SnapshotReader) error{
 		"error": func(fsm.SnapshotReader) error { return errors.New("poisoned") },
 		"panic": func(fsm.SnapshotReader) error { panic("poisoned") },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			var bad atomic.Bool
 			c, _, id := withStoppedFollower(t, func(o *node.Options) {
 				if bad.Load() {
@@ -289,28 +298,30 @@ func TestInstallFails(t *testing.T) {
 
 // TestStopDuringRestore stops a member whose state machine never finishes reading a snapshot.
 func TestStopDuringRestore(t *testing.T) {
-	t.Parallel()
-	entered := make(chan struct{})
-	var greedy atomic.Bool
-	c, _, id := withStoppedFollower(t, func(o *node.Options) {
-		if greedy.Load() {
-			o.StateMachine.(*journal).restoring = func(r fsm.SnapshotReader) error {
-				close(entered)
-				for {
-					if _, err := r.Read(nil); err != nil {
-						return err
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		entered := make(chan struct{})
+		var greedy atomic.Bool
+		c, _, id := withStoppedFollower(t, func(o *node.Options) {
+			if greedy.Load() {
+				o.StateMachine.(*journal).restoring = func(r fsm.SnapshotReader) error {
+					close(entered)
+					for {
+						if _, err := r.Read(nil); err != nil {
+							return err
+						}
 					}
 				}
 			}
-		}
+		})
+		greedy.Store(true)
+		c.start(id)
+		<-entered
+		c.stop(id)
+		greedy.Store(false)
+		c.start(id)
+		require.Len(t, c.converge(), 50)
 	})
-	greedy.Store(true)
-	c.start(id)
-	<-entered
-	c.stop(id)
-	greedy.Store(false)
-	c.start(id)
-	require.Len(t, c.converge(), 50)
 }
 
 // sieve is a transport that drops entries to one address.
@@ -334,47 +345,51 @@ func (s sieve) Send(addr string, msgs []raft.Message) {
 // snapshot instead of receiving the entries. Each command is reported once, as committed: the
 // snapshot is of the same term.
 func TestWaitersAtInstall(t *testing.T) {
-	t.Parallel()
-	var to atomic.Pointer[string]
-	c := newCluster(t, 3, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		o.Transport = sieve{o.Transport, &to}
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		var to atomic.Pointer[string]
+		c := newCluster(t, 3, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.Transport = sieve{o.Transport, &to}
+		})
+		lead, n := c.leader(), c.follower()
+		c.write(lead, 0, 10)
+		c.converge()
+		addr := string(n.Status().ID) + ":1"
+		to.Store(&addr)
+		outcomes := make(chan error, 10)
+		for i := range 5 {
+			n.Submit(number(10+i), func(_ node.Result, err error) { outcomes <- err })
+		}
+		at := lead.Status().ID
+		c.eventually(func() bool { return len(c.machine[at].all()) == 15 })
+		reached := n.WaitApplied // a caller that waits only for the index is satisfied by the snapshot
+		waited := make(chan error, 1)
+		meta := c.snapshot(lead)
+		go func() { waited <- reached(within(t, 10*time.Second), meta.Last.Index-1) }()
+		to.Store(nil)
+		for range 5 {
+			refused(t, <-outcomes, raft.ErrCompacted, raft.Committed)
+		}
+		require.NoError(t, <-waited)
+		require.Equal(t, int64(1), c.machine[n.Status().ID].restores.Load())
+		r, err := n.Apply(within(t, 10*time.Second), number(15))
+		require.NoError(t, err)
+		require.Equal(t, 16, r.Value)
+		require.Len(t, c.converge(), 16)
 	})
-	lead, n := c.leader(), c.follower()
-	c.write(lead, 0, 10)
-	c.converge()
-	addr := string(n.Status().ID) + ":1"
-	to.Store(&addr)
-	outcomes := make(chan error, 10)
-	for i := range 5 {
-		n.Submit(number(10+i), func(_ node.Result, err error) { outcomes <- err })
-	}
-	at := lead.Status().ID
-	c.eventually(func() bool { return len(c.machine[at].all()) == 15 })
-	reached := n.WaitApplied // a caller that waits only for the index is satisfied by the snapshot
-	waited := make(chan error, 1)
-	meta := c.snapshot(lead)
-	go func() { waited <- reached(within(t, 10*time.Second), meta.Last.Index-1) }()
-	to.Store(nil)
-	for range 5 {
-		refused(t, <-outcomes, raft.ErrCompacted, raft.Committed)
-	}
-	require.NoError(t, <-waited)
-	require.Equal(t, int64(1), c.machine[n.Status().ID].restores.Load())
-	r, err := n.Apply(within(t, 10*time.Second), number(15))
-	require.NoError(t, err)
-	require.Equal(t, 16, r.Value)
-	require.Len(t, c.converge(), 16)
 }
 
 // TestDamagedSnapshotIsReplaced: the leader takes another snapshot if the one that a follower needs
 // is damaged.
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
-	t.Parallel()
-	c, lead, id := withStoppedFollower(t, nil)
-	meta := lead.Status().Snapshot
-	c.damage(lead.Status().ID, meta.Last)
-	c.start(id)
-	c.eventually(func() bool { return c.machine[id].restores.Load() == 1 })
-	require.Len(t, c.converge(), 50)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, id := withStoppedFollower(t, nil)
+		meta := lead.Status().Snapshot
+		c.damage(lead.Status().ID, meta.Last)
+		c.start(id)
+		c.eventually(func() bool { return c.machine[id].restores.Load() == 1 })
+		require.Len(t, c.converge(), 50)
+	})
 }

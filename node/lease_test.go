@@ -29,11 +29,7 @@ func alone() context.Context {
 
 // delayMessages makes each message take a millisecond.
 func (c *cluster) delayMessages() {
-	for _, from := range c.peers {
-		for _, to := range c.peers {
-			c.net.SetLink(from.Addr, to.Addr, transport.Link{DelayMin: 1e6, DelayMax: 1e6})
-		}
-	}
+	c.setLinks(transport.Link{DelayMin: 1e6, DelayMax: 1e6})
 }
 
 func TestLeaseReads(t *testing.T) {
@@ -103,38 +99,42 @@ func TestMaxStale(t *testing.T) {
 
 // Nobody tells a removed member how fresh it is, so a bound can't be kept, whatever the mode.
 func TestMaxStaleOnARemovedMember(t *testing.T) {
-	c := newCluster(t, 3, nil)
-	c.leader()
-	f := c.follower()
-	id := f.Status().ID
-	_, err := c.leader().ChangePeers(within(t, 10*time.Second), node.Remove(id))
-	require.NoError(t, err)
-	c.eventually(func() bool { return f.Status().Removed })
-	for _, mode := range []node.ReadMode{node.ReadIndex, node.Lease, node.Stale} {
-		ctx := within(t, 10*time.Second)
-		_, err = f.Read(ctx, node.Mode(mode), node.MaxStale(time.Nanosecond))
-		require.ErrorIs(t, err, raft.ErrRemoved)
-		require.NoError(t, ctx.Err(), "at once")
-	}
-	_, err = f.Read(within(t, 10*time.Second), node.Mode(node.Stale))
-	require.NoError(t, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.leader()
+		f := c.follower()
+		id := f.Status().ID
+		_, err := c.leader().ChangePeers(within(t, 10*time.Second), node.Remove(id))
+		require.NoError(t, err)
+		c.eventually(func() bool { return f.Status().Removed })
+		for _, mode := range []node.ReadMode{node.ReadIndex, node.Lease, node.Stale} {
+			ctx := within(t, 10*time.Second)
+			_, err = f.Read(ctx, node.Mode(mode), node.MaxStale(time.Nanosecond))
+			require.ErrorIs(t, err, raft.ErrRemoved)
+			require.NoError(t, ctx.Err(), "at once")
+		}
+		_, err = f.Read(within(t, 10*time.Second), node.Mode(node.Stale))
+		require.NoError(t, err)
+	})
 }
 
 func TestReadsWithoutMessagesDoNotAllocate(t *testing.T) {
-	c := newCluster(t, 1, func(o *node.Options) {
-		o.LeaseReads, o.ElectionTimeout = true, 10*time.Second
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(o *node.Options) {
+			o.LeaseReads, o.ElectionTimeout = true, 10*time.Second
+		})
+		n := c.leader()
+		c.eventually(func() bool { return n.Status().LeaseLeft > 0 })
+		ctx := t.Context()
+		for _, o := range []node.ReadOption{node.Mode(node.Lease), node.MaxStale(time.Minute)} {
+			require.Zero(t, testing.AllocsPerRun(1000, func() {
+				if _, err := n.Read(ctx, o); err != nil {
+					t.Error(err)
+				}
+			}))
+		}
+		require.Zero(t, n.Status().LeaseMisses)
 	})
-	n := c.leader()
-	c.eventually(func() bool { return n.Status().LeaseLeft > 0 })
-	ctx := t.Context()
-	for _, o := range []node.ReadOption{node.Mode(node.Lease), node.MaxStale(time.Minute)} {
-		require.Zero(t, testing.AllocsPerRun(1000, func() {
-			if _, err := n.Read(ctx, o); err != nil {
-				t.Error(err)
-			}
-		}))
-	}
-	require.Zero(t, n.Status().LeaseMisses)
 }
 
 // A crash of the leader costs a group with leases an election timeout, and a transfer nothing.

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -91,7 +92,7 @@ func (c *cluster) inStorm() *node.Node {
 }
 
 func TestEveryCommandCompletesOnceWhenLeadersStop(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newRealTimeCluster(t, 3, nil)
 	c.leader()
 	stop := make(chan struct{})
 	result := c.storm(stop)
@@ -109,7 +110,7 @@ func TestEveryCommandCompletesOnceWhenLeadersStop(t *testing.T) {
 }
 
 func TestEveryCommandCompletesOnceWhenLeadersAreCutOff(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newRealTimeCluster(t, 3, nil)
 	c.leader()
 	stop := make(chan struct{})
 	result := c.storm(stop)
@@ -130,32 +131,34 @@ func TestEveryCommandCompletesOnceWhenLeadersAreCutOff(t *testing.T) {
 // TestForwardedOverLossyLinks: replies to forwarded commands arrive late, often after the
 // forwarding member has applied the command.
 func TestForwardedOverLossyLinks(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, calm)
-	lead, f := c.leader(), c.follower()
-	from, to := string(lead.Status().ID)+":1", string(f.Status().ID)+":1"
-	c.net.SetLink(from, to, transport.Link{
-		Drop: 0.2, Duplicate: 0.2, Reorder: 0.3, DelayMax: time.Millisecond,
-	})
-	var callers sync.WaitGroup
-	for i := range 10 {
-		callers.Go(func() {
-			for j := range 5 {
-				cmd := fmt.Sprintf("%d-%d", i, j)
-				r, err := f.Apply(within(t, 20*time.Second), []byte(cmd))
-				if err != nil { // so many lost messages may cost leadership
-					continue
-				}
-				require.Equal(t, cmd, c.machine[f.Status().ID].all()[r.Value.(int)-1])
-			}
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, calm)
+		lead, f := c.leader(), c.follower()
+		from, to := string(lead.Status().ID)+":1", string(f.Status().ID)+":1"
+		c.net.SetLink(from, to, transport.Link{
+			Drop: 0.2, Duplicate: 0.2, Reorder: 0.3, DelayMax: time.Millisecond,
 		})
-	}
-	callers.Wait()
-	c.net.SetLink(from, to, transport.Link{})
-	c.converge()
-	for cmd, count := range c.machine["n1"].counts() {
-		require.Equal(t, 1, count, cmd)
-	}
+		var callers sync.WaitGroup
+		for i := range 10 {
+			callers.Go(func() {
+				for j := range 5 {
+					cmd := fmt.Sprintf("%d-%d", i, j)
+					r, err := f.Apply(within(t, 20*time.Second), []byte(cmd))
+					if err != nil { // so many lost messages may cost leadership
+						continue
+					}
+					require.Equal(t, cmd, c.machine[f.Status().ID].all()[r.Value.(int)-1])
+				}
+			})
+		}
+		callers.Wait()
+		c.net.SetLink(from, to, transport.Link{})
+		c.converge()
+		for cmd, count := range c.machine["n1"].counts() {
+			require.Equal(t, 1, count, cmd)
+		}
+	})
 }
 
 // register is a state machine that holds one number.
@@ -191,7 +194,7 @@ var registerModel = porcupine.Model{
 
 func TestRegisterIsLinearizable(t *testing.T) {
 	machines := map[raft.PeerID]*register{}
-	c := newCluster(t, 3, func(o *node.Options) {
+	c := newRealTimeCluster(t, 3, func(o *node.Options) {
 		machines[o.ID] = &register{}
 		o.StateMachine = machines[o.ID]
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -28,8 +29,7 @@ func TestLostDirectory(t *testing.T) {
 		{"log", []string{"log"}, raft.ErrLostLog},
 		{"snapshots", []string{"snapshot"}, nil},
 	} {
-		t.Run(lost.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, lost.name, func(t *testing.T) {
 			log := &logBuffer{}
 			c := newCluster(t, 3, func(o *node.Options) {
 				calm(o)
@@ -99,70 +99,74 @@ func TestLostDirectory(t *testing.T) {
 // TestOlderCopyIsPutBack: a member forgets a part of its log. It learns that from the leader, says
 // so, and has its vote back when it is up to date.
 func TestOlderCopyIsPutBack(t *testing.T) {
-	t.Parallel()
-	log := &logBuffer{}
-	c := newCluster(t, 3, func(o *node.Options) {
-		calm(o)
-		o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	})
-	c.write(c.leader(), 0, 20)
-	c.converge()
-	id := c.follower().Status().ID
-	dir, older := c.dirs[id], c.dirs[id]+".older"
-	c.stop(id)
-	require.NoError(t, os.CopyFS(older, os.DirFS(dir)))
-	c.start(id)
-	c.write(c.leader(), 20, 40)
-	c.converge()
-	lead := c.leader()
-	c.eventually(func() bool { // a member may apply entries before it has acknowledged them
-		s := lead.Status()
-		return len(s.Peers) == 2 && min(s.Peers[0].Match, s.Peers[1].Match) > 40
-	})
-	c.stop(id)
-	require.NoError(t, os.RemoveAll(dir))
-	require.NoError(t, os.Rename(older, dir))
-	c.start(id)
-	c.eventually(func() bool {
-		return log.count("lacks entries that this member had acknowledged") == 1 &&
-			log.count("the vote of a voter that had lost its log counts again") > 0 // any member may
-	})
-	require.Len(t, c.converge(), 40)
-	for _, n := range c.nodes { // two of three are enough, with the one that had forgotten
-		if n != lead && n.Status().ID != id {
-			c.stop(n.Status().ID)
-			break
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		log := &logBuffer{}
+		c := newCluster(t, 3, func(o *node.Options) {
+			calm(o)
+			o.Logger = slog.New(slog.NewTextHandler(log, nil))
+		})
+		c.write(c.leader(), 0, 20)
+		c.converge()
+		id := c.follower().Status().ID
+		dir, older := c.dirs[id], c.dirs[id]+".older"
+		c.stop(id)
+		require.NoError(t, os.CopyFS(older, os.DirFS(dir)))
+		c.start(id)
+		c.write(c.leader(), 20, 40)
+		c.converge()
+		lead := c.leader()
+		c.eventually(func() bool { // a member may apply entries before it has acknowledged them
+			s := lead.Status()
+			return len(s.Peers) == 2 && min(s.Peers[0].Match, s.Peers[1].Match) > 40
+		})
+		c.stop(id)
+		require.NoError(t, os.RemoveAll(dir))
+		require.NoError(t, os.Rename(older, dir))
+		c.start(id)
+		c.eventually(func() bool {
+			return log.count("lacks entries that this member had acknowledged") == 1 &&
+				log.count("the vote of a voter that had lost its log counts again") > 0 // any member may
+		})
+		require.Len(t, c.converge(), 40)
+		for _, n := range c.nodes { // two of three are enough, with the one that had forgotten
+			if n != lead && n.Status().ID != id {
+				c.stop(n.Status().ID)
+				break
+			}
 		}
-	}
-	c.write(lead, 40, 50)
-	require.Len(t, c.converge(), 50)
+		c.write(lead, 40, 50)
+		require.Len(t, c.converge(), 50)
+	})
 }
 
 // TestFirstElectionWaitsForEveryVoter: the first election waits for all voters, logs whose vote is
 // missing, and after a while continues without it. If there is no majority, ResetPeers helps.
 func TestFirstElectionWaitsForEveryVoter(t *testing.T) {
-	t.Parallel()
-	log := &logBuffer{}
-	c := newCluster(t, 1, func(o *node.Options) {
-		calm(o)
-		o.Peers = []raft.Peer{peer(1), peer(2), peer(3)}
-		o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	})
-	c.dirs["n2"], c.dirs["n3"] = t.TempDir(), t.TempDir()
-	c.start("n2")
-	c.eventually(func() bool {
-		list := c.nodes["n1"].Status().AwaitedVoters
-		return len(list) == 1 && list[0] == "n3"
-	})
-	require.Positive(t, log.count("first election of this group waits for voters"))
-	c.write(c.leader(), 0, 1)
-	c.start("n3")
-	c.eventually(func() bool { return len(c.leader().Status().NoVote) == 0 })
-	require.Len(t, c.converge(), 1)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		log := &logBuffer{}
+		c := newCluster(t, 1, func(o *node.Options) {
+			calm(o)
+			o.Peers = []raft.Peer{peer(1), peer(2), peer(3)}
+			o.Logger = slog.New(slog.NewTextHandler(log, nil))
+		})
+		c.dirs["n2"], c.dirs["n3"] = t.TempDir(), t.TempDir()
+		c.start("n2")
+		c.eventually(func() bool {
+			list := c.nodes["n1"].Status().AwaitedVoters
+			return len(list) == 1 && list[0] == "n3"
+		})
+		require.Positive(t, log.count("first election of this group waits for voters"))
+		c.write(c.leader(), 0, 1)
+		c.start("n3")
+		c.eventually(func() bool { return len(c.leader().Status().NoVote) == 0 })
+		require.Len(t, c.converge(), 1)
 
-	alone := newCluster(t, 1, func(o *node.Options) { o.Peers = []raft.Peer{peer(1), peer(2)} })
-	n := alone.nodes["n1"]
-	alone.eventually(func() bool { return len(n.Status().AwaitedVoters) > 0 })
-	require.NoError(t, n.ResetPeers(within(t, 10*time.Second), []raft.Peer{peer(1)}))
-	alone.write(alone.leader(), 0, 1)
+		alone := newCluster(t, 1, func(o *node.Options) { o.Peers = []raft.Peer{peer(1), peer(2)} })
+		n := alone.nodes["n1"]
+		alone.eventually(func() bool { return len(n.Status().AwaitedVoters) > 0 })
+		require.NoError(t, n.ResetPeers(within(t, 10*time.Second), []raft.Peer{peer(1)}))
+		alone.write(alone.leader(), 0, 1)
+	})
 }

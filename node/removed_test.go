@@ -45,38 +45,40 @@ var groupCalls = map[string]func(context.Context, *node.Node) error{
 // TestRemovedMemberRefusesCalls: a follower removes itself. The call that did it succeeds. Then
 // calls on that member fail, until it is added again.
 func TestRemovedMemberRefusesCalls(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, calm)
-	n := c.follower()
-	id := n.Status().ID
-	_, err := n.Apply(within(t, 10*time.Second), []byte("before"))
-	require.NoError(t, err)
-	c.changed(n, node.Remove(id))
-	c.eventually(func() bool { return n.Status().Removed })
-	for name, call := range groupCalls {
-		refused(t, call(context.Background(), n), raft.ErrRemoved, raft.NotAppended)
-		require.ErrorContains(t, call(context.Background(), n), "add it again", name)
-	}
-	_, err = n.Read(within(t, 10*time.Second), node.Mode(node.Stale))
-	require.NoError(t, err, "the state is still there")
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, calm)
+		n := c.follower()
+		id := n.Status().ID
+		_, err := n.Apply(within(t, 10*time.Second), []byte("before"))
+		require.NoError(t, err)
+		c.changed(n, node.Remove(id))
+		c.eventually(func() bool { return n.Status().Removed })
+		for name, call := range groupCalls {
+			refused(t, call(context.Background(), n), raft.ErrRemoved, raft.NotAppended)
+			require.ErrorContains(t, call(context.Background(), n), "add it again", name)
+		}
+		_, err = n.Read(within(t, 10*time.Second), node.Mode(node.Stale))
+		require.NoError(t, err, "the state is still there")
 
-	c.changed(c.leader(), node.Add(peer(number3(id))))
-	c.eventually(func() bool { return !n.Status().Removed })
-	_, err = n.Apply(within(t, 10*time.Second), []byte("after"))
-	require.NoError(t, err)
-	_, err = n.Read(within(t, 10*time.Second))
-	require.NoError(t, err)
+		c.changed(c.leader(), node.Add(peer(number3(id))))
+		c.eventually(func() bool { return !n.Status().Removed })
+		_, err = n.Apply(within(t, 10*time.Second), []byte("after"))
+		require.NoError(t, err)
+		_, err = n.Read(within(t, 10*time.Second))
+		require.NoError(t, err)
 
-	c.changed(c.leader(), node.Remove(id))
-	c.eventually(func() bool { return n.Status().Removed })
-	c.stop(id)
-	_, err = n.Apply(context.Background(), []byte("x"))
-	refused(t, err, raft.ErrStopped, raft.NotAppended)
+		c.changed(c.leader(), node.Remove(id))
+		c.eventually(func() bool { return n.Status().Removed })
+		c.stop(id)
+		_, err = n.Apply(context.Background(), []byte("x"))
+		refused(t, err, raft.ErrStopped, raft.NotAppended)
 
-	// After a restart it learns of its removal again.
-	c.eventually(func() bool { return !follows(c.leader(), id) })
-	_, err = c.start(id).Apply(context.Background(), []byte("x"))
-	refused(t, err, raft.ErrRemoved, raft.NotAppended)
+		// After a restart it learns of its removal again.
+		c.eventually(func() bool { return !follows(c.leader(), id) })
+		_, err = c.start(id).Apply(context.Background(), []byte("x"))
+		refused(t, err, raft.ErrRemoved, raft.NotAppended)
+	})
 }
 
 // follows reports whether the leader sends its log to the peer.
@@ -88,29 +90,31 @@ func follows(leader *node.Node, id raft.PeerID) bool {
 // TestRemovalEndsWaiting: a member is removed while it is cut off, and callers wait there for a
 // leader. They are refused as soon as the member learns of its removal.
 func TestRemovalEndsWaiting(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	n := c.follower()
-	id := n.Status().ID
-	c.net.Partition([]string{string(id) + ":1"})
-	c.eventually(func() bool { return n.Status().Leader.ID == "" })
-	results := map[string]chan error{}
-	for name, call := range groupCalls {
-		if name != "submit" {
-			result := make(chan error, 1)
-			results[name] = result
-			go func() { result <- call(context.Background(), n) }()
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		n := c.follower()
+		id := n.Status().ID
+		c.net.Partition([]string{string(id) + ":1"})
+		c.eventually(func() bool { return n.Status().Leader.ID == "" })
+		results := map[string]chan error{}
+		for name, call := range groupCalls {
+			if name != "submit" {
+				result := make(chan error, 1)
+				results[name] = result
+				go func() { result <- call(context.Background(), n) }()
+			}
 		}
-	}
-	c.changed(c.leader(), node.Remove(id))
-	c.eventually(func() bool { return !follows(c.leader(), id) })
-	for name := range results {
-		require.Empty(t, results[name], name)
-	}
-	c.net.Heal()
-	for _, result := range results {
-		refused(t, <-result, raft.ErrRemoved, raft.NotAppended)
-	}
+		c.changed(c.leader(), node.Remove(id))
+		c.eventually(func() bool { return !follows(c.leader(), id) })
+		for name := range results {
+			require.Empty(t, results[name], name)
+		}
+		c.net.Heal()
+		for _, result := range results {
+			refused(t, <-result, raft.ErrRemoved, raft.NotAppended)
+		}
+	})
 }
 
 // TestJoinerWaits: calls on a member that was never in the group wait until it is added.

@@ -30,11 +30,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 					o.Peers[0].Priority, o.Peers[2].Priority = 2, 1
 				})
 				link := transport.Link{DelayMin: k.roundTrip / 2, DelayMax: k.roundTrip / 2}
-				for _, from := range c.peers {
-					for _, to := range c.peers {
-						c.net.SetLink(from.Addr, to.Addr, link)
-					}
-				}
+				c.setLinks(link)
 				time.Sleep(10 * time.Second)
 				before, next := c.nodes["n1"].Status(), c.nodes["n3"]
 				require.Equal(t, node.Leader, before.Role)

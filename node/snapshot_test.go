@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -53,27 +54,29 @@ func (c *cluster) snapshot(n *node.Node) raft.SnapshotMeta {
 }
 
 func TestRestartFromSnapshot(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, snapshotsOnRequest)
-	c.write(c.leader(), 0, 50)
-	meta := c.snapshot(c.leader())
-	require.Equal(t, c.leader().Status().Applied, meta.Last.Index)
-	require.Len(t, meta.Configuration.Voters, 1)
-	require.NotZero(t, meta.Configuration.Index)
-	require.Equal(t, meta.Last.Index+1, c.leader().Status().First)
-	again := c.snapshot(c.leader())
-	require.Equal(t, meta, again, "nothing was applied since")
-	require.Equal(t, int64(1), c.machine["n1"].pins.Load())
-	c.write(c.leader(), 50, 60)
-	before := c.converge()
-	for range 2 {
-		c.stop("n1")
-		c.start("n1")
-		require.Equal(t, meta.Last, c.nodes["n1"].Status().Snapshot.Last)
-		require.Equal(t, before, c.converge())
-		require.Equal(t, int64(10), c.machine["n1"].applies.Load())
-		require.Equal(t, int64(1), c.machine["n1"].restores.Load())
-	}
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, snapshotsOnRequest)
+		c.write(c.leader(), 0, 50)
+		meta := c.snapshot(c.leader())
+		require.Equal(t, c.leader().Status().Applied, meta.Last.Index)
+		require.Len(t, meta.Configuration.Voters, 1)
+		require.NotZero(t, meta.Configuration.Index)
+		require.Equal(t, meta.Last.Index+1, c.leader().Status().First)
+		again := c.snapshot(c.leader())
+		require.Equal(t, meta, again, "nothing was applied since")
+		require.Equal(t, int64(1), c.machine["n1"].pins.Load())
+		c.write(c.leader(), 50, 60)
+		before := c.converge()
+		for range 2 {
+			c.stop("n1")
+			c.start("n1")
+			require.Equal(t, meta.Last, c.nodes["n1"].Status().Snapshot.Last)
+			require.Equal(t, before, c.converge())
+			require.Equal(t, int64(10), c.machine["n1"].applies.Load())
+			require.Equal(t, int64(1), c.machine["n1"].restores.Load())
+		}
+	})
 }
 
 // smallSegments makes a log of small files, which are soon deleted.
@@ -96,39 +99,41 @@ func (c *cluster) damage(id raft.PeerID, last raft.LogID) {
 }
 
 func TestDamagedSnapshotIsSkipped(t *testing.T) {
-	t.Parallel()
-	store := smallSegments(t, t.TempDir())
-	defer func() { require.NoError(t, store.Close()) }()
-	c := newCluster(t, 1, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		o.Snapshot.TrailingEntries, o.Store = 15, store
-	})
-	fill := func(entries int) {
-		for range entries {
-			_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 10_000))
-			require.NoError(t, err)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		store := smallSegments(t, t.TempDir())
+		defer func() { require.NoError(t, store.Close()) }()
+		c := newCluster(t, 1, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.Snapshot.TrailingEntries, o.Store = 15, store
+		})
+		fill := func(entries int) {
+			for range entries {
+				_, err := c.leader().Apply(within(t, 10*time.Second), make([]byte, 10_000))
+				require.NoError(t, err)
+			}
 		}
-	}
-	fill(20)
-	older := c.snapshot(c.leader())
-	fill(10)
-	newer := c.snapshot(c.leader())
-	before := c.converge()
-	c.eventually(func() bool { // until the log on disk begins after the snapshot
-		s, err := store.Load("default")
-		return err == nil && s.Base.Index > 0
+		fill(20)
+		older := c.snapshot(c.leader())
+		fill(10)
+		newer := c.snapshot(c.leader())
+		before := c.converge()
+		c.eventually(func() bool { // until the log on disk begins after the snapshot
+			s, err := store.Load("default")
+			return err == nil && s.Base.Index > 0
+		})
+		c.stop("n1")
+		c.damage("n1", newer.Last)
+		c.start("n1")
+		require.Equal(t, older.Last, c.nodes["n1"].Status().Snapshot.Last)
+		require.Equal(t, before, c.converge())
+		require.Equal(t, int64(10), c.machine["n1"].applies.Load())
+		c.stop("n1")
+		c.damage("n1", older.Last)
+		_, err := node.Start(c.options("n1"))
+		require.ErrorIs(t, err, raft.ErrCorrupt)
+		require.ErrorContains(t, err, "this is the group's only voter: its state is lost after entry 0")
 	})
-	c.stop("n1")
-	c.damage("n1", newer.Last)
-	c.start("n1")
-	require.Equal(t, older.Last, c.nodes["n1"].Status().Snapshot.Last)
-	require.Equal(t, before, c.converge())
-	require.Equal(t, int64(10), c.machine["n1"].applies.Load())
-	c.stop("n1")
-	c.damage("n1", older.Last)
-	_, err := node.Start(c.options("n1"))
-	require.ErrorIs(t, err, raft.ErrCorrupt)
-	require.ErrorContains(t, err, "this is the group's only voter: its state is lost after entry 0")
 }
 
 // bytesOn returns the size of all files below a directory.
@@ -143,14 +148,13 @@ func bytesOn(t *testing.T, dir string) (total int64) {
 }
 
 func TestPolicy(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t)
 	for name, policy := range map[string]node.SnapshotPolicy{
 		"entries": {Entries: 200, Bytes: -1, TrailingEntries: 50},
 		"bytes":   {Entries: -1, Bytes: 200 << 10, TrailingEntries: 50},
 		"time":    {Entries: -1, Bytes: -1, Every: 20 * time.Millisecond, TrailingEntries: 50},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			dir := t.TempDir()
 			store := smallSegments(t, dir)
 			defer func() { require.NoError(t, store.Close()) }()
@@ -163,6 +167,7 @@ func TestPolicy(t *testing.T) {
 			for i := range 2000 {
 				_, err := n.Apply(within(t, 10*time.Second), make([]byte, 1000))
 				require.NoError(t, err, "%d", i)
+				time.Sleep(time.Millisecond)
 			}
 			c.eventually(func() bool { return n.Status().First > 1500 })
 			s := n.Status()
@@ -183,87 +188,91 @@ func TestPolicy(t *testing.T) {
 }
 
 func TestSnapshotsAreJoined(t *testing.T) {
-	t.Parallel()
-	entered, gate := make(chan struct{}, 10), make(chan struct{})
-	c := newCluster(t, 1, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
-			entered <- struct{}{}
-			<-gate
-			return nil
-		}}
-	})
-	n := c.leader()
-	c.write(n, 0, 10)
-	metas := make(chan raft.SnapshotMeta, 10)
-	take := func() {
-		meta, err := n.Snapshot(within(t, 10*time.Second))
-		require.NoError(t, err)
-		metas <- meta
-	}
-	go take()
-	<-entered
-	require.True(t, n.Status().TakingSnapshot)
-	for range 3 {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		entered, gate := make(chan struct{}, 10), make(chan struct{})
+		c := newCluster(t, 1, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
+				entered <- struct{}{}
+				<-gate
+				return nil
+			}}
+		})
+		n := c.leader()
+		c.write(n, 0, 10)
+		metas := make(chan raft.SnapshotMeta, 10)
+		take := func() {
+			meta, err := n.Snapshot(within(t, 10*time.Second))
+			require.NoError(t, err)
+			metas <- meta
+		}
 		go take()
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-	defer cancel()
-	_, err := n.Snapshot(ctx)
-	refused(t, err, context.DeadlineExceeded, raft.NotAppended)
-	c.write(n, 10, 20) // commands are applied while the snapshot is written
-	covering := make(chan raft.SnapshotMeta, 1)
-	go func() {
-		meta, err := n.Snapshot(within(t, 10*time.Second))
-		require.NoError(t, err)
-		covering <- meta
-	}()
-	close(gate)
-	first := <-metas
-	for range 3 {
-		require.Equal(t, first, <-metas)
-	}
-	require.GreaterOrEqual(t, (<-covering).Last.Index, first.Last.Index+10)
-	require.Equal(t, int64(2), c.machine["n1"].pins.Load())
-	c.eventually(func() bool { return c.machine["n1"].releases.Load() == 2 })
-	require.False(t, n.Status().TakingSnapshot)
-	c.converge()
+		<-entered
+		require.True(t, n.Status().TakingSnapshot)
+		for range 3 {
+			go take()
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+		defer cancel()
+		_, err := n.Snapshot(ctx)
+		refused(t, err, context.DeadlineExceeded, raft.NotAppended)
+		c.write(n, 10, 20) // commands are applied while the snapshot is written
+		covering := make(chan raft.SnapshotMeta, 1)
+		go func() {
+			meta, err := n.Snapshot(within(t, 10*time.Second))
+			require.NoError(t, err)
+			covering <- meta
+		}()
+		close(gate)
+		first := <-metas
+		for range 3 {
+			require.Equal(t, first, <-metas)
+		}
+		require.GreaterOrEqual(t, (<-covering).Last.Index, first.Last.Index+10)
+		require.Equal(t, int64(2), c.machine["n1"].pins.Load())
+		c.eventually(func() bool { return c.machine["n1"].releases.Load() == 2 })
+		require.False(t, n.Status().TakingSnapshot)
+		c.converge()
+	})
 }
 
 func TestSaveFails(t *testing.T) {
-	t.Parallel()
-	boom := errors.New("boom")
-	var fail atomic.Bool
-	c := newCluster(t, 1, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		o.Snapshot.Entries = 10
-		failing := func() error {
-			if fail.Load() {
-				return boom
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		boom := errors.New("boom")
+		var fail atomic.Bool
+		c := newCluster(t, 1, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.Snapshot.Entries = 10
+			failing := func() error {
+				if fail.Load() {
+					return boom
+				}
+				return nil
 			}
-			return nil
-		}
-		o.StateMachine = &journal{
-			pinning: failing,
-			saving:  func(context.Context, fsm.SnapshotWriter) error { return failing() },
-		}
+			o.StateMachine = &journal{
+				pinning: failing,
+				saving:  func(context.Context, fsm.SnapshotWriter) error { return failing() },
+			}
+		})
+		n := c.leader()
+		_, err := n.Snapshot(within(t, 10*time.Second))
+		require.NoError(t, err)
+		fail.Store(true)
+		c.write(n, 0, 100)
+		_, err = n.Snapshot(within(t, 10*time.Second))
+		refused(t, err, boom, raft.NotAppended)
+		fail.Store(false) // the member must retry by itself
+		c.eventually(func() bool { return n.Status().Snapshot.Last.Index > 90 })
+		c.write(n, 100, 110)
+		require.NoError(t, n.Err())
+		c.converge()
 	})
-	n := c.leader()
-	_, err := n.Snapshot(within(t, 10*time.Second))
-	require.NoError(t, err)
-	fail.Store(true)
-	c.write(n, 0, 100)
-	_, err = n.Snapshot(within(t, 10*time.Second))
-	refused(t, err, boom, raft.NotAppended)
-	fail.Store(false) // the member must retry by itself
-	c.eventually(func() bool { return n.Status().Snapshot.Last.Index > 90 })
-	c.write(n, 100, 110)
-	require.NoError(t, n.Err())
-	c.converge()
 }
 
 func TestSaverPanics(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t)
 	for name, j := range map[string]*journal{
 		"pin":  {pinning: func() error { panic("poisoned") }},
 		"save": {saving: func(context.Context, fsm.SnapshotWriter) error { panic("poisoned") }},
@@ -273,7 +282,7 @@ func TestSaverPanics(t *testing.T) {
 		}},
 		"pin, exit": {pinning: func() error { runtime.Goexit(); return nil }},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.StateMachine = j })
 			n := c.leader()
 			c.write(n, 0, 10)
@@ -291,80 +300,88 @@ func TestSaverPanics(t *testing.T) {
 }
 
 func TestStopDuringSave(t *testing.T) {
-	t.Parallel()
-	entered := make(chan struct{})
-	c := newCluster(t, 1, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		o.StateMachine = &journal{saving: func(ctx context.Context, w fsm.SnapshotWriter) error {
-			close(entered)
-			<-ctx.Done()
-			return nil // ignores the error
-		}}
-	})
-	n := c.leader()
-	c.write(n, 0, 10)
-	failed := make(chan error, 1)
-	go func() {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		entered := make(chan struct{})
+		c := newCluster(t, 1, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.StateMachine = &journal{saving: func(ctx context.Context, w fsm.SnapshotWriter) error {
+				close(entered)
+				<-ctx.Done()
+				return nil // ignores the error
+			}}
+		})
+		n := c.leader()
+		c.write(n, 0, 10)
+		failed := make(chan error, 1)
+		go func() {
+			_, err := n.Snapshot(context.Background())
+			failed <- err
+		}()
+		<-entered
+		machine := c.machine["n1"]
+		c.stop("n1")
+		refused(t, <-failed, raft.ErrStopped, raft.NotAppended)
+		require.Equal(t, int64(1), machine.releases.Load())
+		c.change = snapshotsOnRequest
+		c.start("n1")
+		require.Zero(t, c.machine["n1"].restores.Load(), "an incomplete snapshot is not restored")
+		require.Len(t, c.converge(), 10)
 		_, err := n.Snapshot(context.Background())
-		failed <- err
-	}()
-	<-entered
-	machine := c.machine["n1"]
-	c.stop("n1")
-	refused(t, <-failed, raft.ErrStopped, raft.NotAppended)
-	require.Equal(t, int64(1), machine.releases.Load())
-	c.change = snapshotsOnRequest
-	c.start("n1")
-	require.Zero(t, c.machine["n1"].restores.Load(), "an incomplete snapshot is not restored")
-	require.Len(t, c.converge(), 10)
-	_, err := n.Snapshot(context.Background())
-	refused(t, err, raft.ErrStopped, raft.NotAppended)
+		refused(t, err, raft.ErrStopped, raft.NotAppended)
+	})
 }
 
 func TestNothingToSnapshot(t *testing.T) {
-	c := newCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.Peers = nil })
-	_, err := c.nodes["n1"].Snapshot(within(t, 10*time.Second))
-	require.ErrorContains(t, err, "nothing is applied yet")
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.Peers = nil })
+		_, err := c.nodes["n1"].Snapshot(within(t, 10*time.Second))
+		require.ErrorContains(t, err, "nothing is applied yet")
+	})
 }
 
 func TestRestoreFailsAtStart(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, snapshotsOnRequest)
-	c.write(c.leader(), 0, 10)
-	c.snapshot(c.leader())
-	c.stop("n1")
-	boom := errors.New("boom")
-	for _, fail := range []func(fsm.SnapshotReader) error{
-		func(fsm.SnapshotReader) error { return boom },
-		func(fsm.SnapshotReader) error { panic(boom) },
-	} {
-		o := c.options("n1")
-		o.StateMachine = &journal{restoring: fail}
-		_, err := node.Start(o)
-		require.ErrorIs(t, err, boom)
-	}
-	c.start("n1")
-	require.Len(t, c.converge(), 10)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, snapshotsOnRequest)
+		c.write(c.leader(), 0, 10)
+		c.snapshot(c.leader())
+		c.stop("n1")
+		boom := errors.New("boom")
+		for _, fail := range []func(fsm.SnapshotReader) error{
+			func(fsm.SnapshotReader) error { return boom },
+			func(fsm.SnapshotReader) error { panic(boom) },
+		} {
+			o := c.options("n1")
+			o.StateMachine = &journal{restoring: fail}
+			_, err := node.Start(o)
+			require.ErrorIs(t, err, boom)
+		}
+		c.start("n1")
+		require.Len(t, c.converge(), 10)
+	})
 }
 
 // TestReadOfCompactedEntries: the store reports that the entries that the core wants were compacted
 // in the meantime. The core asks again.
 func TestReadOfCompactedEntries(t *testing.T) {
-	t.Parallel()
-	c, stores := troubledCluster(t, 1, snapshotsOnRequest)
-	c.write(c.leader(), 0, 10)
-	c.stop("n1")
-	var times atomic.Int64
-	gone := func() error {
-		if times.Add(1) > 3 {
-			return nil
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := troubledCluster(t, 1, snapshotsOnRequest)
+		c.write(c.leader(), 0, 10)
+		c.stop("n1")
+		var times atomic.Int64
+		gone := func() error {
+			if times.Add(1) > 3 {
+				return nil
+			}
+			return fmt.Errorf("it is so: %w", raft.ErrCompacted)
 		}
-		return fmt.Errorf("it is so: %w", raft.ErrCompacted)
-	}
-	stores["n1"].read.Store(&gone)
-	c.start("n1")
-	require.Len(t, c.converge(), 10)
-	require.Greater(t, times.Load(), int64(3))
+		stores["n1"].read.Store(&gone)
+		c.start("n1")
+		require.Len(t, c.converge(), 10)
+		require.Greater(t, times.Load(), int64(3))
+	})
 }
 
 // shelf is a state machine that stores each command in a file.
@@ -440,25 +457,27 @@ func (s *shelf) content(t *testing.T) map[string]string {
 }
 
 func TestFiles(t *testing.T) {
-	t.Parallel()
-	shelves := map[raft.PeerID]*shelf{}
-	c := newCluster(t, 3, func(o *node.Options) {
-		snapshotsOnRequest(o)
-		shelves[o.ID] = &shelf{dir: t.TempDir()}
-		o.StateMachine = shelves[o.ID]
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		shelves := map[raft.PeerID]*shelf{}
+		c := newCluster(t, 3, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			shelves[o.ID] = &shelf{dir: t.TempDir()}
+			o.StateMachine = shelves[o.ID]
+		})
+		lead := c.leader()
+		away := c.follower().Status().ID
+		c.stop(away)
+		c.write(lead, 0, 20)
+		meta := c.snapshot(lead)
+		require.Equal(t, 20, meta.Files)
+		c.write(lead, 20, 25)
+		n := c.start(away)
+		i, err := n.Read(within(t, 10*time.Second))
+		require.NoError(t, err)
+		require.Greater(t, i, meta.Last.Index)
+		require.Equal(t, shelves[lead.Status().ID].content(t), shelves[away].content(t))
+		require.Len(t, shelves[away].has, 25)
+		c.eventually(func() bool { return n.Status().Snapshot.Last == meta.Last })
 	})
-	lead := c.leader()
-	away := c.follower().Status().ID
-	c.stop(away)
-	c.write(lead, 0, 20)
-	meta := c.snapshot(lead)
-	require.Equal(t, 20, meta.Files)
-	c.write(lead, 20, 25)
-	n := c.start(away)
-	i, err := n.Read(within(t, 10*time.Second))
-	require.NoError(t, err)
-	require.Greater(t, i, meta.Last.Index)
-	require.Equal(t, shelves[lead.Status().ID].content(t), shelves[away].content(t))
-	require.Len(t, shelves[away].has, 25)
-	c.eventually(func() bool { return n.Status().Snapshot.Last == meta.Last })
 }

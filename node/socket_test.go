@@ -34,7 +34,7 @@ func socketsBy(t *testing.T, size int, listen func(raft.PeerID) (*grpctransport.
 			require.NoError(t, tr.Close())
 		}
 	})
-	c := newCluster(t, 0, func(o *node.Options) {
+	c := newRealTimeCluster(t, 0, func(o *node.Options) {
 		o.ElectionTimeout = time.Second
 		tr := all[o.ID]
 		if tr == nil {

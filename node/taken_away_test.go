@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,8 +25,7 @@ func TestDirectoryTakenAway(t *testing.T) {
 			return errors.Join(err, os.CopyFS(dir, os.DirFS(dir+".moved")))
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, calm)
 			c.write(c.leader(), 0, 10)
 			c.converge()

@@ -225,33 +225,37 @@ type checking struct {
 func (c checking) CheckBackup(fsm.SnapshotReader) error { return <-c.verdicts }
 
 func TestBackupCheckerReplacesTheTrial(t *testing.T) {
-	t.Parallel()
-	m := checking{&journal{}, make(chan error, 1)}
-	c, old, backup := groupWithBackup(t, 1, func(o *node.Options) { o.StateMachine = m })
-	m.verdicts <- errOtherVersion
-	refused(t, restoring(t.Context(), c.leader(), backup)(), errOtherVersion, raft.NotAppended)
-	m.verdicts <- nil
-	require.NoError(t, restoring(t.Context(), c.leader(), backup)())
-	require.Equal(t, old, c.converge())
-	require.EqualValues(t, 1, m.restores.Load())
-	require.EqualValues(t, 1, m.pins.Load(), "only for the backup")
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		m := checking{&journal{}, make(chan error, 1)}
+		c, old, backup := groupWithBackup(t, 1, func(o *node.Options) { o.StateMachine = m })
+		m.verdicts <- errOtherVersion
+		refused(t, restoring(t.Context(), c.leader(), backup)(), errOtherVersion, raft.NotAppended)
+		m.verdicts <- nil
+		require.NoError(t, restoring(t.Context(), c.leader(), backup)())
+		require.Equal(t, old, c.converge())
+		require.EqualValues(t, 1, m.restores.Load())
+		require.EqualValues(t, 1, m.pins.Load(), "only for the backup")
+	})
 }
 
 func TestWrongFileIsRefusedByItsHead(t *testing.T) {
-	t.Parallel()
-	c, _, backup := groupWithBackup(t, 1, func(o *node.Options) { o.Cluster = "other" })
-	for name, test := range map[string]struct {
-		head []byte
-		is   error
-	}{
-		"no backup":       {nil, raft.ErrCorrupt},
-		"another cluster": {backupOfTen(t), raft.ErrWrongCluster},
-		"no end":          {backup, raft.ErrCorrupt},
-	} {
-		const size = 64 << 20
-		rest := &io.LimitedReader{R: rand.NewChaCha8([32]byte{}), N: size}
-		err := c.leader().Restore(t.Context(), io.MultiReader(bytes.NewReader(test.head), rest))
-		refused(t, err, test.is, raft.NotAppended)
-		require.Less(t, size-rest.N, int64(1<<10), name)
-	}
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, _, backup := groupWithBackup(t, 1, func(o *node.Options) { o.Cluster = "other" })
+		for name, test := range map[string]struct {
+			head []byte
+			is   error
+		}{
+			"no backup":       {nil, raft.ErrCorrupt},
+			"another cluster": {backupOfTen(t), raft.ErrWrongCluster},
+			"no end":          {backup, raft.ErrCorrupt},
+		} {
+			const size = 64 << 20
+			rest := &io.LimitedReader{R: rand.NewChaCha8([32]byte{}), N: size}
+			err := c.leader().Restore(t.Context(), io.MultiReader(bytes.NewReader(test.head), rest))
+			refused(t, err, test.is, raft.NotAppended)
+			require.Less(t, size-rest.N, int64(1<<10), name)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // Parallel is t.Parallel for a test that calls [Test]. Under the race detector it does nothing: a
@@ -35,3 +36,18 @@ func Test(t *testing.T, f func(*testing.T)) {
 	}
 	synctest.Test(t, f)
 }
+
+// Run runs f as a subtest in a bubble of its own, in parallel with its siblings.
+func Run(t *testing.T, name string, f func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		Parallel(t)
+		Test(t, f)
+	})
+}
+
+// started is a time outside of every bubble.
+var started = time.Now()
+
+// Inside reports whether the caller runs in a bubble, whose clock starts in the year 2000.
+func Inside() bool { return time.Now().Year() < started.Year() }

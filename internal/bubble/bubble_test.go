@@ -9,6 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestInside(t *testing.T) {
+	require.False(t, Inside())
+	Run(t, "bubble", func(t *testing.T) {
+		time.Sleep(365 * 24 * time.Hour)
+		require.True(t, Inside())
+	})
+}
+
 // With synctest.Test in place of Test, this can crash under the race detector.
 func TestManyTimersAreDueAtOnce(t *testing.T) {
 	const rounds = 20_000
