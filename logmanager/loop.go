@@ -160,7 +160,9 @@ func (p *preparer) freeLoop() {
 		}
 	}
 	for file := range p.freeing {
-		shorten(file, pause)
+		if pause() {
+			vfs.Shorten(file, freeBytes, freeBytes, pause)
+		}
 		_ = file.Close() // frees the rest
 	}
 }

@@ -36,13 +36,3 @@ func (p *spares) free(file vfs.File) {
 		_ = file.Close() // nobody needs the content
 	}
 }
-
-// shorten truncates a file in steps, until it is small, an error occurs, or pause returns false.
-func shorten(file vfs.File, pause func() bool) {
-	size, err := file.Size()
-	for size -= freeBytes; err == nil && size > 0 && pause(); size -= freeBytes {
-		if err = file.Truncate(size); err == nil {
-			err = file.Sync() // or the file system would discard many steps together
-		}
-	}
-}

@@ -57,8 +57,10 @@ func TestRemovedSegmentIsFreedInSteps(t *testing.T) {
 	require.Len(t, freeing, 1)
 
 	file := &truncations{File: <-freeing}
-	defer file.Close()
-	shorten(file, func() bool { return true })
+	running := &preparer{freeing: make(chan vfs.File, 1)}
+	running.freeing <- file
+	close(running.freeing)
+	running.freeLoop()
 	require.Equal(t, []int64{2 * freeBytes, freeBytes}, file.sizes)
 }
 

@@ -11,8 +11,7 @@ const (
 	// freeBytes is how much of a large file is freed at a time. The file system may tell the disk to
 	// discard it, and the log's syncs wait for that.
 	freeBytes = 1 << 20
-	// largeBytes is the size above which a file is freed in steps. It is synced as often, because a
-	// file system with a journal would gather the steps until its next commit.
+	// largeBytes is the size above which a file is freed in steps. It is synced as often.
 	largeBytes = 8 << 20
 	// maxFreeing bounds the descriptors for such files. Further ones are freed at once.
 	maxFreeing = 64
@@ -26,7 +25,7 @@ func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) erro
 	paced := true
 	for _, file := range large {
 		if paced && file.Orphaned() {
-			paced = freeInSteps(file, freed)
+			paced = vfs.Shorten(file, freeBytes, largeBytes, func() bool { return freed(freeBytes) })
 		}
 		_ = file.Close() // frees the rest; nobody needs the content
 	}
@@ -51,19 +50,4 @@ func (f *Files) openLarge(list []vfs.Orphanable, snap *published) []vfs.Orphanab
 		}
 	}
 	return list
-}
-
-// freeInSteps shortens a file until it is small or an error occurs. It reports false if freed did.
-func freeInSteps(file vfs.File, freed func(bytes int) bool) bool {
-	size, err := file.Size()
-	for err == nil && size > freeBytes {
-		size = (size - 1) / freeBytes * freeBytes
-		if err = file.Truncate(size); err == nil && size%largeBytes == 0 {
-			err = file.Sync()
-		}
-		if !freed(freeBytes) {
-			return false
-		}
-	}
-	return true
 }

@@ -8,3 +8,21 @@ type Orphanable interface {
 	// and is not open or mapped anywhere else.
 	Orphaned() bool
 }
+
+// Shorten frees the space of a file in steps of that many bytes, until one step is left or an error
+// occurs. It syncs at every multiple of syncEvery, because a file system with a journal would
+// gather the steps until its next commit. After each step it calls next, which may wait. If that
+// returns false, so does Shorten, at once.
+func Shorten(file File, step, syncEvery int64, next func() bool) bool {
+	size, err := file.Size()
+	for err == nil && size > step {
+		size = (size - 1) / step * step
+		if err = file.Truncate(size); err == nil && size%syncEvery == 0 {
+			err = file.Sync()
+		}
+		if !next() {
+			return false
+		}
+	}
+	return true
+}
