@@ -86,9 +86,11 @@ func TestOverSockets(t *testing.T) {
 	t.Logf("leader's connections broken: until the next write %v", gap)
 }
 
+// The leader is the only voter, so it stays the leader however short the timeout is.
 func TestLeaderSaysWhyAMemberIsUnreachable(t *testing.T) {
-	c, all := sockets(t, 3, func(o *node.Options) { o.ElectionTimeout = 200 * time.Millisecond })
-	lead, down := c.leader(), c.follower().Status().ID
+	c, all := sockets(t, 1, func(o *node.Options) { o.ElectionTimeout = 200 * time.Millisecond })
+	lead, down := c.leader(), c.join(2)[0].ID
+	c.changed(lead, node.AddLearner(raft.Peer{ID: down, Addr: all[down].Addr()}))
 	c.stop(down)
 	require.NoError(t, all[down].Close())
 	c.eventually(func() bool {

@@ -231,7 +231,6 @@ func TestHalfOpenConnectionsAreClosed(t *testing.T) {
 		var off atomic.Bool
 		shorter := func(o *mesh.Options) {
 			o.Times.Ping, o.Times.Silence = 20*time.Millisecond, 200*time.Millisecond
-			o.Times.Orphan = 400 * time.Millisecond
 		}
 		dial := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			var d net.Dialer
