@@ -180,7 +180,7 @@ type Core struct {
 	relocations  []relocation
 	searchAt     time.Duration // when to look for silent peers next, see locate.go
 	mismatches   []mismatch
-	coveredLife  uint64    // see recallLife
+	coveredLives []lifeAt  // see recallLives
 	refused      []Refused // the first ones
 	refusals     uint64    // how many messages were refused in all
 
@@ -239,7 +239,7 @@ func New(
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
 	c.verified = c.box.Commit()
 	c.wasMember = o.wasMember(&s, snapshot)
-	c.recallLife(s.Configurations)
+	c.recallLives(s.Configurations)
 	c.founding = c.newFounding()
 	if o.Foreign && c.lacksState() {
 		return nil, errForeignLost(snapshot.Last.Index, tail.First())

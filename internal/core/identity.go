@@ -28,8 +28,9 @@ import (
 // Members forget the commit index at a restart. But no leader appends a command while its life is
 // tentative, so a log with a command proves that the life is committed: whoever has data keeps it.
 //
-// identity_founding.go has the first election, and identity_authority.go what a peer of the same
-// group may ask for. docs/decisions/0015-a-group-knows-itself.md has the reasons.
+// identity_founding.go has the first election, identity_history.go the lives that a log had before,
+// and identity_authority.go what a peer of the same group may ask for.
+// docs/decisions/0015-a-group-knows-itself.md has the reasons.
 
 // The two lowest bits of a life say how it began.
 const (
@@ -58,28 +59,6 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 		}
 	}
 	return nil
-}
-
-// formerLife returns the newest life in the log, including the entries that the snapshot covers;
-// 0: none. A leader of revision 0 drops the life when it repeats a configuration.
-func (c *Core) formerLife() uint64 {
-	if k := c.newestConfiguration(func(k *raft.Configuration) bool { return k.Life != 0 }); k != nil {
-		return k.Life
-	}
-	return c.coveredLife
-}
-
-// recallLife looks for a former life among the stored configurations that the snapshot covers. The
-// tail starts without them, but a follower may still be sent them.
-func (c *Core) recallLife(stored []raft.Entry) {
-	for _, e := range slices.Backward(stored) {
-		if c.formerLife() != 0 || e.Index < c.tail.First() {
-			return
-		}
-		if k, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil && e.Index <= c.box.Commit() {
-			c.coveredLife = k.Life
-		}
-	}
 }
 
 // tentativeFrom returns the first entry of a life that may still give way to another; 0: none.

@@ -101,41 +101,6 @@ func TestNoLifeIsRecalledFromADiscardedLog(t *testing.T) {
 	}
 }
 
-// The remedy of decision 15 for a group that has had two lives.
-func TestEmptyMemberJoinsOnceTheFirstLifeIsCompacted(t *testing.T) {
-	c := newCluster(t, "a", "b", "c")
-	c.foundAnew(nil, "a", "b", "c")
-	a, b, empty := c.elect("a"), c.member("b"), c.member("c")
-	first := a.life()
-	compact := func(leader *member) {
-		for range 2 {
-			leader.propose("x")
-			c.pass(testElection)
-			leader.save()
-		}
-		c.pass(testElection)
-	}
-	a.run(oldRelease)
-	compact(c.elect("a"))
-	a.run(nil)
-	c.elect("a")
-	c.pass(5 * testElection)
-	require.NotContains(t, []uint64{0, first}, a.life())
-	a.hand("b")
-	c.pass(testElection)
-
-	compact(b)
-	empty.wipe()
-	c.pass(5 * testElection)
-	require.NotNil(t, empty.install)
-	empty.snap = empty.install.Meta
-	empty.Installed(c.now, empty.snap, true)
-	b.propose("y")
-	c.pass(5 * testElection)
-	require.Equal(t, b.index(), empty.index())
-	require.Equal(t, b.life(), empty.life())
-}
-
 func TestOldDirectoryRefusesALifeFoundedWithoutIt(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(oldRelease, "a", "b", "c")

@@ -15,7 +15,7 @@ import (
 func (c *Core) replicate(p *replicator.Progress) {
 	for p.MaySend() {
 		last := c.tail.Last().Index
-		if p.Next < c.tail.First() {
+		if p.Next < c.firstToSend() {
 			if !c.lacksState() { // else only other members can help it
 				c.startInstall(p)
 			}
@@ -45,6 +45,10 @@ func (c *Core) replicate(p *replicator.Progress) {
 		c.sendEntries(p, entries)
 	}
 }
+
+// firstToSend returns the first entry that this leader may send. A follower that needs an earlier
+// one gets a snapshot.
+func (c *Core) firstToSend() raft.Index { return max(c.tail.First(), c.leading.earlierLifeEnd+1) }
 
 func (c *Core) sendEntries(p *replicator.Progress, entries []raft.Entry) {
 	if len(entries) > 0 && !c.admitLarge(p, &entries[0]) {
@@ -87,7 +91,7 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 		if entries[0].Index == c.dispatched+1 && newest.Index <= c.box.Commit() && len(c.out.Apply) == 0 {
 			c.dispatch(entries)
 		}
-	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.tail.First():
+	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
 		if p.ProbeEmpty() {
 			c.sendEntries(p, nil) // first, so that the entries need not be read again
 		}

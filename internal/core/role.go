@@ -44,6 +44,10 @@ type leadership struct {
 	replies      map[raft.PeerID]replies // see pace.go
 	seesDelivery bool                    // the transport has reported bytes that move, see Delivering
 
+	// earlierLifeEnd is the entry that a peer must have before it is sent entries, and that a snapshot
+	// must cover before it is offered; 0 unless the log has two lives. See identity_history.go.
+	earlierLifeEnd raft.Index
+
 	released uint64 // up to this round no promise counts, see lease.go
 	former   formerLease
 
@@ -109,7 +113,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	if role == Leader {
 		c.leading = &leadership{
 			since: c.now, waitingSince: c.now, inherited: c.tail.Last().Index,
-			replies: map[raft.PeerID]replies{},
+			replies: map[raft.PeerID]replies{}, earlierLifeEnd: c.earlierLifeEnd(),
 		}
 	}
 	c.replanFor(old.leader)

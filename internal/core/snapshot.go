@@ -111,8 +111,15 @@ func (c *Core) largestInstall() (bytes int64) {
 }
 
 // startInstall sends the newest snapshot's name to a follower that needs entries which are no
-// longer in the log. The follower then fetches the snapshot in chunks.
+// longer in the log. The follower then fetches the snapshot in chunks. If that snapshot is of an
+// earlier life, or there is none, the follower waits for the next one.
 func (c *Core) startInstall(p *replicator.Progress) {
+	if end := c.leading.earlierLifeEnd; c.snapshot.Last.Index < end {
+		if c.applied >= end {
+			c.saveFor(p)
+		}
+		return
+	}
 	invariant.Check(p.Next <= c.snapshot.Last.Index && c.snapshot.Last.Index+1 >= c.tail.First(),
 		"the newest snapshot has what the log lacks", uint64(p.Next), uint64(c.snapshot.Last.Index),
 		uint64(c.tail.First()))
