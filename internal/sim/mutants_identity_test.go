@@ -12,6 +12,12 @@ var identityScripted = []mutant{
 		{"c.role == Leader && c.tentativeFrom() != 0", "false"}}},
 	{"an upgraded group gets no life", "internal/core/identity.go", [][2]string{
 		{"if conf.Life != 0 ||", "if true ||"}}},
+	{"a leader sends the entries of an earlier life", "internal/core/replicate.go", [][2]string{
+		{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
+	{"a leader sends a snapshot of an earlier life", "internal/core/snapshot.go", [][2]string{
+		{"c.snapshot.Last.Index < end {", "c.snapshot.Last.Index < min(end, p.Next) {"}}},
+	{"a restart hides the lives that a snapshot covers", "internal/core/core.go", [][2]string{
+		{"c.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",

@@ -27,7 +27,7 @@ func TestScenarioMistakes(t *testing.T) {
 	for _, what := range []string{
 		"upgrades", "imports some members", "empties some members", "founds again",
 		"takes removed machines away", "moves to wrong addresses", "changes all addresses",
-		"resets a stale member",
+		"resets a stale member", "rolls back", "a log has two lives",
 		"a move fails", "a member is refused", "another life begins", "the group stops",
 	} {
 		require.Positive(t, seen[what], what)

@@ -15,6 +15,7 @@ const (
 	keepsData  = "I46 no repair erases data"
 	goesOn     = "I47 a majority with its data goes on"
 	namesCause = "I48 who stops names the cause"
+	knowsOwn   = "I49 a member knows its own group"
 )
 
 // patience is several times what any recovery takes.
@@ -66,6 +67,15 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 		_, acked := w.acked[command]
 		w.check(!acked || slices.Contains(m.disk.snapshot.commands, command), keepsData,
 			"m%d erases the acknowledged command %d", m.index, command)
+	}
+}
+
+// checkUnited is I49: whatever lives a group has had, what its leaders send never makes a member
+// take it for another group.
+func (w *world) checkUnited(m *machine) {
+	if w.united {
+		refused := m.core.Status().MismatchedPeers
+		w.check(len(refused) == 0, knowsOwn, "m%d takes %v for another group", m.index, refused)
 	}
 }
 

@@ -23,6 +23,7 @@ type machine struct {
 	never    bool // it is started with BootstrapNever
 	older    bool // it speaks revision 0
 	fragile  bool // it is cut off at the moment when it first leads
+	keepsLog bool // it compacts nothing
 	gone     bool
 	cutUntil time.Duration
 	side     int // of a partition
@@ -64,6 +65,10 @@ func (m *machine) startCore(peers []raft.Peer) {
 	initial, _ := logmanager.InitialWrite("g", &stored, first, w.draw.Pcg.Uint64()|2)
 	m.disk.write(&initial)
 	const plenty = 1 << 20
+	trailing := 4
+	if m.keepsLog {
+		trailing = plenty
+	}
 	c, err := core.New(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
@@ -71,7 +76,7 @@ func (m *machine) startCore(peers []raft.Peer) {
 		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
 		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
-		CacheBytes: plenty, TrailingEntries: 4,
+		CacheBytes: plenty, TrailingEntries: trailing,
 	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
 	w.check(err == nil, goesOn, "m%d does not start: %v", m.index, err)
 	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
@@ -167,8 +172,7 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 	}
 	due := m.w.snapshots && m.state.Last.Index > m.disk.snapshot.Last.Index+30
 	if due || o.Save {
-		m.disk.snapshot = m.cut()
-		m.core.Saved(now, m.state.SnapshotMeta)
+		m.save(now)
 	}
 	for _, f := range o.Fetches {
 		m.core.Fetched(now, f.Peer, m.disk.read(f.Lo, f.Hi))
@@ -194,6 +198,12 @@ func (m *machine) apply(e *raft.Entry) {
 		m.w.checkApplied(m, commandOf(e))
 		s.commands = append(s.commands, commandOf(e))
 	}
+}
+
+// save takes a snapshot.
+func (m *machine) save(now time.Duration) {
+	m.disk.snapshot = m.cut()
+	m.core.Saved(now, m.state.SnapshotMeta)
 }
 
 // cut returns a snapshot of the state.

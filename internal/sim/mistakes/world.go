@@ -36,6 +36,7 @@ type world struct {
 	peers     []raft.Peer // the list in every machine's options
 	snapshots bool        // whether machines take any
 	stormy    bool        // messages are lost and late, machines crash and are cut off
+	united    bool        // all machines that run are of one group, and know it
 	backup    snapshot
 	fleet     *fleet // nil if there is an operator
 
@@ -68,8 +69,12 @@ func Run(env Env) map[string]int {
 		w.count(m.name)
 		m.commit(w, &before)
 		if !w.recover(&before) {
-			break
+			return w.counts
 		}
+	}
+	if conf := w.awaitWhole(0); len(conf.Voters) > 2 && w.draw.Chance(0.3) {
+		w.count("rolls back")
+		w.rollBack(&conf)
 	}
 	return w.counts
 }
@@ -187,6 +192,7 @@ func (w *world) send(from *machine, msg *raft.Message) {
 				to.answered[from.ID] = w.Now()
 			}
 			to.input(func(now time.Duration) { to.core.Receive(now, decoded) })
+			w.checkUnited(to)
 		}
 	})
 }
