@@ -237,9 +237,10 @@ func New(
 		c.older = append(c.older, tail.First()-1) // there may be older ones
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
+	c.recallLives(s.Configurations)
+	c.box.Learn(c.earlierLifeEnd()) // see identity_history.go
 	c.verified = c.box.Commit()
 	c.wasMember = o.wasMember(&s, snapshot)
-	c.recallLives(s.Configurations)
 	c.founding = c.newFounding()
 	if o.Foreign && c.lacksState() {
 		return nil, errForeignLost(snapshot.Last.Index, tail.First())

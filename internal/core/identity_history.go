@@ -15,6 +15,9 @@ import (
 // on. It can't make an exception: after a restart, nothing tells it from a member of another group.
 // So a leader never passes on an earlier life. A peer that lacks the end of that life gets a
 // snapshot from after it.
+//
+// That end is committed: the leader that began the next life had it in a snapshot. A member starts
+// with that knowledge, so it can take the snapshot even if it needs that very peer to commit.
 
 // lifeAt is the life that the configuration at an index names; 0: none.
 type lifeAt struct {

@@ -132,3 +132,15 @@ func TestLifeThatCameBackIsReplayed(t *testing.T) {
 	require.Equal(t, []string{"x"}, empty.commands())
 	require.Nil(t, empty.install)
 }
+
+// The leader can't commit without the empty voter, which waits for a snapshot of committed entries.
+func TestResetWithAnEmptyVoterSkipsAnEarlierLife(t *testing.T) {
+	c, a, b := inSecondLife(t, func(*member) {})
+	a.crash()
+	c.foundAnew(nil, "c")
+	b.restart()
+	c.pass(5 * testElection)
+
+	require.NoError(t, b.ResetPeers(c.now, peersOf("b", "c")))
+	c.requireJoins(c.member("c"))
+}
