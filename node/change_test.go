@@ -427,11 +427,12 @@ func TestTransferUnderLoad(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
+		c.setLinks(lan)
 		c.leader()
 		stop := make(chan struct{})
 		result := c.storm(stop)
 		for range 6 {
-			_, err := c.leader().TransferLeadership(within(t, 10*time.Second), "")
+			_, err := c.inStorm().TransferLeadership(within(t, 10*time.Second), "")
 			require.NoError(t, err)
 		}
 		close(stop)
@@ -440,6 +441,9 @@ func TestTransferUnderLoad(t *testing.T) {
 		checkExactlyOnce(t, all, c.machine["n1"].counts())
 	})
 }
+
+// retryPause lets virtual time advance, and so deadlines pass, while calls are refused at once.
+const retryPause = time.Millisecond
 
 // gap writes through all members while f runs, and returns the longest time between two successful
 // writes.
@@ -457,6 +461,8 @@ func (c *cluster) gap(members []*node.Node, f func()) time.Duration {
 					mu.Lock()
 					longest, last = max(longest, time.Since(last)), time.Now()
 					mu.Unlock()
+				} else {
+					time.Sleep(retryPause)
 				}
 			}
 		})
@@ -475,6 +481,7 @@ func (c *cluster) gap(members []*node.Node, f func()) time.Duration {
 			break
 		}
 		require.NoError(c.t, ctx.Err())
+		time.Sleep(retryPause)
 	}
 	mu.Lock()
 	defer mu.Unlock()
@@ -499,6 +506,7 @@ func (c *cluster) failover(lead *node.Node) time.Duration {
 			return time.Since(start)
 		}
 		require.NoError(c.t, ctx.Err())
+		time.Sleep(retryPause)
 	}
 }
 

@@ -292,7 +292,7 @@ func TestLostDatabaseOfTheOnlyMember(t *testing.T) {
 	})
 }
 
-// The others have only marks when the member returns, and the leader that it asks first stops.
+// The others have only marks when the member returns, and the leader stops at that moment.
 func TestBackupIsRestoredWhileADatabaseIsDown(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -95,11 +95,12 @@ func TestFollowerInstallsSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
 		term := lead.Status().Term
-		n, counted := c.startWithCarrier(id, nil)
-		var wrote sync.WaitGroup
-		wrote.Go(func() { c.write(lead, 50, 500) }) // concurrently with the install
+		n, counted := c.startWithCarrier(id, func(_ context.Context, begun int64) {
+			if begun == 4 { // in the middle of the install
+				c.write(lead, 50, 500)
+			}
+		})
 		c.eventually(func() bool { return n.Status().Snapshot.Last == lead.Status().Snapshot.Last })
-		wrote.Wait()
 		require.Len(t, c.converge(), 500)
 		require.Equal(t, int64(1), c.machine[id].restores.Load())
 		require.LessOrEqual(t, counted.calls.Load(), int64(ballast>>20+2))
@@ -310,6 +311,7 @@ func TestStopDuringRestore(t *testing.T) {
 						if _, err := r.Read(nil); err != nil {
 							return err
 						}
+						time.Sleep(time.Millisecond) // lets virtual time advance
 					}
 				}
 			}

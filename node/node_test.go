@@ -511,30 +511,28 @@ func TestLearnerFollows(t *testing.T) {
 // TestWaitersAreNotMixedUp: callers give up at any moment. Their waiters are used again, and no
 // other caller may get their answers.
 func TestWaitersAreNotMixedUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
-		n := c.leader()
-		var callers sync.WaitGroup
-		for caller := range 8 {
-			callers.Go(func() {
-				for i := range 300 {
-					patience := time.Duration(i*caller) * time.Microsecond
-					ctx, cancel := context.WithTimeout(context.Background(), patience)
-					cmd := number(caller*1000 + i)
-					r, err := n.Apply(ctx, cmd)
-					if err == nil {
-						require.Equal(t, string(cmd), c.machine["n1"].all()[r.Value.(int)-1])
-					}
-					_, _ = n.Read(ctx)
-					cancel()
+	c := newRealTimeCluster(t, 1, nil) // in a bubble, no deadline would pass during a call
+	n := c.leader()
+	var callers sync.WaitGroup
+	for caller := range 8 {
+		callers.Go(func() {
+			for i := range 300 {
+				patience := time.Duration(i*caller) * time.Microsecond
+				ctx, cancel := context.WithTimeout(context.Background(), patience)
+				cmd := number(caller*1000 + i)
+				r, err := n.Apply(ctx, cmd)
+				if err == nil {
+					require.Equal(t, string(cmd), c.machine["n1"].all()[r.Value.(int)-1])
 				}
-			})
-		}
-		callers.Wait()
-		c.eventually(func() bool { s := n.Status(); return s.PendingBytes == 0 && s.PendingReads == 0 })
-		c.converge()
-		for cmd, count := range c.machine["n1"].counts() {
-			require.Equal(t, 1, count, "%x", cmd)
-		}
-	})
+				_, _ = n.Read(ctx)
+				cancel()
+			}
+		})
+	}
+	callers.Wait()
+	c.eventually(func() bool { s := n.Status(); return s.PendingBytes == 0 && s.PendingReads == 0 })
+	c.converge()
+	for cmd, count := range c.machine["n1"].counts() {
+		require.Equal(t, 1, count, "%x", cmd)
+	}
 }
