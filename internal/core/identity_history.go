@@ -7,17 +7,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A leader of revision 0 drops the life when it repeats a configuration. A later leader gives the
-// group its former life back, or another one if its own log no longer has the former. Then longer
-// logs have two lives, with configurations that have none in between.
+// A member of revision 0 drops the life when it repeats a configuration, as the leader or in a
+// snapshot. A later leader gives the group its former life back, or another one if its own log no
+// longer has the former. Then longer logs have two lives, with configurations that have none in
+// between.
 //
 // A member that replayed such a log would take the earlier life, and refuse its own group from then
 // on. It can't make an exception: after a restart, nothing tells it from a member of another group.
 // So a leader never passes on an earlier life. A peer that lacks the end of that life gets a
 // snapshot from after it.
 //
-// That end is committed: the leader that began the next life had it in a snapshot. A member starts
-// with that knowledge, so it can take the snapshot even if it needs that very peer to commit.
+// That end is committed: a leader adopts a life only once the configuration without one is. A
+// member starts with that knowledge, so it can take the snapshot even if it needs that very peer to
+// commit.
 
 // lifeAt is the life that the configuration at an index names; 0: none.
 type lifeAt struct {
