@@ -412,6 +412,7 @@ func (c *Core) renewPeers() {
 func (c *Core) newProgress(id raft.PeerID) *replicator.Progress {
 	p := replicator.New(id, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Fetching = slices.Contains(c.fetching, id)
+	p.NumberProbesAfter(c.leading.lastProbe)
 	if c.leading.catchUps == nil {
 		c.leading.catchUps = map[raft.PeerID]*catchUp{}
 	}

@@ -67,6 +67,7 @@ func (c *Core) sendEntries(p *replicator.Progress, entries []raft.Entry) {
 			uint64(entries[i].Index), uint64(prev.Index))
 		bytes += entries[i].FrameBytes()
 	}
+	c.leading.lastProbe = max(c.leading.lastProbe, p.ProbeNumber())
 	c.send(p.ID, &message.AppendEntries{
 		Prev: prev, Commit: c.box.Commit(), Entries: entries, Probe: p.ProbeNumber(),
 	})

@@ -38,6 +38,7 @@ type leadership struct {
 	heartbeatAt time.Duration          // when the next round of heartbeats is due
 	checkAt     time.Duration          // when the next check-quorum is due; reads don't move it
 	round       uint64                 // the last heartbeat round sent
+	lastProbe   uint32                 // the highest number of a probe, to any peer
 	inquiry     inquiry
 
 	inherited    raft.Index              // the last entry of earlier terms
