@@ -38,7 +38,8 @@ type forgetful struct {
 }
 
 // putBackLater copies the directory of a member, and puts the copy back after a while, if a leader
-// then knows that the member had acknowledged more.
+// then knows that the member had acknowledged more. Damaged directories are not copied, because a
+// copy does not record its damage.
 func (c *Cluster) putBackLater(m *member, e *episode) {
 	if m.core == nil || m.Hostile || m.translator != nil || m.snapshots.Damaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
@@ -48,7 +49,7 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	c.after(time.Duration(e.sides[2]*5*float64(c.swarm.Election)), func() {
 		l := c.anyLeader(e.sides[3])
 		if !c.firing || l == nil || l == m || m.gone || m.core == nil || c.forgetful != nil ||
-			!c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
+			m.snapshots.Damaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
 			return
 		}
 		newest := m.copyDisk()
