@@ -36,8 +36,7 @@ func (c *Core) sparesHeartbeat(p *replicator.Progress) bool {
 		return c.now-b.probedAt < c.o.ElectionTimeout+c.slack() && b.askedAt != 0
 	}
 	if offered := c.leading.sleep.offered; offered != 0 && b.agreed >= offered && b.askedAt == 0 {
-		return b.vouched && p.Applied == c.tail.Last().Index && !c.standing(p.ID).suspended() &&
-			c.vouchedQuorum()
+		return b.vouched && !c.needsHeartbeats(p) && c.vouchedQuorum()
 	}
 	return b.askedAt != 0 && link.Up && !b.watchful && c.now-b.probedAt < c.slack()
 }

@@ -230,13 +230,20 @@ func (c *Core) relaxedInterval() time.Duration {
 	return min(c.times.relaxed+c.hosted.lag, c.o.ElectionTimeout)
 }
 
+// needsHeartbeats reports whether this leader has yet to learn something from a follower's answers.
+// Only they make it repeat a probe that was lost.
+func (c *Core) needsHeartbeats(p *replicator.Progress) bool {
+	last := c.tail.Last().Index
+	return p.Match < last || p.Applied < last || p.State != replicator.Replicate ||
+		c.standing(p.ID).suspended()
+}
+
 // maySleep reports whether the followers let a quiet leader sleep.
 func (c *Core) maySleep() bool {
-	offered, last := c.leading.sleep.offered, c.tail.Last().Index
+	offered := c.leading.sleep.offered
 	objects := func(p *replicator.Progress) bool {
 		b := c.followerBond(p)
-		return !b.absent && (!b.vouched || b.agreed < offered || b.askedAt != 0 ||
-			p.Match < last || p.Applied < last || c.standing(p.ID).suspended())
+		return !b.absent && (!b.vouched || b.agreed < offered || b.askedAt != 0 || c.needsHeartbeats(p))
 	}
 	return offered != 0 && !slices.ContainsFunc(c.leading.peers, objects) && c.vouchedQuorum() &&
 		c.now < c.yieldAt()

@@ -213,6 +213,11 @@ func (s *site) stirs(g *Cluster) string {
 		if !m.Status.Asleep {
 			return fmt.Sprintf("m%d is awake", m.Index)
 		}
+		if slices.ContainsFunc(m.Status.Peers, func(p core.PeerStatus) bool {
+			return p.State != "replicate" && len(s.out) == 0
+		}) {
+			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
+		}
 		yields := m == g.leader() && !g.bestLeads() // after a pause, and for that it needs a timer
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())

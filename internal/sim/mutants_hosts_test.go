@@ -12,7 +12,9 @@ var hostScripted = []mutant{
 	{"on a host, a leader sleeps without a quorum", "internal/core/sleep.go", [][2]string{
 		{"objects) && c.vouchedQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/sleep.go", [][2]string{
-		{"p.Match < last || p.Applied < last ||", "last == 0 ||"}}},
+		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
+	{"on a host, a leader sleeps on a lost probe", "internal/core/sleep.go", [][2]string{
+		{" || p.State != replicator.Replicate ||", " ||"}}},
 	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
 		{"return !b.absent && (!b.vouched ||", "return (!b.vouched ||"}}},
 	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{

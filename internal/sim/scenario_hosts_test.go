@@ -99,6 +99,28 @@ func TestScenarioHostsLoseTheOfferToSleep(t *testing.T) {
 	})
 }
 
+// A member catches up by a snapshot, and the probe that follows it is lost. It has the whole log,
+// but until it has answered a probe it would never be handed leadership.
+func TestScenarioHostsLoseAProbe(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		g, lost := s.first(), 0
+		l, m, _ := roles(g)
+		s.loses = func(msg *raft.Message) bool {
+			b, ok := msg.Body.(*message.AppendEntries)
+			if ok && msg.To == m.ID && b.Probe != 0 && m.Status.Snapshot.Last == l.Status.Last {
+				lost++
+				return lost <= 3
+			}
+			return ok && msg.To == m.ID && len(b.Entries) > 0
+		}
+		g.writeOne(l)
+		s.elapse(30 * s.election) // the log is no longer kept for it
+		l.snapshots.Request()
+		s.elapse(notice * s.election)
+		require.Positive(t, lost)
+	})
+}
+
 // CockroachDB 9446: a dead machine kept all its groups awake.
 func TestScenarioHostsSleepBesideADeadOne(t *testing.T) {
 	playOnHosts(t, calmHosts(6), func(s *site) {
