@@ -179,10 +179,6 @@ func (p *Progress) ProbeNumber() uint32 {
 	return max(p.lastProbe+1, 1)
 }
 
-// NumberProbesAfter lets the probes of a new Progress have higher numbers than an earlier one of
-// the same follower and term may have used. Late answers to those can still arrive.
-func (p *Progress) NumberProbesAfter(n uint32) { p.lastProbe, p.firstProbe = n, n+1 }
-
 // Sent notes that a message was sent with n entries from Next on, of that many bytes, and with this
 // commit index.
 func (p *Progress) Sent(now time.Duration, n, bytes int, commit raft.Index) {

@@ -33,6 +33,10 @@ const (
 
 // catchUp is what a leader knows of how a peer catches up, beyond its [replicator.Progress].
 type catchUp struct {
+	// probeBase is added to the numbers of its probes, which begin at 1 with every progress. Otherwise
+	// a late answer from before the peer was added again could pass for a new one.
+	probeBase uint32
+
 	lapEnd   raft.Index
 	lapBegan time.Duration
 	fast     bool // the last lap was

@@ -412,12 +412,12 @@ func (c *Core) renewPeers() {
 func (c *Core) newProgress(id raft.PeerID) *replicator.Progress {
 	p := replicator.New(id, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Fetching = slices.Contains(c.fetching, id)
-	p.NumberProbesAfter(c.leading.lastProbe)
 	if c.leading.catchUps == nil {
 		c.leading.catchUps = map[raft.PeerID]*catchUp{}
 	}
 	c.leading.catchUps[id] = &catchUp{
 		lapEnd: max(c.box.Commit(), 1), lapBegan: c.now, gapAt: c.now, movedAt: c.now,
+		probeBase: c.leading.lastProbe,
 	}
 	return p
 }

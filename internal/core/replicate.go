@@ -67,9 +67,13 @@ func (c *Core) sendEntries(p *replicator.Progress, entries []raft.Entry) {
 			uint64(entries[i].Index), uint64(prev.Index))
 		bytes += entries[i].FrameBytes()
 	}
-	c.leading.lastProbe = max(c.leading.lastProbe, p.ProbeNumber())
+	probe := p.ProbeNumber()
+	if probe != 0 {
+		probe += c.catchUpOf(p).probeBase
+		c.leading.lastProbe = max(c.leading.lastProbe, probe)
+	}
 	c.send(p.ID, &message.AppendEntries{
-		Prev: prev, Commit: c.box.Commit(), Entries: entries, Probe: p.ProbeNumber(),
+		Prev: prev, Commit: c.box.Commit(), Entries: entries, Probe: probe,
 	})
 	p.Sent(c.now, len(entries), bytes, c.box.Commit())
 }
@@ -149,7 +153,8 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 		return
 	}
 	if b.Reject {
-		news := p.Rejected(b.Prev, b.Probe)
+		base := c.catchUpOf(p).probeBase
+		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // 0: no probe of this progress
 		if c.waiveRenewal(p); c.standing(from) == mustRenew {
 			c.sendHeartbeat(p) // tells it
 			return

@@ -59,7 +59,7 @@ var claimScripted = []mutant{
 	{"the log is kept forever for a follower without progress", "replicator/progress.go", [][2]string{
 		{"return now-p.gainedAt >= d", "return false"}}},
 	{"a peer that is added again gets the probe numbers that it had before", "internal/core/change.go",
-		[][2]string{{"p.NumberProbesAfter(c.leading.lastProbe)", ""}}},
+		[][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
 	{"the trailing log has no limit in bytes", "internal/core/snapshot.go", [][2]string{
 		{"tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))", ""}}},
 }
