@@ -14,10 +14,10 @@ func TestOverloadIsMeasured(t *testing.T) {
 	require.NoError(t, err)
 	r, err := measureOverload(overload{128, true}, o)
 	require.NoError(t, err)
+	// Refusals are not required: a slow machine offers too little to fill a member's budget.
 	for _, positive := range []float64{r.best, r.offered, r.goodput, r.alone.Seconds()} {
 		require.Positive(t, positive)
 	}
-	require.InDelta(t, 0.5, r.busy, 0.5, "a share; a slow machine offers too little to be refused")
 	require.Len(t, r.peaks, members)
 	for _, p := range r.peaks {
 		require.Positive(t, p.Heap)

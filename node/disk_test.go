@@ -90,10 +90,12 @@ func TestEqualSmallDisks(t *testing.T) {
 				total = r.Value.(uint64)
 			case errors.Is(err, raft.ErrDiskFull):
 				refusals++
-				time.Sleep(electionTimeout / 10)
 				require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 			default: // leadership moves to a member with room
 				require.NotErrorIs(t, err, raft.ErrFailed)
+			}
+			if err != nil {
+				time.Sleep(electionTimeout / 10) // lets virtual time advance
 			}
 		}
 		for id, n := range c.nodes {
