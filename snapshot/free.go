@@ -11,7 +11,8 @@ const (
 	// freeBytes is how much of a large file is freed at a time. The file system may tell the disk to
 	// discard it, and the log's syncs wait for that.
 	freeBytes = 1 << 20
-	// largeBytes is the size above which a file is freed in steps. It is synced as often.
+	// largeBytes is the size above which a file is freed in steps, and how much is freed between two
+	// syncs.
 	largeBytes = 8 << 20
 	// maxFreeing bounds the descriptors for such files. Further ones are freed at once.
 	maxFreeing = 64

@@ -230,8 +230,8 @@ func (c *Core) relaxedInterval() time.Duration {
 	return min(c.times.relaxed+c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// needsHeartbeats reports whether this leader has yet to learn something from a follower's answers.
-// Only they make it repeat a probe that was lost.
+// needsHeartbeats reports whether a follower lags, is being probed, or has a suspended vote. The
+// leader repeats lost entries and probes only when a heartbeat is answered.
 func (c *Core) needsHeartbeats(p *replicator.Progress) bool {
 	last := c.tail.Last().Index
 	return p.Match < last || p.Applied < last || p.State != replicator.Replicate ||
