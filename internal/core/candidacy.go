@@ -45,6 +45,7 @@ func (k *candidacy) wantedByLeader() bool {
 type leaderless struct {
 	dueAt      time.Duration // its first election was due
 	refusedAt  time.Duration // it first kept a candidate from winning, although it may not lead
+	grantedAt  time.Duration // a voter that does not campaign first granted it a pre-vote
 	wasBlocked bool          // its own leadership ended while it was blocked
 	removed    bool          // a voter said that it was removed
 
@@ -229,6 +230,7 @@ func (c *Core) openElection() bool {
 		c.askForStandIn()
 		c.promptVoters()
 		c.setRole(Follower, "", nil)
+		c.lookForIdleVoters()
 		c.awaitElection()
 		return false
 	}

@@ -194,6 +194,7 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 	}
 	switch {
 	case granted:
+		c.noteGrantedCandidate(m.From)
 		c.deferElectionTo(m.From)
 		c.overtake(m, b)
 		c.giveWay(m.From)
@@ -259,13 +260,13 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
-	asking := c.role == PreCandidate || c.follows() && c.candidacy.asking
+	asking := c.role == PreCandidate || c.follows() && c.candidacy.asking || c.awaitsCandidate()
 	c.noteFoundingAnswer(from, b)
 	switch {
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
 		c.recordReply(from, b)
 	case !asking || !b.Pre || b.Asked != c.term()+1:
-	case b.Removed && c.role != PreCandidate:
+	case b.Removed && c.follows():
 		// An old answer: this member follows a leader, which would not write to it if it were removed.
 	case b.Removed:
 		// It hardly asks any longer until it hears a leader, which writes to members only. It still votes
@@ -273,6 +274,10 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
+	case c.awaitsCandidate():
+		if b.Granted {
+			c.noteIdleVoter(from)
+		}
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.trust(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()

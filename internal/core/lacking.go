@@ -20,7 +20,7 @@ import (
 //
 // It does not lead, because it could neither answer reads nor offer a snapshot to a follower that
 // needs one. But its log may be the longest, and its vote needed. Then it leads until another voter
-// is up to date, takes no commands, and hands over (see noteRefusedCandidate).
+// is up to date, takes no commands, and hands over (see standin.go).
 
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
 func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }

@@ -3,7 +3,6 @@ package core
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
@@ -23,53 +22,6 @@ type yielding struct {
 	ledAt    time.Duration // when it began to lead; 0: not yet
 	pauses   backoff
 	notUntil time.Duration // when the next attempt may begin
-}
-
-// noteRefusedCandidate is called when this member refuses its vote because its own log is longer.
-// If it may not lead (NeverLeader, or it lacks state) and the candidate may, the group could stay
-// without a leader forever although a majority is there. So after a while it campaigns itself,
-// brings another voter up to date, and hands over.
-func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
-	conf := c.configuration()
-	self, member := conf.Peer(c.o.ID)
-	if !member { // it is being removed, and its vote may still be needed
-		self, _ = c.previousConfiguration().Peer(c.o.ID)
-	}
-	p, voter := peerOf(conf.Voters, candidate)
-	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked || !voter ||
-		c.priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
-		c.priority(p) == raft.NeverLeader {
-		return
-	}
-	if c.leaderless.refusedAt == 0 {
-		c.leaderless.refusedAt = c.now
-	}
-}
-
-// mustStandIn reports whether this member may campaign although it may not lead, because it has
-// kept another from being elected for too long.
-func (c *Core) mustStandIn() bool {
-	since := c.leaderless.refusedAt
-	return since != 0 && c.now-since >= c.times.standIn
-}
-
-// askForStandIn is for a voter that may lead, but whose vote does not count because its
-// directory was replaced. Only a leader can give it its vote back, and if all others have priority
-// NeverLeader, nobody campaigns. So it asks for pre-votes as a candidate with an empty log. It is
-// refused, and that makes one of the others campaign: see noteRefusedCandidate. A voter that is
-// noted as diverged asks, too: the others may have a later result that clears it.
-func (c *Core) askForStandIn() {
-	conf := c.configuration()
-	p, _ := conf.Peer(c.o.ID)
-	diverged := c.priority(p) != p.Priority
-	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
-		p.Priority == raft.NeverLeader {
-		return
-	}
-	addr, _ := c.Address(c.o.ID)
-	c.eachVoter(func(id raft.PeerID) {
-		c.sendTerm(id, c.term()+1, &message.RequestVote{Pre: true, Addr: addr})
-	})
 }
 
 // yield hands leadership to a voter that can take it at once and is the better leader.

@@ -58,7 +58,7 @@ func (c *Core) admit(bytes int, expect raft.Term) error {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
 	case c.role == Leader && c.lacksState():
-		return raft.ErrTransferring // it hands over soon, see noteRefusedCandidate
+		return raft.ErrTransferring // it hands over soon, see standin.go
 	case bytes > c.o.MaxCommandBytes:
 		return raft.ErrTooLarge
 	case expect != 0 && expect != c.term():

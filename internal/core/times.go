@@ -15,7 +15,7 @@ type times struct {
 	// removedPause replaces the election timeout once a voter has said that this member was removed.
 	// It keeps asking, because that voter may be behind.
 	removedPause time.Duration
-	// standIn is how long a member that may not lead keeps another from being elected before it
+	// standIn is how long a member that may not lead waits after a sign that it is needed, before it
 	// campaigns itself. Every other voter has had an election by then.
 	standIn time.Duration
 	// founding is how long the first election waits for every voter once a majority agrees. Each is

@@ -148,6 +148,20 @@ func (s *site) able() []*Cluster {
 	})
 }
 
+// aloneElectable reports whether some configuration that may be in force has no other voter that
+// may lead.
+func (c *Cluster) aloneElectable(m *member) bool {
+	others := func(p raft.Peer) bool { return p.ID != m.ID && p.Priority != raft.NeverLeader }
+	for _, x := range c.members {
+		for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk()} {
+			if k.Founded() && !slices.ContainsFunc(k.Voters, others) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // await runs until nothing is wrong with any of the groups, for some election timeouts at most.
 func (s *site) await(
 	invariant string, timeouts int, groups []*Cluster, wrong func(*Cluster) string,

@@ -81,7 +81,7 @@ func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 }
 
 // needed reports whether the group can't do without the member's data.
-func (m *member) needed() bool { return !m.c.survivesLossOf(m) || m.c.aloneElectable(m) }
+func (m *member) needed() bool { return !m.c.survivesLossOf(m) }
 
 // remove does what Host.Remove does, and creates the member again later.
 func (m *member) remove(restart time.Duration) {

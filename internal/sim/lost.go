@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
@@ -33,24 +31,7 @@ func (c *Cluster) loseDisk(e *episode) {
 	case lives && e.sides[0] < 0.6:
 		first = c.firstConfiguration() // with the present addresses
 	}
-	if len(first.Voters) == 0 && c.aloneElectable(m) {
-		return // nobody would ask for votes any more: docs/OPERATIONS.md wants two such voters
-	}
 	m.loseDisk(first, e)
-}
-
-// aloneElectable reports whether some configuration that may be in force has no other voter that
-// may lead.
-func (c *Cluster) aloneElectable(m *member) bool {
-	others := func(p raft.Peer) bool { return p.ID != m.ID && p.Priority != raft.NeverLeader }
-	for _, x := range c.members {
-		for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk()} {
-			if k.Founded() && !slices.ContainsFunc(k.Voters, others) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func (m *member) loseDisk(first raft.Configuration, e *episode) {

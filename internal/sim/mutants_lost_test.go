@@ -25,7 +25,7 @@ var lostMutants = []mutant{
 
 // lostScripted are found by a scenario.
 var lostScripted = []mutant{
-	{"a voter without a vote objects to the founding forever", "internal/core/priority.go",
+	{"a voter without a vote objects to the founding forever", "internal/core/standin.go",
 		[][2]string{{" && !c.blocksFounding()", ""}}},
 	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
 		[][2]string{{"if b.Renew && b.Acked", "if false && b.Acked"}}},

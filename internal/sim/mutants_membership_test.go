@@ -71,6 +71,10 @@ const union = `for _, p := range c.Members() {
 
 // memberScripted are found by a scenario.
 var memberScripted = []mutant{
+	{"nobody stands in for a voter that does not campaign", "internal/core/candidacy.go",
+		[][2]string{{"\t\tc.lookForIdleVoters()\n", ""}}},
+	{"a member stands in for a voter that campaigns", "internal/core/election.go",
+		[][2]string{{"\t\tc.noteGrantedCandidate(m.From)\n", ""}}},
 	{"a truncation does not undo a configuration", "logmanager/tail.go", [][2]string{
 		{"n > 0 && t.configurations[n-1].Index >= i; n-- {", "n > len(t.configurations); n-- {"}}},
 	{"a vote is granted although the leader is heard", "internal/core/election.go", [][2]string{

@@ -33,8 +33,8 @@ type Member struct {
 	snapshots      []raft.LogID // on its disk, by their last entries
 
 	removed []removedPeer // by it as leader
-	// blockingLife is the last life in which an electable voter with a shorter log asked for its vote.
-	blockingLife uint64
+	// neededLife is the last life in which it had a reason to stand in for an electable voter.
+	neededLife   uint64
 	openRequests []*Request // of this life, not answered
 
 	Suspended time.Duration // how long its machine was, and its monotonic clock stood still

@@ -14,8 +14,9 @@ import (
 //
 // A member campaigns only if it is an electable voter in its current configuration, or in an
 // earlier one whose replacement it does not know to be committed. A voter with the priority
-// NeverLeader may also campaign after it refused an electable candidate with a shorter log, because
-// nobody else could win then.
+// NeverLeader may also campaign after it refused an electable candidate with a shorter log, or got
+// the pre-vote of an electable voter, because nobody else may be able to win then. Before that it
+// asks only electable voters, and only for pre-votes.
 //
 // A leader writes only to members, to peers that are being added, and for two election timeouts to
 // those that it has removed.
@@ -24,9 +25,9 @@ func (h *History) nonMembers(s *step) {
 	electable := func(c *raft.Configuration) bool {
 		p, _ := c.Peer(s.m.ID)
 		return c.IsVoter(s.m.ID) && h.counts(c, s.m.ID, func(m *Member) bool { return m == s.m }) &&
-			(p.Priority != raft.NeverLeader || s.m.blockingLife == s.m.Life)
+			(p.Priority != raft.NeverLeader || s.m.neededLife == s.m.Life)
 	}
-	s.noteBlocked()
+	s.noteNeeded()
 	now := s.m.Configuration()
 	mayCampaign := electable(s.config) || electable(now)
 	for now.Index > s.before.Committed && !mayCampaign {
@@ -46,8 +47,10 @@ func (h *History) nonMembers(s *step) {
 			// A voter whose directory is not listed asks to be listed, not for a vote.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
-			h.Check((mayCampaign || unlisted) && voter, name, "m%d asks %s for a vote by %v", s.m.Index,
-				msg.To, s.config)
+			newest := s.m.Configuration()
+			looks := body.Pre && newest.IsVoter(s.m.ID) && mayLead(newest, msg.To)
+			h.Check((mayCampaign || unlisted || looks) && voter, name, "m%d asks %s for a vote by %v",
+				s.m.Index, msg.To, s.config)
 		case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
 			h.Check(s.mayWrite(msg.To), name,
 				"m%d sends %T to %s, which is not a member of %v, nor being "+"added, nor just removed",
@@ -65,17 +68,26 @@ type removedPeer struct {
 	expired bool          // the leader must no longer write to it
 }
 
-// noteBlocked notes whether the member keeps another, electable voter from being elected, because
-// its own log is longer.
-func (s *step) noteBlocked() {
+// noteNeeded notes whether the member keeps another, electable voter from being elected, because
+// its own log is longer, or whether such a voter would vote for it.
+func (s *step) noteNeeded() {
 	for _, msg := range s.received {
-		p, _ := s.config.Peer(msg.From)
-		ask, ok := msg.Body.(*message.RequestVote)
-		if ok && ask.Pre && s.config.IsVoter(msg.From) && ask.Last.Less(s.before.Last) &&
-			p.Priority != raft.NeverLeader {
-			s.m.blockingLife = s.m.Life
+		needed := false
+		switch body := msg.Body.(type) {
+		case *message.RequestVote:
+			needed = body.Pre && body.Last.Less(s.before.Last)
+		case *message.RequestVoteReply:
+			needed = body.Pre && body.Granted
+		}
+		if needed && mayLead(s.config, msg.From) {
+			s.m.neededLife = s.m.Life
 		}
 	}
+}
+
+func mayLead(c *raft.Configuration, id raft.PeerID) bool {
+	p, _ := c.Peer(id)
+	return c.IsVoter(id) && p.Priority != raft.NeverLeader
 }
 
 // mayWrite reports whether a leader has a reason to write to a peer.

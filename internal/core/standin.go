@@ -1,0 +1,119 @@
+package core
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A group could stay without a leader forever although a majority is there, with a voter that may
+// lead: that voter needs something that only a leader can give it. Then a member that may not lead
+// stands in. It campaigns, brings the voter up to date, and hands over. There are two signs:
+//
+//   - The voter campaigns, and this member refuses it because its own log is longer.
+//   - The voter would vote for this member, but does not campaign. It may not have the entry that
+//     lets it lead, or any entry at all.
+//
+// A voter that is down gives neither sign, so nobody stands in for it.
+
+// noteRefusedCandidate is called when this member refuses its vote because its own log is longer.
+// That is a sign if it may not lead (NeverLeader, or it lacks state) and the candidate may.
+func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
+	conf := c.configuration()
+	self, member := conf.Peer(c.o.ID)
+	if !member { // it is being removed, and its vote may still be needed
+		self, _ = c.previousConfiguration().Peer(c.o.ID)
+	}
+	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked ||
+		c.priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
+		!c.letsLead(candidate) {
+		return
+	}
+	if c.leaderless.refusedAt == 0 {
+		c.leaderless.refusedAt = c.now
+	}
+}
+
+// letsLead reports whether the newest configuration has a peer as a voter that may lead.
+func (c *Core) letsLead(id raft.PeerID) bool {
+	p, voter := peerOf(c.configuration().Voters, id)
+	return voter && c.priority(p) != raft.NeverLeader
+}
+
+// mustStandIn reports whether this member may campaign although it may not lead, because it has
+// seen a sign long enough ago. A voter that has not campaigned may just have been started, and
+// still wait for its turn.
+func (c *Core) mustStandIn() bool {
+	l := &c.leaderless
+	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
+		l.grantedAt != 0 && c.now-l.grantedAt >= c.lastDeference()+c.times.standIn
+}
+
+// lastDeference is how long the voters of the lowest rank defer to all others.
+func (c *Core) lastDeference() time.Duration {
+	return time.Duration(c.rank(raft.NeverLeader)) * c.o.ElectionTimeout
+}
+
+// awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
+// keeps it from campaigning.
+func (c *Core) awaitsCandidate() bool {
+	conf := c.configuration()
+	self, _ := conf.Peer(c.o.ID)
+	return self.Priority == raft.NeverLeader && c.role == Follower && c.leader == "" &&
+		c.founded() && conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState()
+}
+
+// lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had its
+// turn. The answers elect nobody: see noteIdleVoter.
+func (c *Core) lookForIdleVoters() {
+	if !c.awaitsCandidate() {
+		return
+	}
+	l := &c.leaderless
+	if l.dueAt = cmp.Or(l.dueAt, c.now); c.now < l.dueAt+c.lastDeference() || c.hosted.cutOff {
+		return
+	}
+	addr, _ := c.Address(c.o.ID)
+	c.eachVoter(func(id raft.PeerID) {
+		if c.letsLead(id) {
+			c.sendTerm(id, c.term()+1, &message.RequestVote{Pre: true, Last: c.tail.Last(), Addr: addr})
+		}
+	})
+}
+
+// noteIdleVoter is called when a voter grants what lookForIdleVoters has asked for. So it is up,
+// has no leader either, and has no entry that this member lacks.
+func (c *Core) noteIdleVoter(id raft.PeerID) {
+	if c.letsLead(id) {
+		c.leaderless.grantedAt = cmp.Or(c.leaderless.grantedAt, c.now)
+	}
+}
+
+// noteGrantedCandidate takes that sign back when a voter that may lead campaigns after all, with
+// this member's pre-vote. If it does not win, this member would do no better.
+func (c *Core) noteGrantedCandidate(id raft.PeerID) {
+	if c.letsLead(id) {
+		c.leaderless.grantedAt = 0
+	}
+}
+
+// askForStandIn is for a voter that may lead, but whose vote does not count because its
+// directory was replaced. Only a leader can give it its vote back, and if all others have priority
+// NeverLeader, nobody campaigns. So it asks for pre-votes as a candidate with an empty log. It is
+// refused, and that makes one of the others campaign: see noteRefusedCandidate. A voter that is
+// noted as diverged asks, too: the others may have a later result that clears it.
+func (c *Core) askForStandIn() {
+	conf := c.configuration()
+	p, _ := conf.Peer(c.o.ID)
+	diverged := c.priority(p) != p.Priority
+	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
+		p.Priority == raft.NeverLeader {
+		return
+	}
+	addr, _ := c.Address(c.o.ID)
+	c.eachVoter(func(id raft.PeerID) {
+		c.sendTerm(id, c.term()+1, &message.RequestVote{Pre: true, Addr: addr})
+	})
+}
