@@ -131,7 +131,11 @@ func (c *Core) challengeLeader() {
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberCandidate(m.From, b)
 	if !c.mayCommand(m.From) {
-		c.askMembers()
+		pause := c.o.HeartbeatInterval
+		if c.removed() || c.leftOut() { // two former members must not keep the group busy
+			pause = c.times.removedPause
+		}
+		c.askMembers(pause)
 		if b.Pre { // it may not know yet that it was removed
 			c.send(m.From, &message.RequestVoteReply{
 				Pre: true, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,

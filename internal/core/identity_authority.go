@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -82,10 +83,10 @@ func (c *Core) everVoter(id raft.PeerID) bool {
 	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
 
-// askMembers asks the voters that this member knows for a newer configuration, at most once in a
-// heartbeat interval.
-func (c *Core) askMembers() {
-	if c.askedAt != 0 && c.now-c.askedAt < c.o.HeartbeatInterval {
+// askMembers asks the voters that this member knows for a newer configuration, unless it has done
+// so within pause.
+func (c *Core) askMembers(pause time.Duration) {
+	if c.askedAt != 0 && c.now-c.askedAt < pause {
 		return
 	}
 	c.askedAt = max(c.now, 1)
@@ -138,7 +139,7 @@ func (c *Core) authorize(m *raft.Message) bool {
 			return c.refuse(m.From, "it claims to lead a term that has another leader")
 		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
 		case !c.mayCommand(m.From):
-			c.askMembers()
+			c.askMembers(c.o.HeartbeatInterval)
 			return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
 		}
 	default:

@@ -15,6 +15,8 @@ var hostScripted = []mutant{
 		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/sleep.go", [][2]string{
 		{" || p.State != replicator.Replicate ||", " ||"}}},
+	{"on a host, former members keep a group busy", "internal/core/election.go", [][2]string{
+		{"pause = c.times.removedPause", "_ = pause"}}},
 	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
 		{"return !b.absent && (!b.vouched ||", "return (!b.vouched ||"}}},
 	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -273,6 +274,34 @@ func TestScenarioHostsForgetALearner(t *testing.T) {
 		s.elapse(25 * s.election)
 		n := s.traffic(40)
 		g.check(n <= 20, fallsSilent, "a former learner causes %d messages", n)
+	})
+}
+
+// Two removed members are restarted. One asks the other for votes, which does not know that it is
+// removed. The other must not turn each request into a question to the group.
+func TestScenarioHostsForgetTwoMembers(t *testing.T) {
+	playOnHosts(t, calmHosts(1), func(s *site) {
+		g := s.first()
+		l, heir, m := roles(g)
+		for _, edits := range [][]message.Edit{
+			edit(message.EditRemove, heir), edit(message.EditRemove, m),
+			edit(message.EditAdd, heir), edit(message.EditRemove, l),
+		} {
+			g.askChange(l, edits, 0, 0)
+			s.elapse(5 * s.election)
+		}
+		require.Equal(t, []*member{heir}, g.group())
+		l.stop(s.election)
+		m.stop(s.election)
+		s.elapse(25 * s.election)
+		n := 0
+		s.loses = func(msg *raft.Message) bool {
+			_, asks := msg.Body.(*message.AskMembers)
+			n += int(record.Bit(asks && msg.To == heir.ID))
+			return false
+		}
+		s.elapse(60 * s.election)
+		g.check(n <= 15, fallsSilent, "former members ask the group %d times", n)
 	})
 }
 
