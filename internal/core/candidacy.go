@@ -45,13 +45,13 @@ func (k *candidacy) wantedByLeader() bool {
 type leaderless struct {
 	dueAt      time.Duration // its first election was due
 	refusedAt  time.Duration // it first kept a candidate from winning, although it may not lead
-	grantedAt  time.Duration // a voter that does not campaign first granted it a pre-vote
 	wasBlocked bool          // its own leadership ended while it was blocked
 	removed    bool          // a voter said that it was removed
 
 	hurriedFor raft.Term // the last term whose election it brought forward
 	hurries    backoff
 
+	grants    grants        // see standin.go
 	overtaken []raft.PeerID // see overtake
 	gaveWay   int           // see giveWay
 }

@@ -266,6 +266,9 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	}
 	asking := c.role == PreCandidate || c.follows() && c.candidacy.asking || c.awaitsCandidate()
 	c.noteFoundingAnswer(from, b)
+	if b.Pre && b.Granted {
+		c.noteIdleVoter(from)
+	}
 	switch {
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
 		c.recordReply(from, b)
@@ -278,10 +281,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.awaitElection()
-	case c.awaitsCandidate():
-		if b.Granted {
-			c.noteIdleVoter(from)
-		}
+	case c.awaitsCandidate(): // it has not campaigned
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.trust(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()

@@ -131,6 +131,36 @@ func TestNeverLeaderWithTheLongestLogLeadsForAMoment(t *testing.T) {
 	require.Equal(t, term, behind.term())
 }
 
+// Only the voter of the lowest priority is left to lead, and it defers to five others. It may be
+// started long after the voters with NeverLeader, which must still leave it its turn.
+func TestNeverLeaderWaitsForEveryTurn(t *testing.T) {
+	const never = raft.NeverLeader
+	for _, restarts := range []bool{false, true} {
+		c := prioritized(t, 6, 5, 4, 3, 2, 1, never, never, never, never, never)
+		c.pass(3 * testElection)
+		last, asked := c.member("f"), false
+		c.lose = func(m *raft.Message) bool {
+			_, asks := m.Body.(*message.RequestVote)
+			asked = asked || asks && m.From > last.id
+			return false
+		}
+		for _, m := range c.members[:5] {
+			m.crash()
+		}
+		if restarts {
+			last.crash()
+			c.pass(20 * testElection)
+			last.start()
+		}
+		term := last.term()
+		c.pass(5 * testElection)
+		require.Equal(t, restarts, asked, "nobody is asked before its turn")
+		c.pass(15 * testElection)
+		require.Same(t, last, c.leader())
+		require.Equal(t, term+1, last.term(), "nobody has led in between")
+	}
+}
+
 func TestLeaderThatBecomesNeverLeaderHandsOver(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")

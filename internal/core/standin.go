@@ -16,7 +16,11 @@ import (
 //   - The voter would vote for this member, but does not campaign. It may not have the entry that
 //     lets it lead, or any entry at all.
 //
-// A voter that is down gives neither sign, so nobody stands in for it.
+// A voter that is down gives neither sign. The second must recur, because a voter that lacks only
+// a quorum gives it, too, between two of its campaigns.
+
+// grants is a series of pre-votes from voters that may lead, during which none of them campaigned.
+type grants struct{ first, last time.Duration } // 0: there is none
 
 // noteRefusedCandidate is called when this member refuses its vote because its own log is longer.
 // That is a sign if it may not lead (NeverLeader, or it lacks state) and the candidate may.
@@ -48,7 +52,8 @@ func (c *Core) letsLead(id raft.PeerID) bool {
 func (c *Core) mustStandIn() bool {
 	l := &c.leaderless
 	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
-		l.grantedAt != 0 && c.now-l.grantedAt >= c.lastDeference()+c.times.standIn
+		l.grants.first != 0 && c.now-l.grants.first >= c.lastDeference()+c.times.standIn &&
+			c.now-l.grants.last < c.times.standIn
 }
 
 // lastDeference is how long the voters of the lowest rank defer to all others.
@@ -57,12 +62,13 @@ func (c *Core) lastDeference() time.Duration {
 }
 
 // awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
-// keeps it from campaigning.
+// keeps it from campaigning. A voter that has diverged does not offer its state unasked. Members of
+// other libraries have their own turns, so their silence says nothing.
 func (c *Core) awaitsCandidate() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
-	return self.Priority == raft.NeverLeader && c.role == Follower && c.leader == "" &&
-		c.founded() && conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState()
+	return self.Priority == raft.NeverLeader && c.role == Follower && c.leader == "" && c.founded() &&
+		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
 // lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had its
@@ -83,19 +89,24 @@ func (c *Core) lookForIdleVoters() {
 	})
 }
 
-// noteIdleVoter is called when a voter grants what lookForIdleVoters has asked for. So it is up,
-// has no leader either, and has no entry that this member lacks.
+// noteIdleVoter is called when a voter grants a pre-vote. So it is up, has no leader either, and
+// has no entry that this member lacks. The series goes on while this member stands in.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
-	if c.letsLead(id) {
-		c.leaderless.grantedAt = cmp.Or(c.leaderless.grantedAt, c.now)
+	g := &c.leaderless.grants
+	if !c.letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
+		return
 	}
+	if g.first == 0 || c.now-g.last >= 2*c.times.standIn {
+		g.first = c.now
+	}
+	g.last = c.now
 }
 
 // noteGrantedCandidate takes that sign back when a voter that may lead campaigns after all, with
 // this member's pre-vote. If it does not win, this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.letsLead(id) {
-		c.leaderless.grantedAt = 0
+		c.leaderless.grants = grants{}
 	}
 }
 

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
@@ -16,6 +17,17 @@ func priorities(priority int, list ...*member) []message.Edit {
 		edits[0].Peers[i].Priority = priority
 	}
 	return edits
+}
+
+// onlyCandidate gives all but the leader the priority NeverLeader. A second change follows, because
+// a restarted member does not know that the newest one is committed, and goes by both.
+func (c *Cluster) onlyCandidate() (leader *member, others []*member) {
+	l := c.elect()
+	c.elapse(c.swarm.Election)
+	c.change(l, priorities(raft.NeverLeader, c.but(l)...))
+	c.change(l, priorities(1, l))
+	c.elapse(c.swarm.Election)
+	return l, c.but(l)
 }
 
 // One change lets a member lead, and takes that from all others. They commit it and crash before
@@ -66,6 +78,10 @@ func leavesHeir(c *Cluster, l, heir *member, edits []message.Edit) {
 	c.await("the others commit the change", func() bool { return !slices.ContainsFunc(others, lacks) },
 		c.now+10*c.swarm.Election)
 	for _, m := range others {
+		m.snapshots.Request() // so that it still knows after the crash that the change is committed
+	}
+	c.elapse(c.swarm.Election / 4)
+	for _, m := range others {
 		m.crash(true, c.swarm.Election)
 	}
 	c.elapse(c.swarm.Election / 2)
@@ -77,10 +93,7 @@ func leavesHeir(c *Cluster, l, heir *member, edits []message.Edit) {
 // The only voter that may lead is started empty, and is not told who the others are.
 func TestScenarioOnlyCandidateIsEmpty(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
-		l := c.elect()
-		c.elapse(c.swarm.Election)
-		c.change(l, priorities(raft.NeverLeader, c.but(l)...))
-		c.elapse(c.swarm.Election)
+		l, _ := c.onlyCandidate()
 		l.loseDisk(raft.Configuration{}, &episode{})
 		c.await("it leads again", func() bool { return c.leader() == l }, c.now+30*c.swarm.Election)
 	})
@@ -90,11 +103,7 @@ func TestScenarioOnlyCandidateIsEmpty(t *testing.T) {
 func TestScenarioNobodyStandsInWithoutNeed(t *testing.T) {
 	for _, candidateIsUp := range []bool{false, true} {
 		play(t, 5, func(c *Cluster) {
-			l := c.elect()
-			c.elapse(c.swarm.Election)
-			never := c.but(l)
-			c.change(l, priorities(raft.NeverLeader, never...))
-			c.elapse(c.swarm.Election)
+			l, never := c.onlyCandidate()
 			down := []*member{l}
 			if candidateIsUp {
 				down = never[1:]
@@ -102,9 +111,29 @@ func TestScenarioNobodyStandsInWithoutNeed(t *testing.T) {
 			for _, m := range down {
 				m.crash(true, 50*c.swarm.Election)
 			}
-			campaigns := func(m *member) bool { return m.core != nil && m.Status.Role != core.Follower }
-			c.check(!c.runWhile(func() bool { return !slices.ContainsFunc(never, campaigns) },
-				c.now+60*c.swarm.Election), "I18 non-members", "a member stands in%s", c.summary())
+			c.nobodyCampaigns(never, 60*c.swarm.Election)
 		})
 	}
+}
+
+// The only voter that may lead lacks a quorum, and grants pre-votes between its campaigns. Then it
+// dies. When the others return, nobody stands in for it.
+func TestScenarioNobodyStandsInForTheDead(t *testing.T) {
+	for lives := range 12 {
+		play(t, 5, func(c *Cluster) {
+			l, never := c.onlyCandidate()
+			for _, m := range never[1:] {
+				m.crash(true, 30*c.swarm.Election)
+			}
+			c.elapse(10*c.swarm.Election + time.Duration(lives)*c.swarm.Election/2)
+			l.crash(true, 50*c.swarm.Election)
+			c.nobodyCampaigns(never, 45*c.swarm.Election)
+		})
+	}
+}
+
+func (c *Cluster) nobodyCampaigns(among []*member, d time.Duration) {
+	campaigns := func(m *member) bool { return m.core != nil && m.Status.Role != core.Follower }
+	found := c.runWhile(func() bool { return !slices.ContainsFunc(among, campaigns) }, c.now+d)
+	c.check(!found, "I18 non-members", "a member stands in%s", c.summary())
 }

@@ -33,9 +33,10 @@ type Member struct {
 	snapshots      []raft.LogID // on its disk, by their last entries
 
 	removed []removedPeer // by it as leader
-	// neededLife is the last life in which it had a reason to stand in for an electable voter.
-	neededLife   uint64
-	openRequests []*Request // of this life, not answered
+	// blockingLife is the last life in which an electable voter with a shorter log asked for its vote.
+	blockingLife uint64
+	grantedAt    time.Duration // when an electable voter last granted it a pre-vote
+	openRequests []*Request    // of this life, not answered
 
 	Suspended time.Duration // how long its machine was, and its monotonic clock stood still
 	// HoldsLease reports whether a user of this member would find a lease now.

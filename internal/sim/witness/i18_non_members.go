@@ -14,9 +14,9 @@ import (
 //
 // A member campaigns only if it is an electable voter in its current configuration, or in an
 // earlier one whose replacement it does not know to be committed. A voter with the priority
-// NeverLeader may also campaign after it refused an electable candidate with a shorter log, or got
-// the pre-vote of an electable voter, because nobody else may be able to win then. Before that it
-// asks only electable voters, and only for pre-votes.
+// NeverLeader may also campaign after it refused an electable candidate with a shorter log, or has
+// just got the pre-vote of an electable voter, because nobody else may be able to win then. Before
+// that it asks only electable voters, and only for pre-votes.
 //
 // A leader writes only to members, to peers that are being added, and for two election timeouts to
 // those that it has removed.
@@ -25,9 +25,9 @@ func (h *History) nonMembers(s *step) {
 	electable := func(c *raft.Configuration) bool {
 		p, _ := c.Peer(s.m.ID)
 		return c.IsVoter(s.m.ID) && h.counts(c, s.m.ID, func(m *Member) bool { return m == s.m }) &&
-			(p.Priority != raft.NeverLeader || s.m.neededLife == s.m.Life)
+			(p.Priority != raft.NeverLeader || h.needed(s.m))
 	}
-	s.noteNeeded()
+	h.noteNeeded(s)
 	now := s.m.Configuration()
 	mayCampaign := electable(s.config) || electable(now)
 	for now.Index > s.before.Committed && !mayCampaign {
@@ -70,19 +70,28 @@ type removedPeer struct {
 
 // noteNeeded notes whether the member keeps another, electable voter from being elected, because
 // its own log is longer, or whether such a voter would vote for it.
-func (s *step) noteNeeded() {
+func (h *History) noteNeeded(s *step) {
 	for _, msg := range s.received {
-		needed := false
+		if !mayLead(s.config, msg.From) {
+			continue
+		}
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			needed = body.Pre && body.Last.Less(s.before.Last)
+			if body.Pre && body.Last.Less(s.before.Last) {
+				s.m.blockingLife = s.m.Life
+			}
 		case *message.RequestVoteReply:
-			needed = body.Pre && body.Granted
-		}
-		if needed && mayLead(s.config, msg.From) {
-			s.m.neededLife = s.m.Life
+			if body.Pre && body.Granted {
+				s.m.grantedAt = h.Now - s.m.Suspended
+			}
 		}
 	}
+}
+
+// needed reports whether a member has a reason to stand in for an electable voter.
+func (h *History) needed(m *Member) bool {
+	return m.blockingLife == m.Life ||
+		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 6*h.limits.ElectionTimeout
 }
 
 func mayLead(c *raft.Configuration, id raft.PeerID) bool {
