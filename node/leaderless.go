@@ -12,7 +12,8 @@ import (
 )
 
 // leaderless is a time in which a member knows no leader. All voters then ask each other for votes,
-// so a voter that is not heard is down or can't be reached.
+// so a voter that is not heard is down or can't be reached. Only two voters with NeverLeader have
+// nothing to say to each other.
 //
 // A copy is published, and not changed afterwards.
 type leaderless struct {
@@ -123,8 +124,11 @@ func (n *Node) whyNoLeader(s *Status) string {
 	if !slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == s.ID }) {
 		return b.String() + "; this member has no vote, look at one that has"
 	}
-	up, sep := 0, ": "
+	up, sep, waits := 0, ": ", s.neverLeads()
 	for _, p := range voters {
+		if waits && p.Priority == raft.NeverLeader {
+			continue
+		}
 		at, heard := without.heard[p.ID]
 		if p.ID == s.ID || heard && now-at < 4*n.electionTimeout() && n.peerError(p.Addr) == nil {
 			up++
@@ -141,6 +145,12 @@ func (n *Node) whyNoLeader(s *Status) string {
 			b.WriteString("does not answer")
 		}
 	}
+	switch {
+	case waits && up == 0:
+		return b.String() + "; the other voters have the priority NeverLeader, so start one of these"
+	case waits:
+		return b.String() + "; this member has the priority NeverLeader, look at one that may lead"
+	}
 	fmt.Fprintf(&b, "; %d of %d voters are up, a leader needs %d", up, len(voters), len(voters)/2+1)
 	if s.awaitsAll {
 		b.WriteString(", but " + whyAwaitsAll)
@@ -149,6 +159,12 @@ func (n *Node) whyNoLeader(s *Status) string {
 		b.WriteString(", and a majority of the voters before the membership change")
 	}
 	return b.String()
+}
+
+// neverLeads reports whether this member has the priority NeverLeader.
+func (s *Status) neverLeads() bool {
+	self, _ := s.Configuration.Peer(s.ID)
+	return self.Priority == raft.NeverLeader
 }
 
 func (n *Node) peerError(addr string) error {

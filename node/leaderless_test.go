@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,6 +47,37 @@ func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 		c.start("n3")
 		c.leader()
 		require.Equal(t, 2, log.count("there is a leader again"))
+		c.stopAll()
+	})
+}
+
+func TestMembersSayThatOnlyVotersWithNeverLeaderAreUp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log logBuffer
+		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}}
+		c := newCluster(t, 3, func(o *node.Options) {
+			o.Store, o.Logger = stores[o.ID], slog.New(slog.NewTextHandler(&log, nil))
+			o.Peers = slices.Clone(o.Peers)
+			for i := 1; i < len(o.Peers); i++ {
+				o.Peers[i].Priority = raft.NeverLeader
+			}
+			if log.count("no leader for") > 0 {
+				o.Peers = nil
+			}
+		})
+		c.leader()
+		time.Sleep(time.Second)
+		c.stop("n1")
+		time.Sleep(15 * time.Second)
+		require.Equal(t, 2, log.count("no leader for 10s: n1 at n1:1 "))
+		require.Equal(t, 2, log.count("the other voters have the priority NeverLeader, so start one"))
+		require.Zero(t, log.count("voters are up"), "they don't ask each other")
+
+		stores["n1"] = &memoryStore{}
+		c.start("n1")
+		time.Sleep(30 * time.Second)
+		require.Same(t, c.nodes["n1"], c.leader())
+		require.Equal(t, 1, log.count("leads despite its priority NeverLeader"))
 		c.stopAll()
 	})
 }

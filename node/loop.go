@@ -174,4 +174,8 @@ func (l *loop) changeRole(now time.Duration, s core.Situation, cause error) {
 	log.Info("raft: role or leader changed", "role", s.Role.String(), "term", uint64(s.Term),
 		"leader", string(s.Leader))
 	l.publish(now)
+	if s.Role == core.Leader && l.node.status.Load().neverLeads() {
+		log.Warn("raft: this member leads despite its priority NeverLeader, because no other voter " +
+			"could be elected; it hands over as soon as one is up to date")
+	}
 }

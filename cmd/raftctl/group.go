@@ -56,6 +56,7 @@ type member struct {
 	ID        string   `json:"id"`
 	Addr      string   `json:"addr"`
 	Role      string   `json:"role"`
+	Priority  int      `json:"priority,omitempty"`
 	Durable   uint64   `json:"durable"`
 	Applied   uint64   `json:"applied"`
 	LastHeard string   `json:"last_heard"`

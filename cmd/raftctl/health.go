@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/raft"
 )
 
 // health is a member's verdict, see node.Health. raftctl adds only what no single member can know:
@@ -187,7 +189,8 @@ func (s *status) groupProblems() (list []finding) {
 
 // whyLeaderless counts the voters that answer: without a majority nobody can lead.
 func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
-	voters, silent := 0, []string{}
+	var voters int
+	var silent, mayLead []string
 	for _, m := range best.Members {
 		if m.Role != "voter" {
 			continue
@@ -195,8 +198,17 @@ func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
 		if voters++; v.of(m.ID) == nil {
 			silent = append(silent, m.ID)
 		}
+		if m.Priority != raft.NeverLeader {
+			mayLead = append(mayLead, m.ID)
+		}
 	}
 	need, here := voters/2+1, voters-len(silent)
+	answers := func(id string) bool { return v.of(id) != nil }
+	if here >= need && !slices.ContainsFunc(mayLead, answers) {
+		add("nobody leads: every voter that answers has the priority NeverLeader. Start %s",
+			strings.Join(mayLead, " or "))
+		return
+	}
 	if here >= need {
 		add("nobody leads, although %d of %d voters answer: they may be electing a leader, or not "+
 			"reach each other", here, voters)

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -230,6 +231,23 @@ func TestTopSaysWhyNobodyLeads(t *testing.T) {
 	require.Contains(t, out.String(), "leader none")
 	require.Contains(t, out.String(),
 		"nobody leads: 1 of 3 voters answer, and 2 are needed. Start n2, n3")
+}
+
+func TestMembersNamesTheVoterThatMayLead(t *testing.T) {
+	g := newGroupWith(t, func(o *node.Options) {
+		o.Peers = slices.Clone(o.Peers)
+		o.Peers[1].Priority, o.Peers[2].Priority = raft.NeverLeader, raft.NeverLeader
+	}, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.stop("n1")
+	require.Eventually(t, func() bool {
+		return g.nodes["n2"].Status().Leader.ID == "" && g.nodes["n3"].Status().Leader.ID == ""
+	}, 10*time.Second, time.Millisecond)
+
+	var out strings.Builder
+	run(t.Context(), []string{"members", "-a", g.urls["n2"] + "," + g.urls["n3"]}, &out, &out)
+	require.Contains(t, out.String(),
+		"nobody leads: every voter that answers has the priority NeverLeader. Start n1")
 }
 
 // watcher ends a live view when it was drawn twice.
