@@ -13,7 +13,7 @@ type bond struct {
 	round   uint64 // the newest one heard
 	doubted bool   // since then, that Host has seemed to lack the bond
 
-	agreed   bool       // to sleep, in that round
+	agreed   bool       // to sleep, and the offer stands
 	last     raft.Index // of the log at that time
 	promptAt time.Duration
 
@@ -28,18 +28,22 @@ func (c *Core) answerBond(h *message.Heartbeat) message.Bond {
 		return message.Bond{}
 	}
 	b := &c.bond
+	agrees := b.agreed
 	if h.Bond.Run != 0 && h.Round >= b.round {
+		// The answer may be lost, and then the leader sleeps on the earlier one.
+		stands := b.agreed && b.run == h.Bond.Run && b.last == c.tail.Last().Index
 		b.run, b.round, b.doubted = h.Bond.Run, h.Round, false
 		c.judgeLeader(false)
 		b.last, b.promptAt = c.tail.Last().Index, c.now
-		if b.agreed = h.Bond.Sleep && c.detector.vouched && c.idle(); !b.agreed {
+		if agrees = h.Bond.Sleep && c.detector.vouched && c.idle(); !agrees {
 			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
 		}
+		b.agreed = agrees || stands && h.Bond.Sleep
 	}
 	if b.run == 0 {
 		return message.Bond{}
 	}
-	return message.Bond{Run: c.o.Links.Self().Run, Sleep: b.agreed, Vouched: c.detector.vouched}
+	return message.Bond{Run: c.o.Links.Self().Run, Sleep: agrees, Vouched: c.detector.vouched}
 }
 
 // judgeLeader stops the failure detector while the beat vouches for the leader, and starts it again

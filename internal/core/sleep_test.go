@@ -378,6 +378,29 @@ func TestLateHeartbeatOfABlockedLeaderKeepsNobodyAwake(t *testing.T) {
 	h.requireSleep()
 }
 
+// The offer to sleep is repeated while a follower is busy for a moment, and its refusal is lost.
+// The leader sleeps on its earlier word, and will not ask again.
+func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	m, refused := others[0], false
+	h.drop = func(msg *raft.Message) bool {
+		r, ok := msg.Body.(*message.HeartbeatReply)
+		refused = refused || ok && !r.Bond.Sleep
+		return ok
+	}
+	m.pendingBytes++
+	h.turn(leader).send(m.id, &message.Heartbeat{
+		Round: m.bond.round, Bond: message.Bond{Run: m.bond.run, Sleep: true},
+	})
+	leader.pump()
+	h.settle()
+	m.pendingBytes--
+	require.True(t, refused)
+	h.run(3 * testElection)
+	h.requireSleep()
+}
+
 func TestLeaderAnswersAnAbsentMemberThatCannotAskForVotes(t *testing.T) {
 	h := newHosts(t, nil)
 	leader, others := h.roles()
