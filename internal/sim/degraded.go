@@ -103,13 +103,13 @@ func (c *Cluster) tryWrite() {
 	next := c.now + w.Election/2
 	d.Asked++
 	if l := c.leader(); l != nil {
-		o := c.writeOne(l)
+		o, applied := c.writeOne(l), l.Status.Applied
 		c.runWhile(func() bool { return o.Fate == witness.Open || o.Fate == witness.Placed },
 			c.now+w.Election+10*c.roundTime())
 		if o.Fate == witness.Acked {
 			d.Served++
 		}
-		c.checkVerdict(l, o.Fate == witness.Acked)
+		c.checkVerdict(l, o.Fate == witness.Acked, l.Status.Applied > applied)
 	}
 	c.runUntil(max(next, c.now))
 }

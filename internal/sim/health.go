@@ -47,14 +47,16 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	}
 }
 
-// checkVerdict is called after each of a steady series of writes, under faults that last.
-func (c *Cluster) checkVerdict(l *member, acked bool) {
+// checkVerdict is called after each of a steady series of writes, under faults that last. A leader
+// that applies a backlog answers late, and its verdict must say that it is behind.
+func (c *Cluster) checkVerdict(l *member, acked, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
 		return
 	}
 	v := l.verdict()
-	c.dispute(claim{"is green while writes fail at", l.ID}, v.CanCommit && !acked, &v)
+	late := applies && l.Status.Committed == l.Status.Last.Index && blames(&v, l.ID)
+	c.dispute(claim{"is green while writes fail at", l.ID}, v.CanCommit && !acked && !late, &v)
 	c.dispute(claim{"is red while writes succeed at", l.ID}, !v.CanCommit && acked, &v)
 	conf := &l.Status.Configuration
 	working := 0
