@@ -13,7 +13,7 @@ type bond struct {
 	round   uint64 // the newest one heard
 	doubted bool   // since then, that Host has seemed to lack the bond
 
-	agreed   bool       // to sleep, and the offer stands
+	agreed   bool       // to sleep, in that round
 	last     raft.Index // of the log at that time
 	promptAt time.Duration
 
@@ -28,22 +28,21 @@ func (c *Core) answerBond(h *message.Heartbeat) message.Bond {
 		return message.Bond{}
 	}
 	b := &c.bond
-	agrees := b.agreed
-	if h.Bond.Run != 0 && h.Round >= b.round {
-		// The answer may be lost, and then the leader sleeps on the earlier one.
-		stands := b.agreed && b.run == h.Bond.Run && b.last == c.tail.Last().Index
+	_, reaches := c.Address(c.leader) // else it could neither answer, nor ask for a heartbeat
+	if h.Bond.Run != 0 && h.Round >= b.round && reaches {
 		b.run, b.round, b.doubted = h.Bond.Run, h.Round, false
 		c.judgeLeader(false)
 		b.last, b.promptAt = c.tail.Last().Index, c.now
-		if agrees = h.Bond.Sleep && c.detector.vouched && c.idle(); !agrees {
+		// An old heartbeat may be about a directory that this member had before.
+		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
+		if b.agreed = h.Bond.Sleep && known && c.detector.vouched && c.idle(); !b.agreed {
 			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
 		}
-		b.agreed = agrees || stands && h.Bond.Sleep
 	}
 	if b.run == 0 {
 		return message.Bond{}
 	}
-	return message.Bond{Run: c.o.Links.Self().Run, Sleep: agrees, Vouched: c.detector.vouched}
+	return message.Bond{Run: c.o.Links.Self().Run, Sleep: b.agreed, Vouched: c.detector.vouched}
 }
 
 // judgeLeader stops the failure detector while the beat vouches for the leader, and starts it again
@@ -84,17 +83,24 @@ func (c *Core) flushBond() {
 		c.StreamReset(c.now, c.leader)
 	}
 	b.watching, b.brokenAt, b.resetAt = true, link.BrokenAt, link.ResetAt
-	b.agreed = b.agreed && b.last == c.tail.Last().Index
+	if b.agreed && b.last != c.tail.Last().Index {
+		b.agreed, b.promptAt = false, c.now
+	}
 	if c.now >= c.promptDeadline() {
 		b.promptAt = c.now + c.times.repeat + c.timerSlack()
 		c.send(c.leader, &message.Hello{})
 	}
 }
 
-// promptDeadline returns when a follower asks its leader, which may sleep, for a heartbeat.
+// promptDeadline returns when a follower asks its leader, which may sleep, for a heartbeat. Until
+// it has agreed to sleep it expects them: the leader may have taken an older answer for its last.
 func (c *Core) promptDeadline() time.Duration {
-	if b := &c.bond; b.run != 0 && (b.doubted || c.needsRounds()) {
+	switch b := &c.bond; {
+	case b.run == 0:
+	case b.doubted || c.needsRounds():
 		return b.promptAt
+	case !b.agreed:
+		return b.promptAt + c.times.forgotten + c.timerSlack()
 	}
 	return never
 }

@@ -379,7 +379,7 @@ func TestLateHeartbeatOfABlockedLeaderKeepsNobodyAwake(t *testing.T) {
 }
 
 // The offer to sleep is repeated while a follower is busy for a moment, and its refusal is lost.
-// The leader sleeps on its earlier word, and will not ask again.
+// The leader sleeps on its earlier word, so the follower has to ask.
 func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
 	h := newHosts(t, nil)
 	leader, others := h.roles()
@@ -392,12 +392,14 @@ func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
 	m.pendingBytes++
 	h.turn(leader).send(m.id, &message.Heartbeat{
 		Round: m.bond.round, Bond: message.Bond{Run: m.bond.run, Sleep: true},
+		Acked: message.Acked{Incarnation: m.incarnation(), Last: m.tail.Last()},
 	})
 	leader.pump()
 	h.settle()
 	m.pendingBytes--
 	require.True(t, refused)
-	h.run(3 * testElection)
+	h.drop = func(*raft.Message) bool { return false }
+	h.run(6 * testElection)
 	h.requireSleep()
 }
 

@@ -103,6 +103,9 @@ type times struct {
 	// idle is how long a leader must have had nothing to do when it offers sleep. It is short, because
 	// waking costs nothing.
 	idle time.Duration
+	// forgotten is how long a follower that has not agreed to sleep waits for a heartbeat that is due,
+	// before it asks for one. A few may be lost or late without causing more messages.
+	forgotten time.Duration
 	// probe is the longest pause between the heartbeats of a sleeping leader to an absent follower.
 	probe time.Duration
 }
@@ -148,9 +151,10 @@ func newTimes(o *Options) times {
 		report:       heartbeat / 2,
 		joinerReport: 5 * election,
 
-		relaxed: max(election/2, heartbeat),
-		idle:    election / 4,
-		probe:   60 * election,
+		relaxed:   max(election/2, heartbeat),
+		idle:      election / 4,
+		forgotten: 3 * election,
+		probe:     60 * election,
 	}
 }
 

@@ -17,6 +17,12 @@ var hostScripted = []mutant{
 		{" || p.State != replicator.Replicate ||", " ||"}}},
 	{"on a host, former members keep a group busy", "internal/core/election.go", [][2]string{
 		{"pause = c.times.removedPause", "_ = pause"}}},
+	{"on a host, a follower waits for heartbeats for ever", "internal/core/bond.go", [][2]string{
+		{"case !b.agreed:", "case false:"}}},
+	{"on a host, an empty member agrees to an old offer of sleep", "internal/core/bond.go",
+		[][2]string{{"h.Bond.Sleep && known &&", "h.Bond.Sleep && (known || true) &&"}}},
+	{"on a host, a member trusts a leader that it can't answer", "internal/core/bond.go",
+		[][2]string{{" && reaches {", " && (reaches || true) {"}}},
 	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
 		{"return !b.absent && (!b.vouched ||", "return (!b.vouched ||"}}},
 	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{

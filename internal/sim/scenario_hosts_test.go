@@ -122,6 +122,43 @@ func TestScenarioHostsLoseAProbe(t *testing.T) {
 	})
 }
 
+// A member of a sleeping group is created again, empty, and then gets an old heartbeat. That is no
+// sign that the leader knows of it, whether it offers sleep or not. It may not even say where the
+// leader is.
+func TestScenarioHostsHearAnOldHeartbeat(t *testing.T) {
+	for _, v := range []struct{ sleep, addr bool }{{false, true}, {true, true}, {true, false}} {
+		playOnHosts(t, calmHosts(1), func(s *site) {
+			g := s.first()
+			l, m, _ := roles(g)
+			var old []byte
+			s.loses = func(msg *raft.Message) bool {
+				b, ok := msg.Body.(*message.Heartbeat)
+				if ok && msg.To == m.ID && old == nil && b.Round != 0 && b.Bond.Sleep == v.sleep {
+					if b.Addr = ""; v.addr {
+						b.Addr = l.addr
+					}
+					old = transport.Encode(nil, msg)
+				}
+				return false
+			}
+			for range 2 {
+				g.readIn(mode{}, nil, l, 0)
+				s.elapse(5 * s.election)
+			}
+			require.NotNil(t, old)
+			s.loses = func(msg *raft.Message) bool { return msg.From == m.ID && msg.Group != beat.Group }
+			m.remove(s.election / 100)
+			for range 4 {
+				s.elapse(s.election / 100)
+				g.links[l.Index*len(g.members)+m.Index].deliver(old)
+			}
+			require.Equal(t, l.ID, m.Status.Leader)
+			s.loses = nil
+			s.settle()
+		})
+	}
+}
+
 // CockroachDB 9446: a dead machine kept all its groups awake.
 func TestScenarioHostsSleepBesideADeadOne(t *testing.T) {
 	playOnHosts(t, calmHosts(6), func(s *site) {
