@@ -69,9 +69,12 @@ func (c *Cluster) checkVerdict(l *member, acked, applies bool) {
 			working++
 		}
 	}
-	// Each further fault takes its own time to be noticed.
-	c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", working), l.ID},
-		v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2, &v)
+	// Each further fault takes its own time to be noticed, also one that follows a recovery.
+	tooMany := v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2
+	for n := range len(c.members) + 1 {
+		c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", n), l.ID},
+			tooMany && n == working, &v)
+	}
 }
 
 // brokenFor reports whether a member has a lasting fault that its leader can know of.
