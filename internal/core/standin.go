@@ -53,8 +53,11 @@ func (c *Core) mustStandIn() bool {
 	l := &c.leaderless
 	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
 		l.grants.first != 0 && c.now-l.grants.first >= c.lastDeference()+c.times.standIn &&
-			c.now-l.grants.last < c.times.standIn
+			c.now-l.grants.last < c.grantLife()
 }
+
+// grantLife is how long a grant counts: beyond the next election timer, which lag makes longer.
+func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSlack() }
 
 // lastDeference is how long the voters of the lowest rank defer to all others.
 func (c *Core) lastDeference() time.Duration {
@@ -96,7 +99,7 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	if !c.letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
 		return
 	}
-	if g.first == 0 || c.now-g.last >= 2*c.times.standIn {
+	if g.first == 0 || c.now-g.last >= 2*c.grantLife() {
 		g.first = c.now
 	}
 	g.last = c.now

@@ -74,7 +74,7 @@ var memberScripted = []mutant{
 	{"nobody stands in for a voter that does not campaign", "internal/core/candidacy.go",
 		[][2]string{{"\t\tc.lookForIdleVoters()\n", ""}}},
 	{"a member stands in for a voter that has died", "internal/core/standin.go",
-		[][2]string{{"c.now-l.grants.last < c.times.standIn", "true"}}},
+		[][2]string{{"c.now-l.grants.last < c.grantLife()", "true"}}},
 	{"a member stands in for a voter that campaigns", "internal/core/election.go",
 		[][2]string{{"\t\tc.noteGrantedCandidate(m.From)\n", ""}}},
 	{"a truncation does not undo a configuration", "logmanager/tail.go", [][2]string{

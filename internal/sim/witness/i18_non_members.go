@@ -88,10 +88,11 @@ func (h *History) noteNeeded(s *step) {
 	}
 }
 
-// needed reports whether a member has a reason to stand in for an electable voter.
+// needed reports whether a member has a reason to stand in for an electable voter. A grant counts
+// for up to eleven election timeouts in a Host that lags, on a clock that may be slow.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
-		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 6*h.limits.ElectionTimeout
+		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.limits.ElectionTimeout
 }
 
 func mayLead(c *raft.Configuration, id raft.PeerID) bool {
