@@ -109,7 +109,7 @@ func (c *Cluster) tryWrite() {
 		if o.Fate == witness.Acked {
 			d.Served++
 		}
-		c.checkVerdict(l, o.Fate == witness.Acked, l.Status.Applied > applied)
+		c.checkVerdict(l, o.Fate, l.Status.Applied > applied)
 	}
 	c.runUntil(max(next, c.now))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -49,13 +50,15 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 
 // checkVerdict is called after each of a steady series of writes, under faults that last. A leader
 // that applies a backlog answers late, and its verdict must say that it is behind.
-func (c *Cluster) checkVerdict(l *member, acked, applies bool) {
+func (c *Cluster) checkVerdict(l *member, fate witness.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
 		return
 	}
-	v := l.verdict()
-	late := applies && l.Status.Committed == l.Status.Last.Index && blames(&v, l.ID)
+	v, acked := l.verdict(), fate == witness.Acked
+	behind := func(f health.Finding) bool { return f.Member == l.ID && f.Kind == health.Behind }
+	late := fate == witness.Placed && applies && l.Status.Committed == l.Status.Last.Index &&
+		slices.ContainsFunc(v.Problems, behind)
 	c.dispute(claim{"is green while writes fail at", l.ID}, v.CanCommit && !acked && !late, &v)
 	c.dispute(claim{"is red while writes succeed at", l.ID}, !v.CanCommit && acked, &v)
 	conf := &l.Status.Configuration
