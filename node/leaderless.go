@@ -147,7 +147,8 @@ func (n *Node) whyNoLeader(s *Status) string {
 	}
 	switch {
 	case waits && up == 0:
-		return b.String() + "; the other voters have the priority NeverLeader, so start one of these"
+		return fmt.Sprintf("%s; start one of them, because all other voters have the priority "+
+			"NeverLeader. A leader also needs %d of the %d voters", &b, len(voters)/2+1, len(voters))
 	case waits:
 		return b.String() + "; this member has the priority NeverLeader, look at one that may lead"
 	}

@@ -70,7 +70,8 @@ func TestMembersSayThatOnlyVotersWithNeverLeaderAreUp(t *testing.T) {
 		c.stop("n1")
 		time.Sleep(15 * time.Second)
 		require.Equal(t, 2, log.count("no leader for 10s: n1 at n1:1 "))
-		require.Equal(t, 2, log.count("the other voters have the priority NeverLeader, so start one"))
+		require.Equal(t, 2, log.count("start one of them, because all other voters have the priority "+
+			"NeverLeader. A leader also needs 2 of the 3 voters"))
 		require.Zero(t, log.count("voters are up"), "they don't ask each other")
 
 		stores["n1"] = &memoryStore{}

@@ -205,8 +205,8 @@ func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
 	need, here := voters/2+1, voters-len(silent)
 	answers := func(id string) bool { return v.of(id) != nil }
 	if here >= need && !slices.ContainsFunc(mayLead, answers) {
-		add("nobody leads: every voter that answers has the priority NeverLeader. Start %s",
-			strings.Join(mayLead, " or "))
+		add("nobody leads: every voter that answers has the priority NeverLeader. Start %s, or ask "+
+			"with --addr", strings.Join(mayLead, " or "))
 		return
 	}
 	if here >= need {
