@@ -161,6 +161,19 @@ func TestNeverLeaderWaitsForEveryTurn(t *testing.T) {
 	}
 }
 
+// Its log is the longest. If it did not wait, it would win whenever its challengers split the vote.
+func TestLeaderThatWasBlockedDefersToEveryPriority(t *testing.T) {
+	for _, priorities := range [][]int{{0, 0, 0}, {3, 2, 2}, {3, 2, 1}, {1, 2, 3}} {
+		c := prioritized(t, priorities...)
+		c.pass(3 * testElection)
+		blocked := c.member("a")
+		blocked.rememberBlockage(true)
+		for _, m := range c.members[1:] {
+			require.Greater(t, blocked.deference(), m.deference(), priorities)
+		}
+	}
+}
+
 func TestLeaderThatBecomesNeverLeaderHandsOver(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")

@@ -59,8 +59,8 @@ func (c *Core) allTurns() time.Duration {
 func (c *Core) turnLength() time.Duration { return c.times.turn + c.timerSlack()/2 }
 
 // deference returns how long a member without a leader leaves elections to better ones: an election
-// timeout for each priority above its own, and one if it has just failed as the leader. A member
-// with a handicap comes after all priorities.
+// timeout for each priority above its own. A member with a handicap comes after all priorities, and
+// so does one that has just failed as the leader: its log is the longest, so it would win.
 func (c *Core) deference() time.Duration {
 	self, _ := c.configuration().Peer(c.o.ID)
 	n := c.rank(c.priority(self))
@@ -68,7 +68,7 @@ func (c *Core) deference() time.Duration {
 		n = c.rank(raft.NeverLeader)
 	}
 	if c.leaderless.wasBlocked {
-		n++
+		n = max(n+1, c.rank(raft.NeverLeader))
 	}
 	return time.Duration(n) * c.o.ElectionTimeout
 }
