@@ -37,8 +37,14 @@ func (c *Cluster) degraded() {
 			d.Changed++
 		}
 	}
-	c.excuse(d.Served >= c.mustServe())
-	c.check(d.Served >= c.mustServe(), "I38 a healthy majority serves",
+	must := c.mustServe()
+	if c.hostileLearner() && c.swarm.Membership.Priorities {
+		// After each term that it ends, an unhealthy member may be elected for its priority, and lead
+		// for five of the ten election timeouts.
+		must -= servingTries / 3
+	}
+	c.excuse(d.Served >= must)
+	c.check(d.Served >= must, "I38 a healthy majority serves",
 		"%d of %d writes were acknowledged; the healthy majority is %v%s", d.Served, d.Asked,
 		indexes(healthy), c.summary())
 	c.check(d.Changed <= mostChanges || c.hostileLearner(), "I38 a healthy majority serves",

@@ -59,8 +59,12 @@ func (h *History) refusedForAReason(s *step) {
 	}
 }
 
-// changesLeader reports whether the member's role, leader or term changed in the step.
-func (s *step) changesLeader() bool { return s.before.Situation != s.after.Situation }
+// changesLeader reports whether the member's role, leader or term changed in the step. A member
+// that gives up an uncommitted life of the group forgets its leader, too, and follows it anew.
+func (s *step) changesLeader() bool {
+	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
+	return s.before.Situation != s.after.Situation || dropsLife
+}
 
 // mayRefuse reports whether the error agrees with the state of the member.
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
