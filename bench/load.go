@@ -138,6 +138,7 @@ func (l *load) measure(d time.Duration) (sample, error) {
 	l.timeline.limit(d)
 	l.phase.Store(phaseMeasured)
 	l.await(d)
+	l.awaitSample(before, d)
 	ops, took := l.ops()-before, time.Since(begin)
 	if err := l.end(); err != nil {
 		return sample{}, err
@@ -154,6 +155,21 @@ func (l *load) measure(d time.Duration) (sample, error) {
 		s.P50, s.P99, s.ReadP50, s.ReadP99 = s.ReadP50, s.ReadP99, 0, 0
 	}
 	return s, nil
+}
+
+// awaitSample prolongs a measurement until a request has begun and ended within it: one pause of
+// the disk may outlast a short one. Each client may have completed a request from before.
+func (l *load) awaitSample(before uint64, step time.Duration) {
+	giveUp := time.After(10 * time.Second)
+	for l.ops()-before <= uint64(len(l.clients)) {
+		select {
+		case <-time.After(step):
+		case <-giveUp:
+			return
+		case <-l.over:
+			return
+		}
+	}
 }
 
 // end waits for the clients, and returns the first error.

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+type slowSystem struct{ system }
+
+func (slowSystem) read() error { return nil }
+
+func (slowSystem) apply([]byte) error {
+	time.Sleep(300 * time.Millisecond)
+	return nil
+}
+
+func TestMeasurementOutlastsAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLoad(slowSystem{}, cell{Kind: kindWrite, Bytes: 8, Clients: 2}, false, 0)
+		time.Sleep(time.Millisecond)
+		s, err := l.measure(50 * time.Millisecond)
+		require.NoError(t, err)
+		require.Positive(t, s.OpsPerSecond)
+		require.InEpsilon(t, 300_000, s.P50, 0.05)
+	})
+}
