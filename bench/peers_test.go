@@ -81,6 +81,27 @@ func TestLatenciesAreShownBeforeAndAfter(t *testing.T) {
 	requirePicture(t, filepath.Join(docs, "images", "latency.svg"), "before: jraft", "after: jraft")
 }
 
+func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
+	round := func(system string, longest ...float64) measurement {
+		m := measurement{Type: typeCell, System: system, Cell: cell{kindWrite, 128, 64},
+			sample: sample{P50: 1500}}
+		for i, ms := range longest {
+			m.Timeline = append(m.Timeline, slot{Seconds: float64(i) / 10, P50: 1500, Max: ms * 1000})
+		}
+		return m
+	}
+	all := []measurement{
+		round(nameJraft, 20, 30), round(nameBaseline, 80, 90),
+		round(nameJraft, 210, 51, 50), round(nameJraft, 9),
+	}
+	s, err := latencies("", all, circumstances{idle: 1})
+	require.NoError(t, err)
+	require.Contains(t, s.text, "| jraft, 128 B x 64 | 1.50 | 2 | 30 | 9, 30, 210 |\n"+
+		"| baseline, 128 B x 64 | 1.50 | 2 | 90 | 90 |\n")
+	require.Equal(t, series{"jraft, 128 B x 64: the worst of 3 rounds", all[2].Timeline},
+		roundsIn(all, "")[0].worst())
+}
+
 func TestMembersMustHaveAppliedTheSame(t *testing.T) {
 	state := func(written, unknown uint64, commands ...string) answer {
 		var m machine

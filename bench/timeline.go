@@ -2,11 +2,14 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -75,38 +78,85 @@ func (t *timeline) close() []slot {
 // timelineCell is the load of -timeline, unless others are asked for.
 const timelineCell = "128x64"
 
-// latencies reports the timelines of all, below those of an earlier run in the file before.
-func latencies(before string, all []measurement, c circumstances) (section, error) {
-	var shown []series
-	add := func(when string, some []measurement) {
-		for _, m := range some {
-			if len(m.Timeline) > 0 {
-				shown = append(shown, series{when + m.System + ", " + m.Cell.label(), m.Timeline})
+// longWrite is the latency from which a write counts as held up.
+const longWrite = 50 * time.Millisecond
+
+// rounds are the timelines of one system under one load.
+type rounds struct {
+	name string
+	all  []measurement
+}
+
+// roundsIn sorts the measurements that have a timeline by system and load.
+func roundsIn(all []measurement, prefix string) (found []rounds) {
+	all = only(all, func(m measurement) bool { return len(m.Timeline) > 0 })
+	for _, k := range keys(all) {
+		found = append(found, rounds{prefix + k.system + ", " + k.cell.label(), k.in(all)})
+	}
+	return found
+}
+
+// longest returns the longest latency of a round, in microseconds.
+func longest(m measurement) (most float64) {
+	for _, s := range m.Timeline {
+		most = max(most, s.Max)
+	}
+	return most
+}
+
+// worst returns the round with the longest write.
+func (r rounds) worst() series {
+	m := slices.MaxFunc(r.all, func(a, b measurement) int {
+		return cmp.Compare(longest(a), longest(b))
+	})
+	if len(r.all) == 1 {
+		return series{r.name, m.Timeline}
+	}
+	return series{fmt.Sprintf("%s: the worst of %d rounds", r.name, len(r.all)), m.Timeline}
+}
+
+var latencyHead = fmt.Sprintf("| | median write, ms | tenths of a second with a write above %d ms, "+
+	"in all rounds | longest write of a round: median, ms | each round, sorted |\n"+
+	"|---|---|---|---|---|\n", longWrite.Milliseconds())
+
+// row is a line of the table below latencyHead. It names the longest write of every round, because
+// rare pauses are what a median hides.
+func (r rounds) row() string {
+	var each []float64
+	heldUp := 0
+	for _, m := range r.all {
+		each = append(each, longest(m))
+		for _, s := range m.Timeline {
+			if s.Max > micros(longWrite) {
+				heldUp++
 			}
 		}
 	}
+	slices.Sort(each)
+	var sorted []string
+	for _, one := range each {
+		sorted = append(sorted, fmt.Sprintf("%.0f", one/1000))
+	}
+	return fmt.Sprintf("| %s | %.2f | %d | %.0f | %s |\n", r.name, median(r.all, p50)/1000, heldUp,
+		middleOf(each)/1000, strings.Join(sorted, ", "))
+}
+
+// latencies reports the timelines of all, below those of an earlier run in the file before.
+func latencies(before string, all []measurement, c circumstances) (section, error) {
+	found := roundsIn(all, "")
 	if before != "" {
 		earlier, err := readLines(before)
 		if err != nil {
 			return section{}, err
 		}
-		add("before: ", earlier)
-		add("after: ", all)
-	} else {
-		add("", all)
+		found = append(roundsIn(earlier, "before: "), roundsIn(all, "after: ")...)
 	}
 	title := "Latency of writes, for each tenth of a second"
-	text := c.String() + "\n![" + title + "](images/latency.svg)\n\n" +
-		"| | median of the medians, ms | longest, ms | tenths of a second without a write |\n" +
-		"|---|---|---|---|\n"
-	for _, s := range shown {
-		var medians []float64
-		longest, end := 0.0, 0.0
-		for _, one := range s.slots {
-			medians, longest, end = append(medians, one.P50), max(longest, one.Max), one.Seconds
-		}
-		text += fmt.Sprintf("| %s | %.2f | %.1f | %.0f |\n", s.name, middleOf(medians)/1000, longest/1000,
-			end/slotTime.Seconds()+1-float64(len(s.slots)))
+	text := c.String() + "\n![" + title + "](images/latency.svg)\n\n" + latencyHead
+	var shown []series
+	for _, r := range found {
+		text += r.row()
+		shown = append(shown, r.worst())
 	}
 	return section{name: "latency", text: text, picture: drawLatencies(title, shown)}, nil
 }
