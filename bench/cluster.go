@@ -188,7 +188,8 @@ func (c *cluster) leader() (*process, error) {
 
 const tries = 3
 
-// run measures a cell, and again if the leader has changed.
+// run measures a cell, and again if the leader has changed. A timeline is not measured again: that
+// would hide the longest pauses, which cause elections.
 func (c *cluster) run(one cell, o options) (m measurement, err error) {
 	for range tries {
 		var p *process
@@ -197,6 +198,10 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 		}
 		if m, err = c.runOn(p, one, o); err == nil {
 			return m, c.agree()
+		}
+		if o.timeline {
+			return m, fmt.Errorf("%s: %v: a round of -timeline failed, and is not repeated because "+
+				"that could hide a pause: %w", c.system, one, err)
 		}
 	}
 	return m, fmt.Errorf("%s: %v: %w", c.system, one, err)

@@ -164,9 +164,9 @@ func measureRound(
 	if err != nil {
 		return nil, err
 	}
-	order, chance := slices.Clone(clusters), rand.New(rand.NewPCG(uint64(round), 0))
+	order := slices.Clone(clusters)
 	for _, one := range o.cells {
-		chance.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		for _, c := range order {
 			if !supports(c.system, one) ||
 				o.peers && wires[c.system].tls && !slices.Contains(tlsCells, one) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -79,6 +80,19 @@ func TestLatenciesAreShownBeforeAndAfter(t *testing.T) {
 		require.GreaterOrEqual(t, s.Max, s.P50)
 	}
 	requirePicture(t, filepath.Join(docs, "images", "latency.svg"), "before: jraft", "after: jraft")
+}
+
+func TestATimelineWithAnElectionIsNotRepeated(t *testing.T) {
+	for timeline, want := range map[bool]error{false: nil, true: errNotLeader} {
+		// The answers to state, load, usage, measure, usage and state. Only the last one denies.
+		const leads = `{"leads":true}`
+		script := strings.Repeat(leads, 5) + "{}" + strings.Repeat(leads, 7)
+		c := &cluster{system: nameJraft, members: []*process{{
+			requests: json.NewEncoder(io.Discard), answers: json.NewDecoder(strings.NewReader(script)),
+		}}}
+		_, err := c.run(cell{kindWrite, 128, 64}, options{timeline: timeline})
+		require.ErrorIs(t, err, want)
+	}
 }
 
 func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {

@@ -116,7 +116,7 @@ func (r rounds) worst() series {
 }
 
 var latencyHead = fmt.Sprintf("| | median write, ms | tenths of a second with a write above %d ms, "+
-	"in all rounds | longest write of a round: median, ms | each round, sorted |\n"+
+	"in all rounds | longest write of the median round, ms | of each round, ms |\n"+
 	"|---|---|---|---|---|\n", longWrite.Milliseconds())
 
 // row is a line of the table below latencyHead. It names the longest write of every round, because
