@@ -115,8 +115,9 @@ func (r rounds) worst() series {
 	return series{fmt.Sprintf("%s: the worst of %d rounds", r.name, len(r.all)), m.Timeline}
 }
 
-var latencyHead = fmt.Sprintf("| | median write, ms | tenths of a second with a write above %d ms, "+
-	"in all rounds | longest write of the median round, ms | of each round, ms |\n"+
+var latencyHead = fmt.Sprintf("| | median write, ms | "+
+	"tenths of a second with a write above %d ms, in all rounds | "+
+	"longest write of the median round, ms | of each round, ms |\n"+
 	"|---|---|---|---|---|\n", longWrite.Milliseconds())
 
 // row is a line of the table below latencyHead. It names the longest write of every round, because
