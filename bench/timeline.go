@@ -117,7 +117,7 @@ func (r rounds) worst() series {
 
 var latencyHead = fmt.Sprintf("| | median write, ms | "+
 	"tenths of a second with a write above %d ms, in all rounds | "+
-	"longest write of the median round, ms | of each round, ms |\n"+
+	"longest write, ms: median of the rounds | in each round |\n"+
 	"|---|---|---|---|---|\n", longWrite.Milliseconds())
 
 // row is a line of the table below latencyHead. It names the longest write of every round, because
