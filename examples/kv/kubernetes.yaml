@@ -49,8 +49,9 @@ metadata: {name: kv}
 spec:
   serviceName: kv-members
   replicas: 3 # or more: pods join by themselves, and are removed when they are gone
-  minReadySeconds: 30 # until the DNS caches of the others have its new address
   podManagementPolicy: Parallel # the first member is ready only when a majority runs
+  # With Parallel, a rolling update stops a pod although another one is down. Use rollout.sh.
+  updateStrategy: {type: OnDelete}
   selector: {matchLabels: {app: kv}}
   template:
     metadata: {labels: {app: kv}}
