@@ -15,6 +15,8 @@ var mayPanic = allowance{
 	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
 	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",
+
+	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 }
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.

@@ -83,9 +83,14 @@ func surfaceOf(t *testing.T, src source) surface {
 	s.addCommand(t, src.build(t, "cmd/raftctl"), "raftctl")
 	s.addCommand(t, src.build(t, "examples/counter"), "counter")
 	s.addCommand(t, src.build(t, "examples/kv"), "kv", "member")
+	shards := src.build(t, "examples/shards")
+	s.addCommand(t, shards, "shards")
+	s.addCommand(t, shards, "shards", "serve")
 	for _, dir := range []string{
 		"admin", "cmd/raftctl", "examples/counter/demo", "examples/counter/service", "examples/kv",
-		"internal/datadir", // the audit log
+		"examples/shards", "placement",
+		"internal/backupfile", // groups.json
+		"internal/datadir",    // the audit log
 	} {
 		s.addPackage(dir, typeCheck(t, src.path(dir)))
 	}

@@ -1,8 +1,9 @@
-// Metrics prints the name, type and labels of each metric that the members of a group export.
+// Metrics prints the name, type and labels of each metric that members and Hosts export.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -24,6 +25,10 @@ func (stateless) Apply(raft.Entry) any             { return nil }
 func (stateless) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
 func (stateless) Restore(fsm.SnapshotReader) error { return nil }
 
+type broken struct{ stateless }
+
+func (broken) Apply(raft.Entry) any { panic("on purpose") }
+
 func main() {
 	if err := run(context.Background()); err != nil {
 		log.Fatal(err)
@@ -36,7 +41,10 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	return errors.Join(ofMembers(ctx, dir), ofHost(ctx, filepath.Join(dir, "host")))
+}
 
+func ofMembers(ctx context.Context, dir string) (err error) {
 	network, registry := transport.NewNetwork(1), prometheus.NewRegistry()
 	peers := []raft.Peer{{ID: "learner", Addr: "learner:1"}, {ID: "voter", Addr: "voter:1"}}
 	var n *node.Node
@@ -54,7 +62,38 @@ func run(ctx context.Context) error {
 	if _, err := n.Apply(ctx, []byte("x")); err != nil {
 		return err
 	}
+	return list("metric", registry)
+}
 
+// ofHost runs a group that works, and one that fails, so that there is a finding.
+func ofHost(ctx context.Context, dir string) error {
+	self := raft.Peer{ID: "host", Addr: "host:1"}
+	h, err := node.NewHost(node.HostOptions{
+		ID: self.ID, Cluster: "compat", Dir: dir, Transport: transport.NewNetwork(1).Transport(self.Addr),
+	})
+	if err != nil {
+		return err
+	}
+	defer h.Stop(ctx)
+	for g, state := range map[raft.GroupID]fsm.StateMachine{"works": stateless{}, "fails": broken{}} {
+		n, err := h.Start(node.Options{
+			Group: g, Peers: []raft.Peer{self}, Bootstrap: node.BootstrapIfEmpty, StateMachine: state,
+		})
+		if err != nil {
+			return err
+		}
+		if _, err := n.Apply(ctx, []byte("x")); g == "fails" {
+			<-n.Done()
+		} else if err != nil {
+			return err
+		}
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(raftprom.NewHostCollector(h))
+	return list("host metric", registry)
+}
+
+func list(subject string, registry *prometheus.Registry) error {
 	families, err := registry.Gather()
 	for _, f := range families {
 		for _, m := range f.Metric {
@@ -66,7 +105,7 @@ func run(ctx context.Context) error {
 					items = append(items, name+"="+strings.ReplaceAll(l.GetValue(), " ", "_"))
 				}
 			}
-			fmt.Printf("metric %s: %s\n", f.GetName(), strings.Join(items, " "))
+			fmt.Printf("%s %s: %s\n", subject, f.GetName(), strings.Join(items, " "))
 		}
 	}
 	return err
