@@ -64,7 +64,7 @@ func (s *Snapshots) ReplaceDamaged() {
 	}
 }
 
-// MakeRoom makes a snapshot due, because the disk is full.
+// MakeRoom makes a snapshot due, because the log needs room.
 func (s *Snapshots) MakeRoom() {
 	s.schedule.Replace()
 	s.wakeSaver()
@@ -188,8 +188,17 @@ func (v *save) published() {
 	env.Note("saved", uint64(v.meta.Last.Index))
 	env.History.Published(env.Member, v.meta)
 	s.audit()
-	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() { s.reportSaved(v.meta) })
+	s.unreported = append(s.unreported, v.meta)
+	env.After(s.draw.Wait(env.Swarm.SnapshotTime), s.reportOldest)
 	s.collect()
+}
+
+// reportOldest keeps the reports in order, as the one goroutine does that saves. A mark and the
+// snapshot after it may have the same index.
+func (s *Snapshots) reportOldest() {
+	meta := s.unreported[0]
+	s.unreported = s.unreported[1:]
+	s.reportSaved(meta)
 }
 
 // RepeatSaved reports the newest snapshot of the member's own state to the core once more.

@@ -38,9 +38,10 @@ type Snapshots struct {
 	Held     bool // steps wait until a script calls [Snapshots.Release]
 
 	schedule    *member.SaveSchedule
-	wakeSaverAt time.Duration     // on the schedule's clock, see [Snapshots.scheduleClock]
-	save        *save             // in progress; nil: none
-	saved       raft.SnapshotMeta // the newest one that was reported to the core
+	wakeSaverAt time.Duration       // on the schedule's clock, see [Snapshots.scheduleClock]
+	save        *save               // in progress; nil: none
+	saved       raft.SnapshotMeta   // the newest one that was reported to the core
+	unreported  []raft.SnapshotMeta // those that are about to be, oldest first
 
 	install     *install        // in progress; nil: none
 	lastInstall *member.Install // the same one, or the one before
@@ -152,7 +153,7 @@ func (s *Snapshots) crash() {
 		s.base.LosePower()
 	}
 	s.Files, s.Trap, s.schedule, s.save, s.saved = nil, nil, nil, nil, raft.SnapshotMeta{}
-	s.install, s.lastInstall = nil, nil
+	s.install, s.lastInstall, s.unreported = nil, nil, nil
 	s.steps, s.parked, s.reply = nil, nil, nil
 }
 
