@@ -73,13 +73,11 @@ func (n *Node) closeSnapshot(r snapshot.Reader) {
 // Offer implements member.Host.
 func (e effects) Offer() { e.node.snapshotter.Offer() }
 
-// MakeRoom implements member.Host. On a shared log all members want that at once, so the Host
-// chooses: see [Host.shed].
-func (e effects) MakeRoom() {
-	if e.node.host.private {
-		e.node.snapshotter.Save()
-	}
-}
+// MakeRoom implements member.Host.
+func (e effects) MakeRoom() { e.node.snapshotter.Save() }
+
+// MadeRoom implements member.Host.
+func (e effects) MadeRoom(now time.Duration) { e.node.host.shedding.done(now, e.node.opts.Group) }
 
 // SetTenure implements member.Host.
 func (e effects) SetTenure(t member.Tenure) {

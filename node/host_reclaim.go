@@ -20,26 +20,12 @@ func (h *Host) shed(groups []raft.GroupID) {
 	defer h.shedding.mu.Unlock()
 	h.shedding.Ask(time.Since(h.epoch), groups, func(id raft.GroupID) bool {
 		n, ok := h.Group(id)
-		return ok && n.inbox.accept(func(w *work) { w.shed = true }) == nil
+		return ok && n.inbox.accept(func(w *work) { w.Shed = true }) == nil
 	})
 }
 
-// feedShed takes a snapshot if the Host has asked for one, and then drops what that covers.
-func (l *loop) feedShed(now time.Duration, saved bool) {
-	n := l.node
-	if l.work.shed {
-		l.work.shed, l.shedding = false, true
-		if l.core.Covered() < n.applied.Load() {
-			n.snapshotter.Save()
-			return
-		}
-	} else if !l.shedding || !saved {
-		return
-	}
-	l.shedding = false
-	l.core.Shed(now)
-	s := &n.host.shedding
+func (s *shedding) done(now time.Duration, group raft.GroupID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Done(now, n.opts.Group)
+	s.Done(now, group)
 }

@@ -27,7 +27,6 @@ type work struct {
 	bulkBytes int // see bulkBytes, of all messages
 	resets    []*resetCall
 	tunes     []*tuneCall
-	shed      bool // see Host.shed
 }
 
 // spareWork has emptied work, so that only members with inputs hold buffers.

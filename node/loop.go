@@ -26,7 +26,6 @@ type loop struct {
 	resets    []*resetCall      // done by the core, and not durable yet
 	connected []raft.Peer       // what the transport was last asked to stay connected to
 	diskFull  bool              // as last logged
-	shedding  bool              // feedShed waits for a snapshot
 
 	published time.Duration // when the status was published last
 	stale     bool          // the status may have changed since then
@@ -110,7 +109,6 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.reportDiskFull()
 	l.feedResets(now)
 	l.feedTunes(now)
-	l.feedShed(now, saved)
 	if l.member.Tick(now) || saved || l.node.links != nil {
 		l.stale = true // a stall, a snapshot or a link shows in the status, even without output
 	}

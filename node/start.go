@@ -190,7 +190,7 @@ func (n *Node) newLoop(
 	l := &loop{node: n, leaderless: newLeaderless(n.now())}
 	m, err := member.New[*waiter](n.now(), member.Options{
 		Core: n.coreOptions(), Log: stored, State: state, Applier: a,
-		Host: effects{l}, Hooks: l.hooks(),
+		Host: effects{l}, Hooks: l.hooks(), SharedLog: !n.host.private,
 	})
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 		m.host.Offer()
 	}
 	if o.MakeRoom {
-		m.host.MakeRoom()
+		m.onDiskFull()
 	}
 	for _, r := range o.Reads {
 		m.finishReads(now, r)

@@ -33,6 +33,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	if l.Verifying.Digest.Index != m.levels.Verifying.Digest.Index {
 		c.Digested(now, l.Verifying.Digest)
 	}
+	saved := in.Saved.Last.Index > 0
 	m.feedSnapshots(now, &in.Storage)
 	if err := m.feedFetched(now, &in.Storage); err != nil {
 		return err
@@ -45,6 +46,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	m.levels = l
 	m.feedAdmin(now, in)
 	m.feedReads(now, in)
+	m.feedShed(now, in, saved)
 	return nil
 }
 

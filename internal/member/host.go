@@ -30,8 +30,10 @@ type Host interface {
 	Discard(r snapshot.Reader)
 	// Offer takes a snapshot that a follower can install.
 	Offer()
-	// MakeRoom takes a snapshot because the disk is full.
+	// MakeRoom takes a snapshot because the log needs room.
 	MakeRoom()
+	// MadeRoom notes that the member has dropped what it could, as [Inputs].Shed asked.
+	MadeRoom(now time.Duration)
 
 	// SetTenure begins, renews or ends the tenure. When it returns, the work of a tenure that has
 	// ended must have been told to stop.

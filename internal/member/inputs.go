@@ -18,6 +18,7 @@ type Inputs[C Proposer] struct {
 	Commands []C
 	Admin    []AdminInput
 	Reads    []*Read
+	Shed     bool // the shared log needs the room that this member's entries take
 
 	proposals []core.Proposal // buffer for one call of core.Propose
 }

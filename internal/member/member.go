@@ -38,6 +38,9 @@ type Member[C Proposer] struct {
 	levels   Levels     // as the core knows them
 	applied  raft.Index // likewise
 	applying apply.Work // what the applier is to be given next
+
+	sharedLog bool
+	shedding  bool // feedShed waits for a snapshot
 }
 
 // Options are what a member starts with.
@@ -48,6 +51,8 @@ type Options struct {
 	Applier *apply.Applier // that [Recover] has put into that state
 	Host    Host
 	Hooks   Hooks
+
+	SharedLog bool // other groups write to the same log, see room.go
 }
 
 // New starts a member. It does not call the host before its first turn.
@@ -58,7 +63,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 		return nil, err
 	}
 	m := &Member[C]{
-		id: o.Core.ID, host: o.Host, hooks: o.Hooks,
+		id: o.Core.ID, host: o.Host, hooks: o.Hooks, sharedLog: o.SharedLog,
 		core: c, admin: NewAdminServer(o.Core.ElectionTimeout),
 		levels: Levels{Room: UnlimitedRoom}, applied: o.Applier.Applied(),
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -66,7 +67,19 @@ func (e effects) Discard(r snapshot.Reader) { e.snapshots.Close(r) }
 func (e effects) Offer() { e.snapshots.Offer() }
 
 // MakeRoom implements member.Host.
-func (e effects) MakeRoom() { e.snapshots.MakeRoom() }
+func (e effects) MakeRoom() {
+	e.c.check(e.host == nil || e.askedToShed, storage.Bounded,
+		"m%d of %s takes a snapshot to make room, and its host has not asked it to", e.Index, e.label)
+	e.snapshots.MakeRoom()
+}
+
+// MadeRoom implements member.Host.
+func (e effects) MadeRoom(now time.Duration) {
+	e.askedToShed = false
+	e.inputs++
+	e.host.shedding.Done(now, e.label)
+	e.host.s.count("a group sheds entries")
+}
 
 // SetTenure implements member.Host.
 func (e effects) SetTenure(t decide.Tenure) {

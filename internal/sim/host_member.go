@@ -23,7 +23,7 @@ type tenancy struct {
 	seat  *shard.Seat[*member]
 	links *beat.Links
 
-	shedAt raft.Index // it drops its trailing entries once a snapshot covers this; 0: it does not
+	askedToShed bool // and has not done so yet
 
 	bug     bug
 	tripped bool // the bug has shown
@@ -75,7 +75,6 @@ func (m *member) Turn(out *core.Output) (time.Duration, error) {
 	m.noteAlone()
 	m.noteLink()
 	m.feed()
-	m.shed(now)
 	if m.machine.Tick(now) {
 		m.note("tick")
 		m.inputs++
@@ -150,21 +149,9 @@ func (m *member) askToShed() bool {
 	if m.core == nil {
 		return false
 	}
-	if m.shedAt = m.Status.Applied; m.shedAt > m.core.Covered() {
-		m.snapshots.Request()
-	}
+	m.in.Shed, m.askedToShed = true, true
 	m.arrived()
 	return true
-}
-
-func (m *member) shed(now time.Duration) {
-	if m.shedAt > 0 && m.core.Covered() >= m.shedAt {
-		m.shedAt = 0
-		m.inputs++
-		m.core.Shed(now)
-		m.host.shedding.Done(now, m.label)
-		m.host.s.count("a group sheds entries")
-	}
 }
 
 // freeMemory does at random what a Host does when a member is quiet, or memory is short.
@@ -172,9 +159,13 @@ func (m *member) freeMemory() {
 	switch m.draw.Pick(16) {
 	case 0:
 		m.machine.Shrink()
+		m.applyQueue.Shrink()
+		m.snapshots.Applier.Shrink()
 	case 1:
 		m.core.EvictCommitted()
+		m.core.SetMaxApplyBytes(1)
 	case 2, 3, 4:
 		m.core.EvictUnneeded()
+		m.core.SetMaxApplyBytes(m.c.swarm.Limits.MaxApplyBytes)
 	}
 }

@@ -180,6 +180,7 @@ func (m *member) boot() {
 	if err == nil {
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
 			Core: o, Log: stored, State: state, Applier: m.snapshots.Applier, Host: effects{m},
+			SharedLog: m.host != nil,
 			Hooks: decide.Hooks{
 				Output: m.observe, Reads: m.onReads,
 				AdminAccepted: m.admin.accepted, AdminDecided: m.admin.decided,

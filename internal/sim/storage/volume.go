@@ -227,7 +227,7 @@ func (d *Disk) written(w *logmanager.Write) {
 func (v *Volume) Reclaim() {
 	env := v.env()
 	for steps, more := 0, true; more; steps++ {
-		env.check(steps < 1000, bounded, "m%d moves groups without end", env.Index)
+		env.check(steps < 1000, Bounded, "m%d moves groups without end", env.Index)
 		var large []raft.GroupID
 		var err error
 		writes := v.fs.Count(vfs.OpWrite)

@@ -10,8 +10,10 @@ import (
 const (
 	kept    = "I96 a move loses nothing"
 	removed = "I97 nothing removed returns"
-	bounded = "I98 the shared log is bounded"
 )
+
+// Bounded is the invariant about the room that a shared log takes.
+const Bounded = "I98 the shared log is bounded"
 
 // findIn reads the member's part of a shared log. It returns false if there rightly is none.
 func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, witness.Shadow, bool) {
@@ -48,7 +50,7 @@ func (v *Volume) CheckSize() {
 		live += d.env.History.Bytes(d.env.Member) + overhead
 	}
 	bytes, most := env.logBytes(v.fs), 3*live+6*int(env.segmentOptions().MaxSegmentBytes)+otherFiles
-	env.check(bytes <= most, bounded,
+	env.check(bytes <= most, Bounded,
 		"m%d: the log takes %d bytes for %d bytes of entries, the limit is %d: %+v", env.Index, bytes,
 		live, most, v.store.Usage())
 }
