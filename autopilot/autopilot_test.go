@@ -275,7 +275,7 @@ func TestBadOptions(t *testing.T) {
 		"Expect is 5":        func(s *site) { s.Expect = 5 },
 		"Expect needs":       func(s *site) { s.Seeds = nil },
 		"not both":           func(s *site) { s.SeedName = "group.test:1" },
-		"Seeds: ":            func(s *site) { s.Seeds = []string{""} },
+		`Seeds: "": need`:    func(s *site) { s.Seeds = []string{""} },
 		"negative":           func(s *site) { s.DeadAfter = -1 },
 		"Peers and Learners": func(s *site) { s.template.Peers = []raft.Peer{{ID: "0", Addr: "m0:1"}} },
 	} {
@@ -283,6 +283,24 @@ func TestBadOptions(t *testing.T) {
 			inSite(t, func(s *site) {
 				spoil(s)
 				require.ErrorContains(s, s.try("0"), want)
+			})
+		})
+	}
+}
+
+func TestSeedNameAsTyped(t *testing.T) {
+	for name, want := range map[string]string{
+		"kv-members:$PORT": "not expanded", "kv-members:70000": "from 1 to 65535",
+		"kv-members:7000 ": `contains " "`, "kv-members:": "need host:port", ":7000": "need host:port",
+		"kv-members": "need host:port", "http://kv-members:7000": "need host:port",
+		" kv-members:7000": "neither a host name", "$SERVICE:7000": "neither a host name",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				s.Seeds, s.SeedName = nil, name
+				err := s.try("0")
+				require.ErrorContains(s, err, `SeedName: "`+name+`"`)
+				require.ErrorContains(s, err, want)
 			})
 		})
 	}

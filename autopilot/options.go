@@ -83,9 +83,6 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Seeds = slices.Compact(slices.Sorted(slices.Values(o.Seeds)))
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
-	if o.LookupHost == nil {
-		o.LookupHost = net.DefaultResolver.LookupHost
-	}
 	if member.Bootstrap == node.BootstrapNever {
 		o.Expect = 0
 	}
@@ -126,13 +123,28 @@ func (o *Options) validate(member *node.Options) error {
 	}
 	for _, addr := range o.Seeds {
 		err = check(addr)
-		refuse(err != nil, "Seeds: %v", err)
+		refuse(err != nil, "Seeds: %q: %v", addr, err)
 	}
 	err = check(member.Transport.Addr())
 	refuse(err != nil, "others must be able to dial the transport's address: %v", err)
-	_, _, err = net.SplitHostPort(o.SeedName)
-	refuse(o.SeedName != "" && err != nil, "SeedName: %v", err)
+	if o.SeedName != "" {
+		err = o.checkSeedName(check)
+		refuse(err != nil, "SeedName: %q: %v", o.SeedName, err)
+	}
 	return errors.Join(errs...)
+}
+
+// checkSeedName refuses a name that can never lead to an address that passes check. What a host
+// looks like is up to the application's LookupHost, if there is one.
+func (o *Options) checkSeedName(check func(addr string) error) error {
+	host, port, err := net.SplitHostPort(o.SeedName)
+	if err != nil || host == "" {
+		return errors.New("need host:port")
+	}
+	if err := check(net.JoinHostPort("seed", port)); err != nil || o.LookupHost != nil {
+		return err
+	}
+	return address.CheckHost(host)
 }
 
 // seeds returns the addresses of the seeds now.
@@ -141,7 +153,11 @@ func (o *Options) seeds(ctx context.Context) (list []string, err error) {
 		return o.Seeds, nil
 	}
 	name, port, _ := net.SplitHostPort(o.SeedName) // validated
-	hosts, err := o.LookupHost(ctx, name)
+	lookup := o.LookupHost
+	if lookup == nil {
+		lookup = net.DefaultResolver.LookupHost
+	}
+	hosts, err := lookup(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 	"time"
 
@@ -17,7 +18,9 @@ func pilotFlags(flags *flag.FlagSet) *autopilot.Options {
 	o := &autopilot.Options{}
 	flags.Func("seeds", "instead of --peers: where to look for the group, `host:port,...`",
 		func(list string) error {
-			o.Seeds = strings.Split(list, ",")
+			// An empty item stays, and is refused: it is what an unset variable leaves of a seed.
+			list = strings.TrimSuffix(strings.TrimSpace(strings.TrimPrefix(list, "\ufeff")), ",")
+			o.Seeds = regexp.MustCompile(`\s*,\s*|\s+`).Split(strings.TrimSpace(list), -1)
 			return nil
 		})
 	flags.StringVar(&o.SeedName, "seed-name", "", "instead of --seeds: a `name:port` of all machines")
