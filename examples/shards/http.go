@@ -131,7 +131,7 @@ func (s *service) forward(
 			return answer
 		}
 	}
-	current, err := readLayout(s.layoutFile) // processes may have joined
+	current, _, err := readLayout(s.layoutFile) // processes may have joined
 	if err != nil {
 		return failure(err, false)
 	}

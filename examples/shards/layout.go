@@ -1,10 +1,8 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"os"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,20 +22,6 @@ type process struct {
 }
 
 const replicas = 3
-
-func readLayout(path string) (l layout, err error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return l, err
-	}
-	if err := json.Unmarshal(text, &l); err != nil {
-		return l, fmt.Errorf("%s: %w", path, err)
-	}
-	if l.Shards < 1 || len(l.Processes) < replicas {
-		return l, fmt.Errorf("%s needs at least one shard and %d processes", path, replicas)
-	}
-	return l, nil
-}
 
 // group names a shard. The name includes the number of shards, so a process with a wrong number
 // finds no shard, instead of the wrong one.

@@ -49,7 +49,12 @@ func serve(ctx context.Context, args []string) (err error) {
 	secrets := flags.String("tls", "", "`directory` with tls.crt, tls.key and ca.crt")
 	attached := flags.Bool("attached", false, "stop when the standard input is closed")
 	_ = flags.Parse(args)
-	if s.layout, err = readLayout(s.layoutFile); err != nil {
+	var warnings []string
+	s.layout, warnings, err = readLayout(s.layoutFile)
+	for _, w := range warnings {
+		slog.Warn(s.layoutFile + ": " + w)
+	}
+	if err != nil {
 		return err
 	}
 	i := slices.IndexFunc(s.layout.Processes, func(p process) bool { return string(p.ID) == *id })

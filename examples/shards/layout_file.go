@@ -1,0 +1,95 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf16"
+)
+
+const maxLayoutBytes = 16 << 20
+
+// readLayout reads the file. Warnings are about what is probably a mistake, but lets a process run.
+func readLayout(path string) (l layout, warnings []string, err error) {
+	text, err := readText(path)
+	if err != nil {
+		return l, nil, err
+	}
+	if err := json.Unmarshal(text, &l); err != nil {
+		if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+			path += fmt.Sprintf(", line %d", 1+bytes.Count(text[:e.Offset], []byte("\n")))
+		}
+		return l, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	warnings = append(unknownFields(text), l.doubts()...)
+	if l.Shards < 1 || len(l.Processes) < replicas {
+		err = fmt.Errorf("%s needs at least one shard and %d processes", path, replicas)
+	}
+	return l, warnings, err
+}
+
+// readText also reads what Windows writes: a byte order mark, and UTF-16.
+func readText(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxLayoutBytes+1))
+	if len(text) > maxLayoutBytes {
+		return nil, fmt.Errorf("%s is too large for a layout", path)
+	}
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if len(text) >= 2 && order.Uint16(text) == '\ufeff' {
+			units := make([]uint16, len(text)/2)
+			_, _ = binary.Decode(text, order, units) // text has enough bytes
+			text = []byte(string(utf16.Decode(units)))
+		}
+	}
+	return bytes.TrimPrefix(text, []byte("\ufeff")), err
+}
+
+func unknownFields(text []byte) (warnings []string) {
+	type object = map[string]json.RawMessage
+	check := func(where string, o object, known ...string) {
+		for _, name := range slices.Sorted(maps.Keys(o)) {
+			if !slices.Contains(known, strings.ToLower(name)) {
+				warnings = append(warnings, fmt.Sprintf("%s has the unknown field %q; known are %s",
+					where, name, strings.Join(known, ", ")))
+			}
+		}
+	}
+	var top object
+	var list struct{ Processes []object }
+	_, _ = json.Unmarshal(text, &top), json.Unmarshal(text, &list) // it was read as a layout
+	check("the layout", top, "shards", "processes")
+	for i, p := range list.Processes {
+		check(fmt.Sprint("process ", i+1), p, "id", "raft", "http", "zone")
+	}
+	return warnings
+}
+
+// doubts finds what is missing in a process, or was copied from another one and not changed.
+func (l layout) doubts() (warnings []string) {
+	first := map[string]int{}
+	for i, p := range l.Processes {
+		for _, f := range [][2]string{{"id", string(p.ID)}, {"raft", p.Raft}, {"http", p.HTTP}} {
+			name, value := f[0], f[1]
+			if value == "" {
+				warnings = append(warnings, fmt.Sprintf("process %d has no %q", i+1, name))
+			} else if other, ok := first[value]; ok {
+				warnings = append(warnings, fmt.Sprintf("processes %d and %d both have %q", other, i+1, value))
+			} else {
+				first[value] = i + 1
+			}
+		}
+	}
+	return warnings
+}
