@@ -115,6 +115,11 @@ func (n names) cleaned() (names, error) {
 	if err != nil {
 		return n, failed(err, "correct --id or --cluster")
 	}
+	if slices.Contains(strings.Split(n.cluster, "."), "") {
+		return n, failed(fmt.Errorf("the URI in a certificate can't hold the cluster id %q, because it "+
+			"has a dot at its beginning or end, or two in a row", n.cluster),
+			"correct --cluster. If that is the id, use certificates of your own, and WithIdentity")
+	}
 	for i, host := range n.hosts {
 		if address.CheckTCP(host) == nil {
 			host, _, _ = net.SplitHostPort(host)

@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"unicode/utf16"
@@ -21,9 +22,21 @@ type File struct {
 	Text []byte
 }
 
+// maxFileBytes is some seventy times the bundle of all public authorities.
+const maxFileBytes = 16 << 20
+
 // ReadFile reads a file, and does not look at its text.
 func ReadFile(name string) (File, error) {
-	text, err := os.ReadFile(name)
+	f, err := os.Open(name)
+	if err != nil {
+		return File{Name: name}, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(text) > maxFileBytes {
+		return File{Name: name}, fmt.Errorf("%s has more than %d MiB, too much for a certificate or "+
+			"a key", name, maxFileBytes>>20)
+	}
 	return File{name, text}, err
 }
 
