@@ -21,10 +21,6 @@ const (
 	headStart = 250 * time.Millisecond
 )
 
-func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
-	return net.DefaultResolver.LookupIPAddr(ctx, host)
-}
-
 // resolver has the addresses of one peer's host. A look-up outlives the attempt to connect that
 // began it: while one name server is down, each takes longer than an attempt may.
 type resolver struct {
@@ -81,11 +77,17 @@ func (r *resolver) lookup(t *Transport, host string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// That the name is gone is an answer, too: its old address may be somebody else's by now.
-	if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
+	if err == nil || isGone(err) {
 		r.addrs = addrs
 	}
 	close(r.done)
 	r.err, r.done = err, nil
+}
+
+// isGone reports whether the error of a look-up says that the name does not exist.
+func isGone(err error) bool {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return ok && dns.IsNotFound
 }
 
 // dialFirst returns a connection to the address that accepts first. Each is tried when the one
