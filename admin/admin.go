@@ -47,7 +47,8 @@ func WithReady(f func() error) Option {
 // [http.StripPrefix]. Changes may be sent to any voter: it need not be the leader.
 //
 //	GET  /          a web page that shows the group, with buttons for changes
-//	GET  /healthz   200 while the member works, with or without a leader; 503 when it has failed
+//	GET  /healthz   200 while the member works, with or without a leader; 503 when it has failed,
+//	                or its listener is gone
 //	GET  /readyz    200 while the member can serve, otherwise 503
 //	GET  /status    what the member knows about itself and its group. With read=true also how long
 //	                a linearizable read takes

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/jraft-go/jraft/node"
@@ -10,7 +11,11 @@ import (
 // hostHealthz fails only with the whole Host. A restart for one failed group would cost all others
 // an election, again and again if a command is the cause.
 func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
-	if err := h.host.Err(); err != nil {
+	err := h.host.Err()
+	if cause := h.host.ListenerError(); cause != nil && err == nil {
+		err = fmt.Errorf("the transport accepts no more connections: %w", cause)
+	}
+	if err != nil {
 		reply(w, http.StatusServiceUnavailable, verdict{Error: err.Error()})
 		return
 	}

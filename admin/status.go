@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	verdicts "github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -30,7 +31,15 @@ func (h *handler) judge(w http.ResponseWriter, err error) {
 
 // healthz says whether the process should be restarted. A member without a leader works: a restart
 // would not help it, and could harm the group.
-func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) { h.judge(w, h.node.Err()) }
+func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
+	err := h.node.Err()
+	for _, f := range h.node.Health().Problems {
+		if f.Kind == verdicts.NoListener && err == nil {
+			err = errors.New(f.String())
+		}
+	}
+	h.judge(w, err)
+}
 
 const (
 	readyTime = 500 * time.Millisecond // a probe of Kubernetes waits for a second by default

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // Health is the verdict of a leader on its whole group, or of any other member on itself and its
@@ -75,7 +76,7 @@ func (n *Node) Health() Health {
 func (n *Node) facts(s *Status) *health.Facts {
 	f := *s.evidence.facts
 	f.Age, f.Now, f.CertificateExpires = n.now()-s.evidence.at, time.Now(), s.CertificateExpires
-	f.HostStalled = n.stalledFor()
+	f.HostStalled, f.ListenerError = n.stalledFor(), listenerError(n.opts.Transport)
 	f.Unreachable = map[raft.PeerID]error{}
 	for i := range s.Peers {
 		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable
@@ -86,6 +87,14 @@ func (n *Node) facts(s *Status) *health.Facts {
 		}
 	}
 	return &f
+}
+
+// listenerError returns why a transport accepts no more connections, if it tells.
+func listenerError(t transport.Transport) error {
+	if l, ok := t.(interface{ ListenerError() error }); ok {
+		return l.ListenerError()
+	}
+	return nil
 }
 
 func findings(list []health.Finding) (out []Finding) {

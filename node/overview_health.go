@@ -100,6 +100,10 @@ func (h *Host) Health() HostHealth {
 	return out
 }
 
+// ListenerError returns why the Host's transport accepts no more connections, if it tells. The
+// process should then be restarted. Unlike [Host.Health], this costs nothing for each group.
+func (h *Host) ListenerError() error { return listenerError(h.opts.Transport) }
+
 func (h *HostHealth) count(v *Health) {
 	state := v.State()
 	h.Groups[state]++

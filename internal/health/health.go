@@ -34,6 +34,7 @@ type Facts struct {
 	Fault              error
 	WhyNoLeader        string
 	Unreachable        map[raft.PeerID]error
+	ListenerError      error
 	CertificateExpires time.Time // if soon
 	Now                time.Time
 }
@@ -73,6 +74,7 @@ const (
 	Behind      = "behind"
 	Changing    = "changing"
 	Diverged    = "diverged"
+	NoListener  = "no-listener"
 
 	Clock      = "clock"
 	TimeAhead  = "time-ahead"

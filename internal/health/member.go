@@ -33,6 +33,8 @@ func (j *judge) judgeSelf() {
 			"log: %s", s.NoVote)
 	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because one side "+
 		"was founded again, imported, or started with other first peers: %s", s.MismatchedPeers)
+	add(j.ListenerError != nil, NoListener,
+		"its transport accepts no more connections (%v): restart the process", j.ListenerError)
 	add(s.DiskFull, DiskFull, "the disk is full: make room")
 	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
 	add(j.Seen.Writing >= j.patience, Stalled,

@@ -30,6 +30,7 @@ type public interface {
 	transport.Connector
 	transport.Diagnoser
 	CheckAddr(addr string) error
+	ListenerError() error
 }
 
 // Transport is a public transport, and its inside.

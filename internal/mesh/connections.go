@@ -92,8 +92,7 @@ type boundedListener struct {
 	table *connTable
 }
 
-// Accept implements [net.Listener]. When the process has no descriptors left, the carrier waits and
-// tries again.
+// Accept implements [net.Listener].
 func (l boundedListener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()

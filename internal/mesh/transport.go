@@ -33,6 +33,7 @@ type Transport struct {
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
 	retries           atomic.Int64 // see retrySoon
+	listenerErr       atomic.Pointer[error]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -91,15 +92,7 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	if o.TLS != nil {
 		t.Spawn(t.watchCertificate)
 	}
-	return listener, nil
-}
-
-// ListenerFailed logs that the carrier accepts no more connections, unless the transport is closed.
-func (t *Transport) ListenerFailed(err error) {
-	if t.ctx.Err() == nil {
-		t.o.Logger.Error(t.o.name+": the listener failed, so peers can no longer reach this "+
-			"process; restart it", "addr", t.Addr(), "error", err)
-	}
+	return &patientListener{Listener: listener, t: t}, nil
 }
 
 // Context ends with Close.
@@ -108,8 +101,11 @@ func (t *Transport) Context() context.Context { return t.ctx }
 // Serving ends with Close or StopServing.
 func (t *Transport) Serving() context.Context { return t.serving }
 
-// StopServing ends all incoming streams and calls.
-func (t *Transport) StopServing() { t.stopServing() }
+// StopServing ends all incoming streams and calls, because the application has stopped its server.
+func (t *Transport) StopServing() {
+	t.listenerErr.Store(new(errors.New("its server was stopped")))
+	t.stopServing()
+}
 
 // CheckAddr returns why the transport could never dial an address.
 func (t *Transport) CheckAddr(addr string) error {

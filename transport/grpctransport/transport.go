@@ -103,6 +103,10 @@ func (t *Transport) PeerError(addr string) error { return t.mesh.PeerError(addr)
 // configuration, and not what GetCertificate would return.
 func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateExpires() }
 
+// ListenerError returns why the transport accepts no more connections, or nil while it does. Errors
+// that may pass don't count: it retries after those. Members report this in their health.
+func (t *Transport) ListenerError() error { return t.mesh.ListenerError() }
+
 // Close implements [transport.Transport]. A handler must not call it.
 func (t *Transport) Close() error {
 	if t.health != nil {

@@ -13,29 +13,20 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-const (
-	// acceptPause follows a failure to accept that will pass, such as a lack of descriptors.
-	acceptPause = 50 * time.Millisecond
-	// refusalTime is how long a connection is kept open for the peer to get a refusal.
-	refusalTime = 250 * time.Millisecond
-)
+// refusalTime is how long a connection is kept open for the peer to get a refusal.
+const refusalTime = 250 * time.Millisecond
 
 var errNeedsTLS = errors.New("it uses TLS, and this transport was started without WithTLS")
 
 func (t *Transport) accept() {
 	for t.mesh.Context().Err() == nil {
 		conn, err := t.listener.Accept()
-		var e interface{ Temporary() bool }
-		switch {
-		case err == nil:
-			if !t.mesh.Spawn(func() { t.serve(conn.(*mesh.Conn)) }) {
-				_ = conn.Close()
-			}
-		case errors.As(err, &e) && e.Temporary():
-			<-time.After(acceptPause)
-		default:
+		if err != nil {
 			t.mesh.ListenerFailed(err)
 			return
+		}
+		if !t.mesh.Spawn(func() { t.serve(conn.(*mesh.Conn)) }) {
+			_ = conn.Close()
 		}
 	}
 }

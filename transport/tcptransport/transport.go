@@ -85,6 +85,10 @@ func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateEx
 // new one. With [WithDialer], every printable address passes.
 func (t *Transport) CheckAddr(addr string) error { return t.mesh.CheckAddr(addr) }
 
+// ListenerError returns why the transport accepts no more connections, or nil while it does. Errors
+// that may pass don't count: it retries after those. Members report this in their health.
+func (t *Transport) ListenerError() error { return t.mesh.ListenerError() }
+
 // Close implements [transport.Transport]. A handler must not call it.
 func (t *Transport) Close() error {
 	t.mesh.Close(t.listener.Close)
