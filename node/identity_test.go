@@ -19,6 +19,7 @@ type site struct {
 	*cluster
 	log       logBuffer
 	bootstrap node.BootstrapMode
+	strict    bool
 }
 
 // onSite runs a test on a group that has applied the command "old".
@@ -27,7 +28,7 @@ func onSite(t *testing.T, size int, test func(*testing.T, *site)) {
 	bubble.Test(t, func(t *testing.T) {
 		s := &site{}
 		s.cluster = newCluster(t, size, func(o *node.Options) {
-			o.ElectionTimeout, o.Bootstrap = time.Second, s.bootstrap
+			o.ElectionTimeout, o.Bootstrap, o.StrictMembership = time.Second, s.bootstrap, s.strict
 			o.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
 			for _, p := range o.Peers {
 				if p.ID == o.ID && s.cluster != nil {
@@ -236,13 +237,29 @@ func TestMembersFindEachOtherAtOtherAddresses(t *testing.T) {
 	})
 }
 
-func TestVoterThatKnowsNoPresentVoterBelievesNewPeers(t *testing.T) {
+// replaceAllBut3 replaces the voters n1 and n2 while n3 is down, and switches them off.
+func (s *site) replaceAllBut3() {
+	s.stop("n3")
+	s.startEmpty("n4", "n5")
+	s.changed(s.leader(), node.Add(peer(4), peer(5)), node.Remove("n1"), node.Remove("n2"))
+	s.stop("n1")
+	s.stop("n2")
+}
+
+func TestVoterThatKnowsNoPresentVoterFollowsWithAWarning(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, s *site) {
-		s.stop("n3")
-		s.startEmpty("n4", "n5")
-		s.changed(s.leader(), node.Add(peer(4), peer(5)), node.Remove("n1"), node.Remove("n2"))
-		s.stop("n1")
-		s.stop("n2")
+		s.replaceAllBut3()
+		s.start("n3")
+		s.put("n3", "new")
+		require.Equal(t, []string{"old", "new"}, s.converge())
+		require.Equal(t, 1, s.log.count("accepts a peer as a voter on its own word"))
+	})
+}
+
+func TestStrictVoterThatKnowsNoPresentVoterBelievesNewPeers(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, s *site) {
+		s.replaceAllBut3()
+		s.strict = true
 		s.start("n3")
 		require.Contains(t, s.refuses("n3"), "today's voters in Options.Peers")
 

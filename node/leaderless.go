@@ -116,7 +116,7 @@ func (n *Node) whyNoLeader(s *Status) string {
 		return fmt.Sprintf("%s; %v belong to another group of the same name, see the log", &b,
 			s.MismatchedPeers)
 	case s.doubting:
-		b.WriteString(" (" + whyDoubting + ")")
+		b.WriteString(" (" + n.whyDoubting() + ")")
 	case s.Last == 0 && n.opts.Bootstrap == BootstrapNever:
 		return b.String() + "; this member has no data, and Options.Bootstrap is BootstrapNever"
 	}

@@ -114,6 +114,14 @@ type Options struct {
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.
 	Authorize func(Request) error
+	// StrictMembership keeps a member that has data from believing a peer that it does not know as a
+	// voter, unless a voter that it knows vouches for that peer. By default it believes such a peer
+	// once those voters have failed to answer for four election timeouts.
+	//
+	// Set it if a machine outside the group could hold a certificate of the cluster, and lie. The
+	// price is that a majority may stay without a leader: if one of them has missed a change of the
+	// voters, it has to be restarted with the present voters in Peers. See docs/SECURITY.md.
+	StrictMembership bool
 	// Logger receives events such as a change of role at level Info, degraded service at level Warn,
 	// and whatever needs an operator at level Error. Default: warnings and errors go to
 	// [slog.Default]. With [slog.DiscardHandler] nothing is logged.

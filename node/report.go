@@ -12,6 +12,7 @@ import (
 type logged struct {
 	mismatched []raft.PeerID
 	superseded bool
+	believed   raft.PeerID
 	relocated  []raft.Peer
 	refused    int                    // messages
 	noVote     map[raft.PeerID]uint64 // with the incarnation that was listed then

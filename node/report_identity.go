@@ -25,6 +25,13 @@ func (l *loop) reportIdentity(c *core.Status) {
 		log.Error("raft: " + whySuperseded)
 	}
 	logged.superseded = c.Superseded
+	if c.Believed != logged.believed {
+		logged.believed = c.Believed
+		log.Warn("raft: this member accepts a peer as a voter on its own word, because the voters that "+
+			"it knows don't answer. That is expected if the members have changed while it was away. If "+
+			"the peer is not a voter, stop it and revoke its certificate; see Options.StrictMembership",
+			"member", c.Believed)
+	}
 	if len(c.Relocated) > 0 && c.Role == core.Leader && !slices.Equal(c.Relocated, logged.relocated) {
 		logged.relocated = c.Relocated
 		var list []string
@@ -42,5 +49,12 @@ const whySuperseded = "this member has founded a group alone, and has stopped se
 	"directory. If it had lost its volume: stop it, move the directory away, and start it empty " +
 	"with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
-const whyDoubting = "it refuses a peer that none of the voters it knows vouches for. If they " +
-	"were all replaced while it was away, restart it with today's voters in Options.Peers"
+// whyDoubting explains why a member refuses a peer that wants to lead.
+func (n *Node) whyDoubting() string {
+	const what = "it refuses a peer that none of the voters it knows vouches for"
+	if !n.opts.StrictMembership {
+		return what + ", and will believe it unless they answer soon"
+	}
+	return what + ". If the voters have changed while it was away, restart it with today's voters " +
+		"in Options.Peers, or without Options.StrictMembership"
+}

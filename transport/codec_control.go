@@ -72,6 +72,9 @@ type wireReport struct {
 type wireMembers struct {
 	Configuration []byte `codec:"configuration,omitempty"`
 	Index         uint64 `codec:"index,omitempty"`
+	LastTerm      uint64 `codec:"last_term,omitempty"`
+	LastIndex     uint64 `codec:"last_index,omitempty"`
+	Led           bool   `codec:"led,omitempty"`
 }
 
 type wireReadIndex struct {
@@ -140,7 +143,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.Hello:
 		w = &wireHello{b.Mismatched}
 	case *message.Members:
-		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index)}
+		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
+			uint64(b.Last.Term), uint64(b.Last.Index), b.Led}
 	case *message.ReadIndex:
 		w = &wireReadIndex{b.ID, b.Lease}
 	case *message.ReadIndexReply:
@@ -201,14 +205,16 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		return &message.Hello{Mismatched: w.Mismatched}, err
 	case kindMembers:
 		var w wireMembers
-		if err := decodeMapUpTo(maxInstallBytes, body, &w, &w.Index); err != nil {
+		err := decodeMapUpTo(maxInstallBytes, body, &w, &w.Index, &w.LastTerm, &w.LastIndex)
+		if err != nil {
 			return nil, err
 		}
 		c, err := raft.DecodeConfiguration(raft.Index(w.Index), w.Configuration)
 		if err != nil {
 			return nil, corrupt("%v", err)
 		}
-		return &message.Members{Configuration: c}, nil
+		last := raft.LogID{Term: raft.Term(w.LastTerm), Index: raft.Index(w.LastIndex)}
+		return &message.Members{Configuration: c, Last: last, Led: w.Led}, nil
 	case kindReadIndex:
 		var w wireReadIndex
 		err := decodeMap(body, &w)

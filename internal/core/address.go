@@ -76,7 +76,8 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	if p, ok := conf.Peer(id); ok {
 		return p.Addr, true
 	}
-	if p, ok := c.members.Peer(id); ok && c.members.Index > conf.Index {
+	newest, _ := c.newestKnown()
+	if p, ok := newest.Peer(id); ok {
 		return p.Addr, true
 	}
 	if l := c.leading; l != nil {

@@ -49,10 +49,10 @@ func TestNonMemberCannotLead(t *testing.T) {
 }
 
 // All members of a group may be new to one that was away for long. It learns the configuration
-// from a voter that it knows, even a removed one, and from no other peer.
+// from a voter that it knows, even a removed one. If it is strict, it takes no other peer's word.
 func TestReturningMemberFollowsALeaderItDoesNotKnow(t *testing.T) {
 	for _, known := range []bool{true, false} {
-		c := newCluster(t, "a", "b", "c")
+		c := newClusterOf(t, strict, "a", "b", "c")
 		c.elect("a")
 		c.settle()
 		away := c.member("c")
@@ -83,7 +83,7 @@ func TestReturningMemberFollowsALeaderItDoesNotKnow(t *testing.T) {
 
 // A removed member claims to lead while the members of the group restart one after the other.
 func TestRemovedMemberCannotClaimToLead(t *testing.T) {
-	c := newCluster(t, "a", "b", "c", "x")
+	c := newClusterOf(t, strict, "a", "b", "c", "x")
 	c.elect("a").must(edit(message.EditRemove, "x"))
 	c.leader().propose("acknowledged")
 	c.pass(2 * testElection)

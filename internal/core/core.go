@@ -56,6 +56,8 @@ type Options struct {
 	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
 	// While it has no data, its vote counts in a first election only if every voter agrees.
 	NeverFounds bool
+	// StrictMembership: a member with data believes no stranger, see identity_doubt.go.
+	StrictMembership bool
 
 	Version        uint32            // of the state machine, see version.go
 	Labels         map[string]string // valid, and never changed
@@ -164,12 +166,13 @@ type Core struct {
 	lastForward  uint64        // number of the last batch forwarded to a leader
 	lastQuestion uint64        // id of the last ReadIndex; the first one is drawn anew at each start
 
-	wasMember      bool               // some configuration, now or earlier, contained this member
-	members        raft.Configuration // newer than the log's, sent by a voter; see askMembers
-	askedAt        time.Duration      // when the voters were last asked for it; 0: never
-	doubtedAt      time.Duration      // when first, since a leader was heard; 0: never
-	wasCurrent     bool               // since its start, it has once caught up with a leader
-	outsiderTermAt time.Duration      // when a peer without a vote may end a term of this leader again
+	wasMember      bool              // some configuration, now or earlier, contained this member
+	told           toldConfiguration // see identity_doubt.go
+	askedAt        time.Duration     // when the voters were last asked for it; 0: never
+	doubt          doubt
+	believed       raft.PeerID   // the last stranger that was believed
+	wasCurrent     bool          // since its start, it has once caught up with a leader
+	outsiderTermAt time.Duration // when a peer without a vote may end a term of this leader again
 
 	handovers []handover
 	yielding  yielding

@@ -130,12 +130,8 @@ func (c *Core) challengeLeader() {
 // the vote counts is for the candidate to decide: its configuration may be newer than this one.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberCandidate(m.From, b)
+	c.inquire(m)
 	if !c.mayCommand(m.From) {
-		pause := c.o.HeartbeatInterval
-		if c.removed() || c.leftOut() { // two former members must not keep the group busy
-			pause = c.times.removedPause
-		}
-		c.askMembers(pause)
 		if b.Pre { // it may not know yet that it was removed
 			c.send(m.From, &message.RequestVoteReply{
 				Pre: true, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,

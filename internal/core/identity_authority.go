@@ -1,9 +1,7 @@
 package core
 
 import (
-	"cmp"
 	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -17,20 +15,12 @@ import (
 //   - members of the leader's configuration may propose and read;
 //   - everything else, for instance from a removed member, is refused, counted and changes nothing.
 //
-// But this member may be behind, and not know the present leader. So when a peer that it does not
-// know as a voter claims to lead, or asks for its vote, it asks the voters that it does know. If
-// one of them has a newer configuration, it sends that, and the voters of that configuration count
-// as voters here until the log has caught up. No peer becomes a voter by its own word.
+// But this member may be behind, and not know the present voters: see identity_doubt.go.
 //
 // A member that never had a leader has nothing to lose, and follows any leader. It waits to be
 // added, or its disk was replaced and its list of first peers is out of date. If it was the group's
 // only voter once, that remains so until the log names another: it has nobody to ask, and with its
 // new directory it has no vote yet.
-//
-// While such a member replays the log, its configuration names the voters of long ago, which may
-// all be gone. So until it has caught up once since its start, their silence ends its doubt after a
-// while. A directory that has had a vote has more to lose: it believes only a peer that the
-// operator has named in a newer list of peers.
 
 const (
 	// No message may use up the terms, of which package transport carries those up to 1<<62. So one
@@ -48,7 +38,7 @@ const (
 // older, and name voters that were removed since. Then it does not count.
 func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
-	if conf.IsVoter(id) || c.members.Index > conf.Index && c.members.IsVoter(id) {
+	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
 		return true
 	}
 	before, committed := conf, c.tail.ConfigurationAt(c.box.Commit())
@@ -58,69 +48,15 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	return before.SameMembers(committed) && committed.IsVoter(id)
 }
 
-// mayCommand reports whether a peer may lead this member, or ask for its vote. If not, this member
-// may be behind: see askMembers.
-func (c *Core) mayCommand(id raft.PeerID) bool {
+// isStranger reports whether this member can tell who may lead it, and a peer is not among them.
+func (c *Core) isStranger(id raft.PeerID) bool {
 	conf := c.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.standing(c.o.ID).suspended()
-	return !c.founded() || nobodyToAsk || c.knownVoter(id) || c.o.Foreign || c.outwaited(id) ||
-		c.portable()
+	return c.founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.portable()
 }
 
-// outwaited reports whether a peer is believed although no known voter has vouched for it.
-func (c *Core) outwaited(id raft.PeerID) bool {
-	if c.wasCurrent || c.doubtedAt == 0 || c.now-c.doubtedAt < c.times.doubt {
-		return false
-	}
-	given := &c.o.Peers
-	listed := func(k *raft.Configuration) bool { return k.Incarnation(c.o.ID) == c.incarnation() }
-	return c.newestConfiguration(listed) == nil ||
-		given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
-}
-
-// everVoter reports whether a configuration that this member holds has the peer as a voter.
-func (c *Core) everVoter(id raft.PeerID) bool {
-	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
-}
-
-// askMembers asks the voters that this member knows for a newer configuration, unless it has done
-// so within pause.
-func (c *Core) askMembers(pause time.Duration) {
-	if c.askedAt != 0 && c.now-c.askedAt < pause {
-		return
-	}
-	c.askedAt = max(c.now, 1)
-	c.doubtedAt = cmp.Or(c.doubtedAt, c.askedAt)
-	addr := c.o.Addr
-	if c.isMember() {
-		addr, _ = c.Address(c.o.ID)
-	}
-	question := &message.AskMembers{Newest: c.configuration().Index, Addr: addr}
-	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
-	for _, p := range c.members.Voters { // they may know more
-		if c.members.Index > question.Newest && p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
-			c.send(p.ID, question)
-		}
-	}
-}
-
-// onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
-// not know the members that add it.
-func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
-	if conf := c.configuration(); conf.Index > b.Newest {
-		c.rememberAddr(from, b.Addr, false)
-		c.send(from, &message.Members{Configuration: conf.Clone()})
-	}
-}
-
-func (c *Core) onMembers(from raft.PeerID, b *message.Members) {
-	switch {
-	case !c.knownVoter(from):
-		c.refuse(from, "it sends a configuration, but is not a voter of the group")
-	case b.Configuration.Index > max(c.configuration().Index, c.members.Index):
-		c.members = b.Configuration.Clone()
-	}
-}
+// mayCommand reports whether a peer may lead this member, or ask for its vote.
+func (c *Core) mayCommand(id raft.PeerID) bool { return !c.isStranger(id) || c.outwaited(id) }
 
 // authorize reports whether the sender of a message may send it in its term. If not, the message is
 // refused. A message of an earlier term passes: it changes nothing, and is answered with the
@@ -138,9 +74,10 @@ func (c *Core) authorize(m *raft.Message) bool {
 		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
 			return c.refuse(m.From, "it claims to lead a term that has another leader")
 		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
-		case !c.mayCommand(m.From):
-			c.askMembers(c.o.HeartbeatInterval)
-			return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
+		default:
+			if c.inquire(m); !c.mayCommand(m.From) {
+				return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
+			}
 		}
 	default:
 		if m.Term == c.term() || c.configuration().Index == 0 || c.knownVoter(m.From) {

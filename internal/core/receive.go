@@ -92,7 +92,7 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 		c.remindAbsent(m.From)
 	case *message.Members:
 		c.confirmOldMove(m.From)
-		c.onMembers(m.From, b)
+		c.onMembers(m, b)
 	case *message.Hello:
 		c.onHello(m.From)
 	case *message.Locate:

@@ -14,6 +14,7 @@ type Status struct {
 	Incarnation    uint64      // of this member's directory
 	WasCurrent     bool        // since its start, the log has reached what a leader had committed
 	Doubting       bool        // since it last heard a leader, an unknown peer has asked to lead it
+	Believed       raft.PeerID // the last such peer that was believed although nobody vouched for it
 	Superseded     bool        // it has founded its group a second time, and met the first one
 	Relocated      []raft.Peer // members that answer at these addresses, not at the listed ones
 	RolledBack     bool        // since its start, the log has lacked what it had acknowledged
@@ -77,7 +78,7 @@ func (c *Core) Settled() (first, last raft.Index) {
 func (c *Core) Status() Status {
 	s := Status{
 		Situation: c.situation(), Vote: c.tail.HardState().Vote, Incarnation: c.incarnation(),
-		WasCurrent: c.wasCurrent, Doubting: c.doubtedAt != 0,
+		WasCurrent: c.wasCurrent, Doubting: c.doubt.asked, Believed: c.believed,
 		RolledBack: c.rolledBack, Superseded: c.superseded(), Relocated: c.relocatedPeers(),
 		First: c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
 		Committed: c.box.Commit(), Applied: c.applied, Configuration: *c.configuration(),

@@ -70,8 +70,8 @@ type times struct {
 	// mismatch is how long a peer of another group is reported after its last message. Without a
 	// leader it asks for votes at least twice in that time.
 	mismatch time.Duration
-	// doubt is how long a member that may be far behind waits for the voters that it knows to vouch
-	// for an unknown leader. If they were there, they would have answered, or elected one of them.
+	// doubt is how long a member waits for the voters that it knows to say whether a stranger may
+	// lead. If they were there, they would have answered, or elected one of them.
 	doubt time.Duration
 	// search is how long a peer is silent before it is looked for at another address, and the time
 	// between attempts. A healthy group never dials an outdated address.

@@ -262,15 +262,19 @@ type InstallSnapshotReply struct {
 type TimeoutNow struct{ Round uint64 }
 
 // AskMembers asks a voter for the newest configuration. A member sends it when a peer that it does
-// not know as a voter claims to lead, or asks for its vote. Newest is the index of the
-// configuration that it has.
+// not know as a voter claims to lead, or asks for its vote. The voter answers if its configuration
+// has a higher index than Newest; so with 0 it always does.
 type AskMembers struct {
 	Newest raft.Index
 	Addr   string // the sender's address, which the voter may not know
 }
 
-// Members answers [AskMembers] with a newer configuration.
-type Members struct{ Configuration raft.Configuration }
+// Members answers [AskMembers].
+type Members struct {
+	Configuration raft.Configuration
+	Last          raft.LogID // of the sender's log; zero from an older release
+	Led           bool       // the sender hears a leader or is one, and has an entry of that term
+}
 
 // Bulk implements [raft.Body].
 func (*RequestVote) Bulk() bool { return false }

@@ -233,6 +233,7 @@ func (m *member) options() core.Options {
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// A hostile peer could pose as the old group of a lone founder.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
+	o.StrictMembership = o.StrictMembership || m.c.swarm.Hostile.On
 	return o
 }
 

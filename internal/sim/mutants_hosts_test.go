@@ -15,7 +15,7 @@ var hostScripted = []mutant{
 		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/sleep.go", [][2]string{
 		{" || p.State != replicator.Replicate ||", " ||"}}},
-	{"on a host, former members keep a group busy", "internal/core/election.go", [][2]string{
+	{"on a host, former members keep a group busy", "internal/core/identity_doubt.go", [][2]string{
 		{"pause = c.times.removedPause", "_ = pause"}}},
 	{"on a host, a follower waits for heartbeats for ever", "internal/core/bond.go", [][2]string{
 		{"case !b.agreed:", "case false:"}}},

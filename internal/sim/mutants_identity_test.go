@@ -22,6 +22,18 @@ var identityScripted = []mutant{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",
 		[][2]string{{" || c.outwaited(id)", ""}}},
+	{"a majority waits for voters that are gone", "internal/core/identity_doubt.go", [][2]string{
+		{"return !c.o.StrictMembership || ", "return "}}},
+	{"a strict member believes a stranger", "internal/core/identity_doubt.go", [][2]string{
+		{"return !c.o.StrictMembership || ", "return true || "}}},
+	{"a minority that has missed a change disproves it", "internal/core/identity_doubt.go",
+		[][2]string{{"if led || ballotbox.Agreed(", "if true || ballotbox.Agreed("}}},
+	{"a stranger is believed although a voter with a leader answers",
+		"internal/core/identity_doubt.go", [][2]string{{"if led || ballotbox", "if ballotbox"}}},
+	{"a stranger is believed although a quorum answers", "internal/core/identity_doubt.go",
+		[][2]string{{"if led || ballotbox", "if led || false && ballotbox"}}},
+	{"configurations are ordered by index alone", "internal/core/identity_doubt.go", [][2]string{
+		{"if known.Less(sent) {", "if known.Index < sent.Index {"}}},
 	{"a needless reset wins against longer logs", "internal/core/reset_doubt.go", [][2]string{
 		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
 	{"a portable group replaces a voter in one step", "internal/core/portable.go", [][2]string{

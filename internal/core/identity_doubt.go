@@ -1,0 +1,174 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A stranger is a peer that claims to lead, or asks for a vote, and that this member does not know
+// as a voter. It may be a removed member that lies, or a voter that was added while this member was
+// away. So this member asks the voters that it knows, and one of three things happens:
+//
+//   - One of them has a newer configuration. Its voters count as voters here until the log has
+//     caught up, so the stranger is vouched for if it is one of them.
+//   - They disprove the claim: one of them follows a leader, or a quorum has nothing newer. Then
+//     the group does not need the stranger, and it stays refused.
+//   - Neither, for times.doubt. Then the stranger is believed, as Raft believes any candidate: it
+//     and this member may be the only majority that is left. Fewer than a quorum disprove nothing,
+//     because they may all have missed the same change.
+//
+// With Options.StrictMembership the last case needs an operator, unless this member has nothing to
+// lose.
+
+// doubt is what has come of the questions about strangers since this member last heard a leader,
+// or their claims were last disproved.
+type doubt struct {
+	asked    bool
+	waited   time.Duration // for answers, while strangers kept trying
+	answered []raft.PeerID // voters that have their data, and have sent their configuration
+}
+
+// toldConfiguration is the newest configuration that a voter has sent, and the term of its entry.
+type toldConfiguration struct {
+	raft.Configuration
+	term raft.Term
+}
+
+// configurationID names the entry of the configuration in force. Every term begins with a
+// configuration, so the newest one has the term of the last entry.
+func (c *Core) configurationID() raft.LogID {
+	return raft.LogID{Term: c.tail.Last().Term, Index: c.configuration().Index}
+}
+
+// newestKnown returns the configuration in force, or the one that a voter has sent if that is
+// newer. The term comes first, as with logs (§5.4.1): a deposed leader may have appended one at any
+// index.
+func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
+	own, told := c.configurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
+	if own.Less(told) {
+		return &c.told.Configuration, told
+	}
+	return c.configuration(), own
+}
+
+// outwaited reports whether a stranger is believed although no known voter has vouched for it.
+func (c *Core) outwaited(id raft.PeerID) bool {
+	if c.doubt.waited < c.times.doubt || c.heardLately() {
+		return false
+	}
+	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
+}
+
+// neverVoted reports whether no configuration that this member holds lists its directory. While it
+// replays the log, its configuration names the voters of long ago, which may all be gone.
+func (c *Core) neverVoted() bool {
+	listed := func(k *raft.Configuration) bool { return k.Incarnation(c.o.ID) == c.incarnation() }
+	return c.newestConfiguration(listed) == nil
+}
+
+// namedByOperator reports whether this member was started with a newer list of peers, in which a
+// peer is a new voter.
+func (c *Core) namedByOperator(id raft.PeerID) bool {
+	given := &c.o.Peers
+	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
+}
+
+// everVoter reports whether a configuration that this member holds has the peer as a voter.
+func (c *Core) everVoter(id raft.PeerID) bool {
+	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
+}
+
+// inquire is called when a peer claims to lead, or asks for a vote. If it is a stranger, the known
+// voters are asked about it. That goes on while it is believed: they may come back.
+func (c *Core) inquire(m *raft.Message) {
+	if !c.isStranger(m.From) {
+		return
+	}
+	vote, _ := m.Body.(*message.RequestVote)
+	pause := c.o.HeartbeatInterval
+	if vote != nil && (c.removed() || c.leftOut()) { // two former members must not keep the group busy
+		pause = c.times.removedPause
+	}
+	if c.askedAt == 0 || c.now-c.askedAt >= pause {
+		c.askMembers()
+	}
+	if (vote == nil || !vote.Pre) && c.outwaited(m.From) {
+		c.believed = m.From
+	}
+}
+
+// askMembers asks the voters that this member knows for their configurations. While it hears a
+// leader, only a newer one is of use.
+func (c *Core) askMembers() {
+	question := &message.AskMembers{Addr: c.o.Addr}
+	if c.isMember() {
+		question.Addr, _ = c.Address(c.o.ID)
+	}
+	switch d := &c.doubt; {
+	case c.heardLately():
+		question.Newest = c.configuration().Index
+	case d.asked: // a longer gap means that this process was paused, or that nobody tried meanwhile
+		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
+	default:
+		d.asked = true
+	}
+	c.askedAt = max(c.now, 1)
+	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
+	newest, _ := c.newestKnown()
+	for _, p := range newest.Voters { // they may know more
+		if p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
+			c.send(p.ID, question)
+		}
+	}
+}
+
+// onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
+// not know the members that add it.
+func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
+	if conf, last := c.configuration(), c.tail.Last(); conf.Index > b.Newest {
+		c.rememberAddr(from, b.Addr, false)
+		c.send(from, &message.Members{
+			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
+		})
+	}
+}
+
+func (c *Core) onMembers(m *raft.Message, b *message.Members) {
+	if !c.knownVoter(m.From) {
+		c.refuse(m.From, "it sends a configuration, but is not a voter of the group")
+		return
+	}
+	_, known := c.newestKnown()
+	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
+	if b.Last.Index == 0 { // an older release does not say the term, so a lower index means nothing
+		if sent.Term = known.Term; sent.Less(known) {
+			return
+		}
+	}
+	if known.Less(sent) {
+		c.told = toldConfiguration{b.Configuration.Clone(), sent.Term}
+	}
+	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
+}
+
+// countAnswer ends the doubt once the voters that have answered disprove the strangers' claims.
+func (c *Core) countAnswer(from raft.Incarnation, led bool) {
+	d := &c.doubt
+	newest, _ := c.newestKnown()
+	if !d.asked || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
+		return
+	}
+	if !slices.Contains(d.answered, from.ID) {
+		d.answered = append(d.answered, from.ID)
+	}
+	nothingNewer := func(id raft.PeerID) bool {
+		return slices.Contains(d.answered, id) || id == c.o.ID && newest.Counts(id, c.incarnation())
+	}
+	if led || ballotbox.Agreed(newest, nothingNewer) {
+		*d = doubt{}
+	}
+}
