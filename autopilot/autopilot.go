@@ -26,6 +26,10 @@ import (
 // are promoted, so one that takes longer rests on a view that is no longer true.
 const changeTimeouts = 5
 
+// unfitTimeouts is for how many election timeouts a voter may be unhealthy, and keep its vote. That
+// covers the restart of a process.
+const unfitTimeouts = 10
+
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
 type Pilot struct {
 	node    *node.Node
@@ -63,6 +67,7 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 		log: cmp.Or(member.Logger, slog.Default()).
 			With("group", string(member.Group), "peer", string(member.ID)),
 	}
+	p.policy.UnfitAfter = unfitTimeouts * p.timeout
 	p.watch.Interval = p.timeout / discovery.RoundsPerTimeout
 	p.doing.Store(new(string))
 	if o.joins() {

@@ -125,6 +125,20 @@ func (s *site) await(voters, learners string) (leader *autopilot.Pilot) {
 	return leader
 }
 
+// write has a machine apply a command, and repeats that if the leader changes meanwhile.
+func (s *site) write(id rune) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), 30*time.Second)
+	defer cancel()
+	for {
+		_, err := s.pilots[id-'0'].Node().Apply(ctx, []byte("x"))
+		if !errors.Is(err, raft.ErrLeadershipLost) {
+			require.NoError(s, err)
+			return
+		}
+	}
+}
+
 // TestScaling does what a StatefulSet does, with the settings of examples/kv/kubernetes.yaml.
 func TestScaling(t *testing.T) {
 	inSite(t, func(s *site) {
@@ -304,4 +318,21 @@ func TestSeedNameAsTyped(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMachinesAreReplacedFasterThanTheyCountAsDead(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.DeadAfter, s.Seeds = 0, append(s.Seeds, "m3:1")
+		s.start("012")
+		s.await("012", "")
+		for _, turn := range []string{"30", "41", "52"} {
+			s.start(turn[:1])
+			time.Sleep(5 * time.Second)
+			s.stop(turn[1:])
+			time.Sleep(16 * time.Second)
+		}
+		s.write('3')
+		c := s.pilots[3].Node().Status().Configuration
+		require.Equal(s, []string{"345", "012"}, []string{ids(c.Voters), ids(c.Learners)})
+	})
 }

@@ -16,6 +16,7 @@ import (
 type Policy struct {
 	Voters      int
 	StableAfter time.Duration
+	UnfitAfter  time.Duration // a voter that is not healthy for so long may lose its vote
 	DeadAfter   time.Duration // 0: nobody is taken for dead
 }
 
@@ -34,6 +35,7 @@ type Member struct {
 	Rank       int
 	Ineligible bool          // it must not be promoted
 	HealthyFor time.Duration // 0: it is not healthy
+	AilingFor  time.Duration // 0: it is healthy
 	SilentFor  time.Duration // 0: it is heard
 }
 
@@ -81,7 +83,9 @@ func (p Policy) Plan(g *Group) Step {
 	pl.candidates = filter(g.Members, func(m Member) bool {
 		return !m.Voter && !m.Ineligible && pl.stable(m)
 	})
-	for _, rule := range []func() []Step{pl.replace, pl.grow, pl.prune, pl.admit, pl.shrink, pl.swap} {
+	for _, rule := range []func() []Step{
+		pl.replace, pl.relieve, pl.grow, pl.prune, pl.admit, pl.retreat, pl.shrink, pl.swap,
+	} {
 		safe := filter(rule(), func(s Step) bool { return spare(pl.after(s)) >= spare(pl.voters) })
 		if len(safe) > 0 {
 			return slices.MinFunc(safe, pl.compare)
@@ -92,6 +96,12 @@ func (p Policy) Plan(g *Group) Step {
 
 func (p *planner) stable(m Member) bool { return m.HealthyFor > 0 && m.HealthyFor >= p.StableAfter }
 func (p *planner) dead(m Member) bool   { return p.DeadAfter > 0 && m.SilentFor >= p.DeadAfter }
+
+// unfit reports whether a member's vote is better held by another one, or by nobody. A leader that
+// is of no use makes way by itself first.
+func (p *planner) unfit(m Member) bool {
+	return m.AilingFor > 0 && m.AilingFor >= p.UnfitAfter && m.ID != p.Leader
+}
 
 // calm reports whether changes that can wait may be made.
 func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
@@ -104,6 +114,30 @@ func (p *planner) replace() (steps []Step) {
 		}
 	}
 	return steps
+}
+
+// relieve gives the vote of an unfit member to a learner. The member keeps its place and its data,
+// so this need not wait until it counts as dead.
+func (p *planner) relieve() (steps []Step) {
+	for _, out := range filter(p.voters, p.unfit) {
+		for _, in := range p.candidates {
+			steps = append(steps, Step{Promote: peers(in), Demote: peers(out), Why: ailment(out)})
+		}
+	}
+	return steps
+}
+
+// retreat demotes unfit voters that no learner can relieve, if that makes the quorum smaller.
+func (p *planner) retreat() []Step {
+	unfit, need := filter(p.voters, p.unfit), 1+len(p.voters)%2
+	if len(unfit) < need || len(p.voters)-need < fewestVoters {
+		return nil
+	}
+	s := Step{Why: ailment(unfit[0]) + ", and fewer voters need a smaller quorum"}
+	for _, out := range unfit[:need] {
+		s.Demote = append(s.Demote, out.Peer)
+	}
+	return []Step{s}
 }
 
 // grow goes to the next odd number of voters. An even one needs a larger quorum and gains nothing.
@@ -203,8 +237,11 @@ func (p *planner) waiting() string {
 		switch {
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
-		case m.SilentFor > 0 && p.DeadAfter > 0:
-			return fmt.Sprintf("voter %s is silent, and counts as dead after %v", m.ID, p.DeadAfter)
+		case p.unfit(m):
+			return fmt.Sprintf("voter %s is %s, and no stable learner can take its vote: repair it, or "+
+				"start another member", m.ID, condition(m))
+		case m.SilentFor > 0:
+			return fmt.Sprintf("voter %s is silent, and may lose its vote after %v", m.ID, p.UnfitAfter)
 		}
 	}
 	for _, a := range p.Applicants {
@@ -221,6 +258,11 @@ func (p *planner) waiting() string {
 	case n > p.Voters && p.calm():
 		return p.census() + ", but fewer would tolerate fewer failures: demote them yourself"
 	}
+	for _, m := range p.Members {
+		if m.SilentFor > 0 && p.DeadAfter > 0 {
+			return fmt.Sprintf("learner %s is silent, and is removed after %v", m.ID, p.DeadAfter)
+		}
+	}
 	return ""
 }
 
@@ -229,6 +271,17 @@ func (p *planner) census() string {
 }
 
 func silence(m Member) string { return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor) }
+
+func ailment(m Member) string {
+	return fmt.Sprintf("%s has been %s for %v", m.ID, condition(m), cmp.Or(m.SilentFor, m.AilingFor))
+}
+
+func condition(m Member) string {
+	if m.SilentFor > 0 {
+		return "silent"
+	}
+	return "unhealthy"
+}
 
 // after returns the voters after a step.
 func (p *planner) after(s Step) []Member {

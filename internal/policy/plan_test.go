@@ -24,9 +24,13 @@ func group(text string) *Group {
 		for _, trait := range strings.Split(word, ",")[1:] {
 			switch trait {
 			case "dead":
-				m.HealthyFor, m.SilentFor = 0, time.Hour
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, time.Hour, time.Hour
+			case "gone":
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, 20*time.Second, 20*time.Second
+			case "stalled":
+				m.HealthyFor, m.AilingFor = 0, time.Hour
 			case "silent":
-				m.HealthyFor, m.SilentFor = 0, time.Second
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, time.Second, time.Second
 			case "new":
 				m.HealthyFor = time.Second
 			case "reader":
@@ -62,6 +66,15 @@ func TestPlan(t *testing.T) {
 		{3, "A B C,silent d", "^voter C is silent"},
 		{3, "A B C,dead d,new", "^voter C is dead"},
 		{3, "A B C,dead d e,west", "^promote e, remove C: C has been silent for 1h"},
+		{3, "A B C,gone d e,west", "^promote e, demote C: C has been silent for 20s"},
+		{3, "A B C,stalled d", "^promote d, demote C: C has been unhealthy for 1h"},
+		{3, "A,stalled B C d", "^$"},
+		{3, "A B C,gone d,new e,reader", "^voter C is silent, and no stable learner"},
+		{3, "A B C d,gone", "^learner d is silent"},
+		{5, "A B C D,gone E,gone", "^demote D, demote E:"},
+		{5, "A B C D,gone E,gone f", "^promote f, demote D:"},
+		{5, "A B C D E,gone", "^voter E is silent"},
+		{5, "A B C D,gone", "^demote D:"},
 		{3, "A B C d,dead", "^remove d:"},
 		{5, "A B C D,dead E,dead", "^remove D:"},
 		{5, "A B C D,last", "^demote D:"},
@@ -74,12 +87,14 @@ func TestPlan(t *testing.T) {
 		{3, "A B C,last,west d", "^$"},
 	} {
 		p := Policy{Voters: c.voters, StableAfter: time.Minute, DeadAfter: time.Minute}
+		p.UnfitAfter = 10 * time.Second
 		require.Regexp(t, c.want, p.Plan(group(c.group)).String(), c.group)
 	}
 }
 
 func TestNobodyIsDeadByDefault(t *testing.T) {
-	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C,dead d e,dead")))
+	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C d,dead")))
+	require.Empty(t, Policy{Voters: 3}.Plan(group("A B C,dead d")).Remove)
 }
 
 func TestWatchStartsOver(t *testing.T) {

@@ -53,6 +53,8 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 		}
 		if v.Healthy(p.ID) {
 			m.HealthyFor = before[p.ID].HealthyFor + w.Interval
+		} else {
+			m.AilingFor = before[p.ID].AilingFor + w.Interval
 		}
 		if has(v, p.ID, health.Silent) {
 			m.SilentFor = before[p.ID].SilentFor + w.Interval

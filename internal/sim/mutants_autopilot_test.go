@@ -16,6 +16,8 @@ var autopilotScripted = []mutant{
 		{" && pl.stable(m)", ""}}},
 	{"the autopilot takes the silent for dead", "internal/policy/plan.go", [][2]string{
 		{"m.SilentFor >= p.DeadAfter", "m.SilentFor > 0"}}},
+	{"a voter that is gone keeps its vote", "internal/policy/plan.go", [][2]string{
+		{"pl.replace, pl.relieve,", "pl.replace,"}}},
 	{"the autopilot ignores zones", "internal/policy/plan.go", [][2]string{
 		{"other.Zone == m.Zone", "true"}}},
 }

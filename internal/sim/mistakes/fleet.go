@@ -30,7 +30,8 @@ func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	w := newWorld(env)
 	f := &fleet{world: w, expect: 3, zones: 1 + w.draw.Pick(3)}
 	f.policy = policy.Policy{
-		Voters: 3 + 2*w.draw.Pick(2), StableAfter: 2 * election, DeadAfter: 12 * election,
+		Voters: 3 + 2*w.draw.Pick(2), StableAfter: 2 * election, UnfitAfter: 3 * election,
+		DeadAfter: 12 * election,
 	}
 	w.fleet = f
 	if f.found(); foundingOnly {
@@ -51,6 +52,13 @@ func (f *fleet) provision() *machine {
 	m := f.newMachine()
 	m.labels = map[string]string{policy.ZoneLabel: fmt.Sprint(f.draw.Pick(f.zones))}
 	return m
+}
+
+// succeed provides a machine for one that is gone, and gives it the address of a seed.
+func (f *fleet) succeed(old *machine) {
+	if m := f.provision(); slices.Contains(f.seeds, old.Addr) {
+		m.Addr = old.Addr
+	}
 }
 
 // found starts five or seven machines at any time, amid partitions and restarts.
@@ -145,9 +153,17 @@ var fleetFaults = []struct {
 			m.stop()
 		}
 		f.pass(14 * election)
-		if m := f.provision(); slices.Contains(f.seeds, dead.Addr) {
-			m.Addr = dead.Addr
+		f.succeed(dead)
+	}},
+	{"a voter is switched off while a learner waits", func(f *fleet, conf *raft.Configuration) {
+		if len(conf.Learners) == 0 {
+			return
 		}
+		old := f.shuffled(conf.Voters)[0]
+		old.gone = true
+		old.stop()
+		f.checkRelieved(old)
+		f.succeed(old)
 	}},
 	{"a member moves", func(f *fleet, conf *raft.Configuration) {
 		if m := f.shuffled(conf.Members())[0]; !slices.Contains(f.seeds, m.Addr) {

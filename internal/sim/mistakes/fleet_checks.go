@@ -64,6 +64,14 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	}
 }
 
+// checkRelieved is I82 for a voter that has just gone while a learner is healthy: its vote moves
+// before it counts as dead.
+func (f *fleet) checkRelieved(gone *machine) {
+	f.pass(f.policy.DeadAfter)
+	conf := f.awaitLeader(0).core.Status().Configuration
+	f.check(!conf.IsVoter(gone.ID), takesShape, "m%d is gone, and still has its vote", gone.index)
+}
+
 // awaitShape ends the faults, and is I82. So it also shows that no step in a storm has cost the
 // quorum, or an acknowledged command.
 func (f *fleet) awaitShape() raft.Configuration {
