@@ -106,7 +106,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"POST /transfer": h.post(&operation{do: h.transfer, parameters: []string{"to"}}),
 		"POST /snapshot": h.post(&operation{do: h.snapshot}),
 		"POST /verify":   h.post(&operation{do: h.verify}),
-		"POST /backup":   h.post(&operation{do: h.backup, parameters: []string{"stale"}}),
+		"POST /backup":   h.post(&operation{do: h.backup, parameters: []string{"stale", "diverged"}}),
 		"POST /restore":  h.post(&operation{do: h.restore, upload: true}),
 	}
 }

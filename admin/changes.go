@@ -120,8 +120,11 @@ func (h *handler) backup(
 		}
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	out := &body{w: w}
-	_, err := h.node.Backup(ctx, out)
+	out, backup := &body{w: w}, h.node.Backup
+	if r.Form.Get("diverged") == "true" {
+		backup = h.node.BackupDiverged
+	}
+	_, err := backup(ctx, out)
 	return nil, out.end(err)
 }
 

@@ -25,6 +25,8 @@ var advice = []struct {
 		"use another member; remove the cause that /status names, and start this one again"},
 	{raft.ErrStopped, http.StatusServiceUnavailable, "use another member, or start this one again"},
 	{raft.ErrRemoved, http.StatusServiceUnavailable, "use another member"},
+	{raft.ErrDiverged, http.StatusServiceUnavailable,
+		"use another member, or ask this one with diverged=true (raftctl backup --diverged)"},
 	{errUnstarted, http.StatusServiceUnavailable, "use another process, or have this one start it"},
 	{errNoGroup, http.StatusNotFound, "correct the id, or use another process: /groups lists them"},
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/raft"
@@ -38,15 +39,53 @@ func (n *Node) Snapshot(ctx context.Context) (raft.SnapshotMeta, error) {
 // Backup takes a snapshot like [Node.Snapshot] and writes it to w. [Node.Restore] and [Import] read
 // what it wrote, and detect damage and missing parts. After an error, what was written to w is
 // useless.
+//
+// The error wraps [raft.ErrDiverged] if a comparison has found that this member's state is not that
+// of the majority, see [Node.Verify]. Take the backup from another member.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, error) {
+	return n.backup(ctx, w, n.sound)
+}
+
+// BackupDiverged is [Node.Backup] for an operator who wants this member's state even if it has
+// diverged: to find the cause, or because it is the majority that is wrong.
+func (n *Node) BackupDiverged(ctx context.Context, w io.Writer) (raft.SnapshotMeta, error) {
+	return n.backup(ctx, w, func() error { return nil })
+}
+
+// backup writes a backup for as long as allowed returns nil: a finding may arrive meanwhile.
+func (n *Node) backup(
+	ctx context.Context, w io.Writer, allowed func() error,
+) (meta raft.SnapshotMeta, err error) {
 	if w == nil {
-		return raft.SnapshotMeta{}, n.wrap("backup", raft.NotAppended, errNilWriter)
+		err = errNilWriter
+	} else if err = allowed(); err == nil {
+		meta, err = n.snapshotter.Backup(ctx, guardedWriter{w, allowed})
 	}
-	meta, err := n.snapshotter.Backup(ctx, w)
 	if err != nil {
 		err = n.wrap("backup", raft.NotAppended, err)
 	}
 	return meta, err
+}
+
+type guardedWriter struct {
+	w       io.Writer
+	allowed func() error
+}
+
+// Write implements io.Writer.
+func (g guardedWriter) Write(p []byte) (int, error) {
+	if err := g.allowed(); err != nil {
+		return 0, err
+	}
+	return g.w.Write(p)
+}
+
+// sound returns an error while this member's state is known to have diverged.
+func (n *Node) sound() error {
+	if slices.Contains(n.status.Load().Configuration.Verification.Diverged, n.opts.ID) {
+		return raft.ErrDiverged
+	}
+	return nil
 }
 
 // Restore replaces the state of the whole group with a backup that [Node.Backup] wrote. It may be
@@ -88,7 +127,8 @@ func (n *Node) proposeRestore(data []byte, done func(any, error)) {
 
 // Export writes the newest snapshot of a member that is not running to w, as a backup for [Import].
 // It uses the fields Dir, ID, Group and Cluster of the options. If the member can be started,
-// prefer [Node.Backup]: a backup also contains what was applied since the snapshot.
+// prefer [Node.Backup]: a backup also contains what was applied since the snapshot. Export is for
+// salvage and does not read the log, so like [Node.BackupDiverged] it writes any state.
 func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 	if w == nil {
 		return meta, fmt.Errorf("raft: export: %w", errNilWriter)

@@ -101,6 +101,9 @@ func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(
 	if err := h.node.authorize(r.From, ActionReadSnapshot); err != nil {
 		return nil, nil, err
 	}
+	if err := h.node.sound(); err != nil { // the install began before the finding
+		return nil, nil, err
+	}
 	reply, err := h.node.snapshotter.Serve(ctx, r.Body)
 	return reply, func() { h.node.snapshotter.Release(reply) }, err
 }

@@ -16,7 +16,8 @@ import (
 // leader. They are taken one after the other: the archive is no consistent cut across groups.
 //
 // Members that were removed from their group are left out. If another stored group does not run,
-// the error wraps [raft.ErrStopped]. After an error, what was written to w is useless.
+// the error wraps [raft.ErrStopped]; if the state of a member has diverged, [raft.ErrDiverged].
+// After an error, what was written to w is useless.
 func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return hostError("backup", raft.NotAppended, errNilWriter)

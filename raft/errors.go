@@ -71,6 +71,9 @@ var (
 	ErrCorrupt   = errors.New("corrupt data")
 	ErrLostLog   = errors.New("the log is lost")
 
+	// This member's state differs from that of the majority, see [Verification]. Use another member.
+	ErrDiverged = errors.New("the state of this member has diverged")
+
 	// Stored data has a format that this program does not read, usually that of a newer release. Don't
 	// treat it as damage: keep the data, and run the program that wrote it.
 	ErrFormat = errors.New("unsupported format")

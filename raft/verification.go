@@ -12,7 +12,8 @@ type Verification struct {
 	// majority gave the same digest.
 	Agreed []PeerID
 	// Diverged lists the members whose state is not that of the majority. They count as [NeverLeader],
-	// and stay in the list until a later comparison finds that they agree.
+	// send no snapshots, and refuse backups. They stay in the list until a later comparison finds that
+	// they agree with a majority that does not depend on them, or that all voters agree.
 	Diverged []PeerID
 	// Disputed lists members whose states differ while none is that of a majority. The group can't
 	// tell which of them is right. They stay in the list until they are compared with a majority.

@@ -46,7 +46,13 @@ them has. The groups are backed up one after the other: it is no consistent cut 
 	c.Flags().BoolVar(&flags.partial, "partial", false,
 		"of many groups, accept that those are missing that only absent processes have")
 	exceptFlag(c, &flags.except)
+	divergedFlag(c, &t.diverged)
 	return t.limited(c)
+}
+
+func divergedFlag(c *cobra.Command, diverged *bool) {
+	c.Flags().BoolVar(diverged, "diverged", false,
+		"accept the state of a member that is known to differ from that of the majority")
 }
 
 // download copies a backup to w, and verifies it on the way.
@@ -54,6 +60,9 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	r := request{path: "/backup", parameters: url.Values{}, harmless: true}
 	if stale {
 		r.parameters.Set("stale", "true")
+	}
+	if c.diverged {
+		r.parameters.Set("diverged", "true")
 	}
 	body, err := c.post(ctx, r)
 	if err != nil {

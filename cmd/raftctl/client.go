@@ -41,6 +41,8 @@ type client struct {
 	timeout  time.Duration
 	deadline time.Time // when the timeout ends
 	http     *http.Client
+
+	diverged bool // a backup may come from a member whose state has diverged
 }
 
 // allGroups is the annotation of a command that has no use for --group.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -230,7 +231,8 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 }
 
 func (t *tool) exportCommand() *cobra.Command {
-	return &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
+	var diverged bool
+	c := &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Write the newest sound snapshot to a new file, as a backup",
 		Long: `What was applied after that snapshot is missing in the backup. If the member can be started,
 use raftctl backup. - as FILE is the standard output.`,
@@ -242,6 +244,10 @@ use raftctl backup. - as FILE is the standard output.`,
 			if len(d.Snapshots) == 0 {
 				return &failure{Text: args[0] + " has no sound snapshot", Changed: "no", code: exitDamage,
 					Next: "start the member and use raftctl backup, or export from another member"}
+			}
+			if d.diverged() && !diverged {
+				return failed(fmt.Errorf("%s: %w", args[0], raft.ErrDiverged),
+					"export from another member, or add --diverged")
 			}
 			from := args[0]
 			if datadir.IsHost(from) {
@@ -256,6 +262,13 @@ use raftctl backup. - as FILE is the standard output.`,
 				return nil
 			})
 		})}
+	divergedFlag(c, &diverged)
+	return c
+}
+
+// diverged reports whether the member's state is known to differ from that of the majority.
+func (d *directory) diverged() bool {
+	return slices.Contains(d.report.Configuration.Verification.Diverged, d.ID)
 }
 
 func (t *tool) importCommand() *cobra.Command {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,6 +34,14 @@ func TestVerifyNamesTheOddMember(t *testing.T) {
 	require.Regexp(t, `(?m)^group default, .*, version 2$`, out)
 	require.Regexp(t, `(?m)^n2 .* 2 +rack=7 zone=z-n2$`, out)
 	require.Contains(t, out, "its state differs")
+
+	file := func() string { return filepath.Join(t.TempDir(), "backup") }
+	require.Contains(t, ctl(t, exitFailed, "backup", file(), "-a", g.urls["n3"]), "--diverged")
+	ctl(t, 0, "backup", file(), "-a", g.urls["n3"], "--diverged")
+	ctl(t, 0, "backup", file(), "-a", g.urls["n3"], "-a", g.urls["n1"])
+	g.stop("n3")
+	require.Contains(t, ctl(t, exitFailed, "dir", "export", g.dir("n3"), file()), "--diverged")
+	ctl(t, 0, "dir", "export", g.dir("n3"), file(), "--diverged")
 
 	ctl(t, 0, "remove", "n3", "--yes", "-a", g.urls["n1"])
 	require.Contains(t, ctl(t, 0, "verify", "-a", g.urls["n1"]), "equal: n1, n2\n")

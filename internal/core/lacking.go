@@ -70,7 +70,7 @@ func (c *Core) askForState() {
 // does not cover that, this member takes another one, and the follower asks again. It takes one
 // only now and then: a peer that lies must not keep it busy with snapshots.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
-	switch i = max(i, c.leading.earlierLifeEnd); {
+	switch i = max(i, c.firstToOffer()); {
 	case c.snapshot.Last.Index >= i:
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})
 	case c.box.Commit() >= i:

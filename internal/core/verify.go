@@ -24,6 +24,7 @@ type verifier struct {
 	wantedAfter raft.Index     // see [Core.VerifyAfter]
 	appealed    bool           // see appeal
 	named       bool           // as diverged or disputed, at the last heartbeat
+	soundness   soundness
 }
 
 func (v *verifier) hasNews(noted *raft.Verification) bool {
@@ -161,13 +162,20 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 }
 
 // majorityDigest returns the digest that a majority of the voters has; zero: there is none.
+//
+// A member that is known to have diverged is no witness: another one may agree with it because it
+// has a copy of its state. It counts only if all voters agree, so that no voter is outvoted.
 func majorityDigest(
 	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
 ) message.Digest {
 	for _, p := range conf.Voters {
 		r := digests[p.ID]
 		same := func(id raft.PeerID) bool { return digests[id] != nil && digests[id].Digest == r.Digest }
-		if r != nil && ballotbox.Agreed(conf, same) {
+		dissents := func(v raft.Peer) bool { return !same(v.ID) }
+		witness := func(id raft.PeerID) bool {
+			return same(id) && !slices.Contains(conf.Verification.Diverged, id)
+		}
+		if r != nil && (ballotbox.Agreed(conf, witness) || !slices.ContainsFunc(conf.Voters, dissents)) {
 			return r.Digest
 		}
 	}
@@ -175,7 +183,7 @@ func majorityDigest(
 }
 
 // priority returns the priority that a member has now. One whose state has diverged does not lead,
-// because its snapshots would spread that state, unless the group has no other voter that may.
+// because it can't send snapshots (diverged.go), unless the group has no other voter that may.
 func (c *Core) priority(p raft.Peer) int {
 	conf := c.configuration()
 	diverged := conf.Verification.Diverged

@@ -11,7 +11,13 @@ var programScripted = []mutant{
 	{"a voter of any version is added", "internal/core/version.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
 	{"the first digest is taken to be right", "internal/core/verify.go", [][2]string{
-		{"r != nil && ballotbox.Agreed(conf, same)", "r != nil && same(p.ID)"}}},
+		{"ballotbox.Agreed(conf, witness)", "witness(p.ID)"}}},
+	{"a diverged member is a witness", "internal/core/verify.go", [][2]string{
+		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
+	{"a diverged member offers its snapshot", "internal/core/diverged.go", [][2]string{
+		{"max(c.leading.earlierLifeEnd, c.soundFrom())", "c.leading.earlierLifeEnd"}}},
+	{"a member that was cleared offers its old snapshot", "internal/core/diverged.go", [][2]string{
+		{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/verify.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
 	{"a diverged member goes on leading", "internal/core/verify.go", [][2]string{

@@ -182,6 +182,7 @@ func (w *world) travel(arrive func()) {
 }
 
 func (w *world) send(from *machine, msg *raft.Message) {
+	w.checkOffered(from, msg)
 	addr, _ := from.core.Destination(msg)
 	data := transport.Encode(nil, msg)
 	w.travel(func() {

@@ -1,0 +1,115 @@
+package mistakes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const staysHome = "I73 a diverged state does not spread"
+
+// RunDiverged plays a group in which a member that has diverged is the only one that could bring a
+// majority up to date. Later the operator copies its state by hand.
+func RunDiverged(env Env) map[string]int {
+	w, conf := newGroupOfMany(env)
+	w.snapshots = false
+	all := w.shuffled(conf.Voters)
+	odd, behind, current := all[0], all[1:len(all)/2+1], all[len(all)/2+1:]
+	odd.tampered, odd.everTampered = true, true
+	w.compareUntil("the odd member is named", func(v *raft.Verification) bool {
+		return slices.Contains(v.Diverged, odd.ID)
+	})
+
+	stopAll(behind)
+	w.pass(10 * election)
+	odd.input(odd.save)
+	stopAll(current)
+	if w.draw.Chance(0.5) {
+		w.count("the odd member restarts")
+		odd.restart()
+	}
+	for _, m := range behind {
+		m.start()
+	}
+	w.await(goesOn, "the odd member stands in", func() bool { return w.leader(0) == odd })
+	w.pass(5 * election)
+	w.calm()
+	w.awaitWhole(0)
+
+	for _, m := range behind {
+		m.tampered, m.everTampered = true, true
+	}
+	if w.draw.Chance(0.5) {
+		w.count("the copies are compared among themselves")
+		stopAll(current)
+		w.compareUntil("the copies are compared", func(*raft.Verification) bool { return true })
+		w.calm()
+	}
+	w.compareUntil("the copies are found out", func(v *raft.Verification) bool {
+		return len(v.Disputed) == len(all)-1 && slices.Equal(v.Diverged, []raft.PeerID{odd.ID})
+	})
+
+	for _, m := range all {
+		m.tampered = false
+	}
+	w.compareUntil("all agree", func(v *raft.Verification) bool { return len(v.Agreed) == len(all) })
+	w.makeLead(odd) // its snapshot is still the wrong one
+	behind[0].wipe(true)
+	w.calm()
+	w.awaitWhole(0)
+	return w.counts
+}
+
+// newGroupOfMany returns a world with a healthy group of three or five voters.
+func newGroupOfMany(env Env) (*world, raft.Configuration) {
+	w := newWorld(env)
+	w.found()
+	conf := w.awaitWhole(0)
+	if len(conf.Voters) == 1 {
+		w.replace(&conf, nil, 2)
+	}
+	return w, conf
+}
+
+func stopAll(machines []*machine) {
+	for _, m := range machines {
+		m.stop()
+	}
+}
+
+func (w *world) makeLead(m *machine) {
+	w.await(goesOn, "the leadership is transferred", func() bool {
+		l := w.awaitLeader(0)
+		l.input(func(now time.Duration) { l.core.Transfer(now, 1, m.ID) })
+		return l == m
+	})
+}
+
+// compareUntil asks for comparisons until a new one has the wanted result.
+func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
+	after := w.awaitLeader(0).core.Status().Last.Index
+	w.await(compared, what, func() bool {
+		l := w.awaitLeader(0)
+		v := &l.state.Configuration.Verification
+		if v.Index > after && ok(v) {
+			return true
+		}
+		l.input(func(now time.Duration) { l.core.VerifyAfter(now, l.state.Last.Index) })
+		return false
+	})
+}
+
+// checkOffered is I73: a member offers no snapshot while it is named as diverged, nor one that it
+// took while it was.
+func (w *world) checkOffered(from *machine, msg *raft.Message) {
+	offer, ok := msg.Body.(*message.InstallSnapshot)
+	if !ok || from.older {
+		return
+	}
+	named := slices.Concat(from.state.Configuration.Verification.Diverged,
+		offer.Meta.Configuration.Verification.Diverged)
+	w.check(!slices.Contains(named, from.ID), staysHome, "m%d offers %s a diverged state", from.index,
+		msg.To)
+}

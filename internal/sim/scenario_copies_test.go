@@ -1,0 +1,40 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/sim/mistakes"
+)
+
+var copiesFlag = flag.Int("copies", 0, "how many seeds each of the scenarios about copies runs")
+
+// playSeeds lets an operator play some seeds, and sees that all these things occur.
+func playSeeds(t *testing.T, play func(mistakes.Env) map[string]int, occur ...string) {
+	const usual = 16
+	seen, seeds := map[string]int{}, cmp.Or(*copiesFlag, usual)
+	for i := range seeds {
+		seed := *fromFlag + uint64(i)
+		r := Run(Config{Seed: seed, Script: func(c *Cluster) { c.operate(play) }})
+		if r.Failure != nil {
+			replay := fmt.Sprintf("go test ./internal/sim -run %s -copies 1 -from %d", t.Name(), seed)
+			t.Fatal(strings.Replace(r.Failure.String(), r.Failure.Replay(), replay, 1))
+		}
+		for what, n := range r.Mistakes {
+			seen[what] += n
+		}
+	}
+	for _, what := range occur {
+		require.True(t, seen[what] > 0 || seeds < usual, what)
+	}
+}
+
+func TestScenarioDivergedStateStaysWhereItIs(t *testing.T) {
+	playSeeds(t, mistakes.RunDiverged, "the odd member restarts",
+		"the copies are compared among themselves")
+}
