@@ -83,7 +83,7 @@ func (a checkedApplier) Answer(at raft.LogID, w apply.Waiter) {
 func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	m.c.history.Applied(m.Member, m.snapshots.Applier.Applied(), batch)
 	err := m.snapshots.Applier.Apply(batch, waiters)
-	if err != nil && (m.crashIfPoweredOff(err) || m.failedToStage(err)) {
+	if err != nil && (m.crashIfPoweredOff(err) || m.failedToApply(err)) {
 		return
 	}
 	if broken := (*witness.Broken)(nil); errors.As(err, &broken) { // the applier has recovered it
@@ -92,11 +92,15 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	m.c.check(err == nil, "I22 exactly-once apply", "m%d: %v", m.Index, err)
 	m.note("apply", uint64(batch[0].Index), uint64(len(batch)))
 	m.staged(batch)
+	for i := range batch {
+		_, command, err := m.snapshots.Applier.Ledger().Command(&batch[i])
+		m.c.history.Replayed(m.Member, batch[i].Index, command, err != nil)
+	}
 }
 
-// failedToStage stops the member if a backup could not be staged because of an injected error. It
-// reports whether it did.
-func (m *member) failedToStage(err error) bool {
+// failedToApply stops the member if a batch could not be applied, or a backup not be staged,
+// because of an injected error. It reports whether it did.
+func (m *member) failedToApply(err error) bool {
 	if !storage.Injected(err) {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // clocks are what is special about the clocks of one machine. Both run at the same rate.
@@ -36,7 +37,8 @@ func (m *member) endSuspension() {
 // mayDisturb reports whether a clock of the member may be disturbed for d now. One disturbance may
 // hide another that comes soon after it, and nothing inside a machine could notice that.
 func (m *member) mayDisturb(d time.Duration) bool {
-	if m.core == nil || m.paused || m.disturbed || m.c.now < m.steadyAt {
+	if m.core == nil || m.paused ||
+		m.c.history.Excuse(witness.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {
 		return false
 	}
 	m.disturbed, m.steadyAt = true, m.c.now+d+2*m.c.swarm.Election

@@ -139,7 +139,9 @@ func (c *Cluster) build() {
 	}
 	if c.User != nil {
 		c.swarm.MakeRoom(c.User.Bytes)
-		c.swarm.Databases = 0 // the user's state machine starts empty
+		c.swarm.Databases = 0          // the user's state machine starts empty
+		c.swarm.Batchers = 0           // and its panic is to name the very entry
+		c.swarm.Results.Varied = false // the user's program may depend on how gob numbers types
 	}
 	if c.Budget == 0 {
 		c.Budget = eventBudget
@@ -150,6 +152,7 @@ func (c *Cluster) build() {
 		watched = append(watched, witness.NewMember(i, c.swarm.ID(i)))
 	}
 	c.history = witness.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
+	c.history.Results, c.history.Databases = c.swarm.Results, c.swarm.Databases != 0
 	c.histories = append(c.histories, c.history)
 	for _, w := range watched {
 		c.members = append(c.members, newMember(c, w))

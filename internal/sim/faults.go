@@ -54,7 +54,7 @@ func (c *Cluster) startFaults() {
 		{swarm.Restore, c.restoreOld},
 		{swarm.Break, c.breakSome}, {swarm.Lane, c.cutLane}, {swarm.Hang, c.hangOne},
 		{swarm.LoseDisk, c.loseDisk},
-		{swarm.Suspend, c.suspendOne}, {swarm.SetClock, c.setClockOf},
+		{swarm.Suspend, c.suspendOne}, {swarm.SetClock, c.setClockOf}, {swarm.Tune, c.tuneSome},
 	} {
 		c.schedule(swarm.NewStream(c.Seed, 4000+uint64(x.class)), x.class, x.run)
 	}
@@ -273,6 +273,8 @@ func (m *member) fails(err error) {
 	m.note("stops")
 	m.cause = err
 	m.c.report.Stopped++
+	m.machine.End(err, m.applyQueue.Waiters, m.applyQueue.Late)
+	m.machine.Refuse(err, &m.in)
 	power, restart := m.disk.Stopped()
 	m.halt()
 	m.disk.Crash(power)

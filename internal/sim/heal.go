@@ -89,6 +89,7 @@ func (c *Cluster) endFaults() {
 	c.swarm.Calm()
 	c.trace.Note(c.now, 0, "HEAL")
 	c.endForgetting()
+	c.endTuning()
 }
 
 // repair ends lasting faults: links deliver, members run, disks and state machines respond.
@@ -138,6 +139,9 @@ func (c *Cluster) inFlightTime() time.Duration {
 		if w.On[class] {
 			late += w.Span[class]
 		}
+	}
+	if w.On[swarm.Tune] { // promises and deadlines keep their length
+		late += swarm.MostTuned * w.Election
 	}
 	if w.LinkBytesPerSecond > 0 {
 		late += w.OnLink(w.LinkQueueBytes) + 3*w.Heartbeat

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -134,8 +135,15 @@ func (m *member) sendShared(msg *raft.Message) {
 }
 
 // digest reports the state for a comparison, after a while in which the group could fall asleep.
-func (m *member) digest(at raft.Index, _ apply.PinDigest) {
-	d := message.Digest{Index: at, Sum: message.Sum{1}}
+func (m *member) digest(at raft.Index, pin apply.PinDigest) {
+	d := message.Digest{Index: at}
+	if pin != nil {
+		state, err := pin()
+		if err == nil {
+			d.Sum, err = apply.Sum(context.Background(), state)
+		}
+		m.c.check(err == nil, "I30 replicas agree", "m%d has no digest: %v", m.Index, err)
+	}
 	m.after(m.draw.Wait(m.c.swarm.Election), func() {
 		if at > m.levels.Verifying.Digest.Index {
 			m.levels.Verifying.Digest = d

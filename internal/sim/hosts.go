@@ -156,6 +156,10 @@ func (s *site) end(finish func(*Cluster)) {
 		s.counts["a change of the membership"] += g.report.Membership.Done
 		s.counts["a transfer"] += g.report.Membership.Transferred
 		s.counts["an install"] += g.report.Snapshots.Installs
+		s.counts["a backup is restored"] += len(g.history.Restored())
+		s.counts["a start without state"] += g.report.Snapshots.Lacking
+		s.counts["a batch"] += g.report.Batches.Applied
+		s.counts["a tuning"] += g.report.Fired[swarm.Tune]
 	}
 	for _, h := range s.hosts {
 		h.volume.Reclaim()

@@ -300,6 +300,9 @@ func (s *site) compares(g *Cluster) {
 		}
 		return ""
 	})
+	v := g.history.Members().Verification
+	g.check(len(v.Agreed) > 0 && len(v.Diverged)+len(v.Disputed) == 0, "I30 replicas agree",
+		"%s compares equal states, and finds %+v", g.swarm.Limits.Group, v)
 	s.settle()
 }
 

@@ -44,7 +44,8 @@ func requireHostTraffic(t *testing.T, seen map[string]int, n int) {
 		wanted = append(wanted, "a move", "power fails while space is reclaimed", "a late start",
 			"a member stops", "a member fails", "a member is removed", "a volume is lost", "an install",
 			"a change of the membership", "a transfer", "a read under a lease", "a group can't sleep",
-			"a group sheds entries")
+			"a group sheds entries", "a backup is restored", "a start without state", "a batch",
+			"a tuning")
 		for _, o := range outages {
 			wanted = append(wanted, "outage: "+o.name)
 		}

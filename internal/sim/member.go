@@ -163,6 +163,7 @@ func (m *member) boot() {
 		return
 	}
 	m.Life++
+	m.LongestTimeout = 0
 	m.snapshots.Damage()
 	stored, again, ok := m.disk.Open()
 	if !ok {
@@ -190,6 +191,7 @@ func (m *member) boot() {
 	if err != nil {
 		m.cause = err
 		m.snapshots.Refuse(&stored, newest, err)
+		m.leaveSeat()
 		if !m.c.firing { // it was being restarted when the cluster healed
 			m.snapshots.Repair()
 			m.restartAfter(0)

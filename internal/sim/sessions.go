@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -24,7 +25,7 @@ type visitor struct {
 	numbers decide.Numbers
 }
 
-// visit is one command of a visitor, or the beginning of a session.
+// visit is one command of a visitor, or the beginning or the end of a session.
 type visit struct {
 	v       *visitor
 	entry   message.Session
@@ -99,23 +100,42 @@ func (x *visit) settled(o *op) {
 		x.v.c.history.SessionExpired(&o.Op, !x.over)
 		x.v.c.report.Sessions.Expired++
 		x.failed(o, raft.OutcomeOf(o.err), o.err)
+	case errors.Is(o.err, apply.ErrNoResult):
+		x.v.c.history.ResultLost(&o.Op, x.serial)
+		x.v.c.report.Sessions.NoResult++
+		x.succeeded()
 	case o.Fate == witness.NotAppended:
 		x.failed(o, raft.NotAppended, o.err)
 	case o.Fate != witness.Acked:
 		x.failed(o, raft.Unknown, o.err)
-	case !x.over:
-		x.end()
-		if x.entry.Op == message.SessionBegin {
-			x.v.next()
-			x.v.next()
-		}
-		x.v.next()
+	default:
+		x.succeeded()
+	}
+}
+
+// succeeded goes on with the session, and now and then ends it.
+func (x *visit) succeeded() {
+	if x.over {
+		return
+	}
+	x.end()
+	switch v := x.v; {
+	case x.entry.Op == message.SessionEnd:
+	case x.entry.Op == message.SessionBegin:
+		v.next()
+		v.next()
+		v.next()
+	case x.entry.ID == v.id && v.draw.Chance(0.02):
+		v.send(&visit{v: v, entry: message.Session{Op: message.SessionEnd, ID: v.id}})
+		v.begin()
+	default:
+		v.next()
 	}
 }
 
 // failed repeats the command, unless its session has expired or the visitor gives up.
 func (x *visit) failed(o *op, outcome raft.Outcome, cause error) {
-	if x.over || x.attempt != o {
+	if x.over || x.attempt != o || x.entry.Op == message.SessionEnd { // the session will expire
 		return
 	}
 	v, begins := x.v, x.entry.Op == message.SessionBegin

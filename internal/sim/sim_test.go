@@ -160,6 +160,8 @@ type totals struct {
 	snapshots  record.Snapshots
 	membership record.Membership
 	sessions   record.Sessions
+	batches    record.Batches
+	excused    [witness.Excuses]int // runs
 	degraded   record.Degraded
 	leases     record.Leases
 	settled    [witness.Fates]int
@@ -189,6 +191,10 @@ func (s *totals) add(r *record.Report) {
 	s.snapshots.Add(&r.Snapshots)
 	s.membership.Add(&r.Membership)
 	s.sessions.Add(&r.Sessions)
+	s.batches.Add(&r.Batches)
+	for e, used := range r.Excused {
+		s.excused[e] += int(record.Bit(used))
+	}
 	s.degraded.Add(&r.Degraded)
 	s.leases.Add(&r.Leases)
 	for what, n := range r.Hosts {
@@ -215,13 +221,17 @@ func (s *totals) String() string {
 		"%d overflows of links, %d crashes, %d members "+
 		"stopped by disk "+
 		"errors, %d restarts\nclusters by size: %v\nsnapshots: %+v\nmembership: %+v\nsessions: %+v\n"+
-		"degraded: %+v\nleases: %+v\nfaults:", s.runs,
+		"degraded: %+v\nleases: %+v\nbatches: %+v\nhosts: %v\nruns that met a known limit:", s.runs,
 		s.virtual.Round(time.Second),
 		s.events,
 		s.writes, s.reads, s.settled[witness.NotAppended], s.settled[witness.Unknown], s.elections,
 		s.cuts, s.fetches, s.overflows, s.crashes,
 		s.stopped, s.restarts, s.members, s.snapshots, s.membership, s.sessions, s.degraded,
-		s.leases)
+		s.leases, s.batches, s.hosts)
+	for e := range witness.Excuses {
+		fmt.Fprintf(&b, "\n%6d %s", s.excused[e], e)
+	}
+	b.WriteString("\nfaults:")
 	for c := range swarm.Classes {
 		fmt.Fprintf(&b, " %s %d,", c, s.fired[c])
 	}
@@ -327,6 +337,7 @@ func (s *totals) requireTraffic(t *testing.T, n int) {
 	require.Greater(t, s.leases.Tenures, n/4, "I35 not vacuous: work that only the leader may do")
 	require.Greater(t, s.sessions.Repeated, n, "I35 not vacuous: repeated commands of sessions")
 	require.Greater(t, s.sessions.Expired, n/2, "I35 not vacuous: expired sessions")
+	require.Greater(t, s.batches.WithSessions, n, "I35 not vacuous: sessions in batches")
 	require.Greater(t, s.degraded.Served, 5*n, "I35 not vacuous: writes of degraded clusters")
 	require.Greater(t, s.fired[swarm.Forged], 5*n, "I35 not vacuous: messages of hostile machines")
 	if n >= 100 {

@@ -14,6 +14,11 @@ func (c *Cluster) finish(r *record.Report) {
 	if h := c.history; h != nil {
 		r.Writes, r.Reads, r.Elections, r.Outcomes = h.Writes, h.Reads, h.Elections, h.Outcomes
 	}
+	for _, h := range c.histories {
+		for e, used := range h.Excused {
+			r.Excused[e] = r.Excused[e] || used
+		}
+	}
 	for _, m := range c.members {
 		r.Term = max(r.Term, uint64(m.Status.Term))
 	}

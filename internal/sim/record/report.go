@@ -33,12 +33,14 @@ type Report struct {
 	Snapshots  Snapshots
 	Membership Membership
 	Sessions   Sessions
+	Batches    Batches
 	Degraded   Degraded
 	Leases     Leases
 	Mistakes   map[string]int // of the operator, and what came of them
 	Hosts      map[string]int // what happened on the machines with several groups
 	Fired      [swarm.Classes]int
 	Faults     []swarm.Fault
+	Excused    [witness.Excuses]bool
 	Failure    *Failure // nil: all invariants held
 }
 
@@ -47,6 +49,7 @@ type Sessions struct {
 	Answered int
 	Repeated int // of them with the result of an earlier entry
 	Expired  int
+	NoResult int // applied before, and the result is lost
 }
 
 // Add adds the counts of another run.
@@ -54,6 +57,7 @@ func (s *Sessions) Add(o *Sessions) {
 	s.Answered += o.Answered
 	s.Repeated += o.Repeated
 	s.Expired += o.Expired
+	s.NoResult += o.NoResult
 }
 
 // Degraded counts what a cluster did while only a majority was healthy.

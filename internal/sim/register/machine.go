@@ -19,6 +19,9 @@ type Machine struct {
 	Last raft.Index        // the last entry in the state
 	Saw  func(*raft.Entry) // if set, is called with every command
 	User fsm.StateMachine  // if set, applies what follows the head of each command
+
+	Results witness.Results
+	Leads   func(raft.Term) // if set, is told which term its member leads; 0: none
 }
 
 // NewMachine returns a machine with all registers zero.
@@ -41,7 +44,22 @@ func (s *Machine) Apply(e raft.Entry) any {
 		e.Data = e.Data[witness.CommandHead:]
 		s.User.Apply(e)
 	}
-	return serial
+	return s.Results.Of(serial)
+}
+
+// OnLeaderStart implements fsm.LeaderWatcher.
+func (s *Machine) OnLeaderStart(t raft.Term) {
+	if s.Leads != nil {
+		s.Leads(t)
+	}
+}
+
+// OnLeaderStop implements fsm.LeaderWatcher.
+func (s *Machine) OnLeaderStop(error) { s.OnLeaderStart(0) }
+
+// Digest implements fsm.Digester.
+func (s *Machine) Digest() (fsm.Saver, error) {
+	return fsm.Bytes(binary.LittleEndian.AppendUint64(nil, s.Hash)), nil
 }
 
 // OnConfiguration implements fsm.ConfigurationWatcher for the user's state machine.

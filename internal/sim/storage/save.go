@@ -26,10 +26,17 @@ type save struct {
 
 func (s *Snapshots) policy() snapshot.Policy {
 	p := snapshot.Policy{Entries: -1, Bytes: -1}
-	if n := s.env.Swarm.SnapshotEvery; n > 0 {
-		p.Entries = n
+	if s.every > 0 {
+		p.Entries = s.every
 	}
 	return p
+}
+
+// SetPolicy changes the mean number of entries between two snapshots, until the member restarts.
+func (s *Snapshots) SetPolicy(every int) {
+	s.every = every
+	s.schedule.SetPolicy(s.policy())
+	s.wakeSaver()
 }
 
 // overdue reports whether the policy must have wanted a snapshot by now, whatever its threshold is.
@@ -39,7 +46,7 @@ func (s *Snapshots) overdue() bool {
 		return false
 	}
 	newest, _ := s.Files.Newest()
-	most := raft.Index(s.env.Swarm.SnapshotEvery) * 5 / 4
+	most := raft.Index(s.every) * 5 / 4
 	return most > 0 && s.Applier.Applied() > newest.Last.Index+most
 }
 

@@ -38,6 +38,7 @@ type Snapshots struct {
 	Held     bool // steps wait until a script calls [Snapshots.Release]
 
 	schedule    *member.SaveSchedule
+	every       int                 // entries between two snapshots, on average; 0: no policy
 	wakeSaverAt time.Duration       // on the schedule's clock, see [Snapshots.scheduleClock]
 	save        *save               // in progress; nil: none
 	saved       raft.SnapshotMeta   // the newest one that was reported to the core
@@ -181,26 +182,11 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 		env.Report.Snapshots.Continued++
 	}
 	env.History.SnapshotRecovered(env.Member, newest, state.Damaged, s.Damaged())
+	s.every = env.Swarm.SnapshotEvery
 	s.schedule = member.NewSaveSchedule(s.policy(), s.base != nil,
 		witness.Mix(env.Seed^env.Life<<8^uint64(env.Index)), s.scheduleClock(), newest)
 	s.wakeSaverAt = 0
 	return state, nil
-}
-
-// newApplier makes an applier with an empty state machine, or with the database.
-func (s *Snapshots) newApplier() {
-	if s.base != nil {
-		s.Machine, s.Applier = s.base.Machine, apply.New(s.base, 0)
-	} else {
-		s.Machine = register.NewMachine(s.env.Swarm.Keys)
-		s.Machine.User = s.env.UserMachine()
-		s.Applier = apply.New(s.Machine, 0)
-	}
-	s.Machine.Saw = func(e *raft.Entry) { s.env.History.SawTime(s.env.Member, e) }
-	s.Applier.LimitSessions(apply.SessionLimits{
-		Sessions: witness.MaxSessions, Answers: witness.MaxAnswers,
-	})
-	s.Applier.Stage = func() (apply.Staged, error) { return s.Files.Stage() }
 }
 
 // collect removes snapshots and segments that are no longer needed, in two steps.

@@ -51,12 +51,15 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 	w.Limits.HeartbeatInterval, w.Limits.SuspicionTimeout = w.Heartbeat, 3*w.Heartbeat
 	rarer := time.Duration(groups * r.Number(1, 8))
 	for c := range Classes {
-		w.Gap[c] *= rarer
+		if c != Restore && c != Snap { // these concern one group, which has few entries
+			w.Gap[c] *= rarer
+		}
 	}
+	w.Rate[Damage] = max(w.Rate[Damage], 0.3) // members start less often
 	for _, c := range []Class{Delay, Duplicate, SlowApply} {
 		w.Span[c] = min(w.Span[c], 4*w.Election)
 	}
-	for _, c := range []Class{Damage, Restore, BadBackup, Suspend, SetClock, Forged} {
+	for _, c := range []Class{Suspend, SetClock, Forged} {
 		w.On[c] = false
 	}
 	w.Hostile, w.LinkBytesPerSecond, w.SnapshotPadding, w.AuditRate = Hostile{}, 0, 0, 0

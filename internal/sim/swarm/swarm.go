@@ -59,6 +59,8 @@ const (
 	// With leases only:
 	Suspend  // a machine is suspended: its monotonic clock stands still, and the wall clock does not
 	SetClock // a wall clock is set forward or back
+	// An operator changes the timeouts and the snapshot policy of running members.
+	Tune
 	// Lasting faults, while a majority is healthy:
 	DeadLink    // a link delivers nothing in one direction
 	DeadLane    // the same, for entries only or for control messages only
@@ -77,8 +79,8 @@ func (c Class) String() string {
 		"stall",
 		"write-error", "slow-apply", "corrupt", "wrong-reply", "snapshot-error", "damage", "lag",
 		"snap", "compact", "crash-in-snapshot", "restore", "bad-backup",
-		"break", "noticed", "lane", "hang", "lose-disk", "suspend", "set-clock", "dead-link", "dead-lane",
-		"dead-disk", "dead-machine", "forged"}[c]
+		"break", "noticed", "lane", "hang", "lose-disk", "suspend", "set-clock", "tune",
+		"dead-link", "dead-lane", "dead-disk", "dead-machine", "forged"}[c]
 }
 
 // Lasting reports whether the fault lasts until the cluster heals.
@@ -134,6 +136,9 @@ type Swarm struct {
 	Databases         uint          // the machines whose state machine keeps its state itself, as bits
 	AuditRate         float64       // probability of checking what a power loss would leave on disk
 
+	Batchers uint // the machines whose state machine applies batches, as bits
+	Results  witness.Results
+
 	Membership Membership
 	Degraded   bool // only a majority heals at first
 	Hostile    Hostile
@@ -166,6 +171,8 @@ func Draw(seed uint64) Swarm {
 	w.drawVisitors(NewStream(seed, 12))
 	w.drawLeases(NewStream(seed, 9))
 	w.drawDatabases(NewStream(seed, 10))
+	w.drawMachines(NewStream(seed, 14))
+	w.drawTuning(NewStream(seed, 15))
 	return w
 }
 

@@ -38,6 +38,9 @@ type Member struct {
 	grantedAt    time.Duration // when an electable voter last granted it a pre-vote
 	openRequests []*Request    // of this life, not answered
 
+	LongestTimeout time.Duration // the longest election timeout that Tune has set in this life
+	told           toldLeads
+
 	Suspended time.Duration // how long its machine was, and its monotonic clock stood still
 	// HoldsLease reports whether a user of this member would find a lease now.
 	HoldsLease func() bool
@@ -59,7 +62,12 @@ type History struct {
 	Writes    int // acknowledged
 	Reads     int // served
 	Outcomes  [Fates]int
-	Now       time.Duration // set by who runs the cluster
+	Excused   [Excuses]bool
+
+	// These are set by who runs the cluster.
+	Now       time.Duration
+	Results   Results
+	Databases bool // some state machines keep their state themselves
 
 	absent     []raft.PeerID        // the machines that some committed configuration lacks
 	requests   []*Request           // by id - 1

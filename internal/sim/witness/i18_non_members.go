@@ -92,7 +92,12 @@ func (h *History) noteNeeded(s *step) {
 // for up to eleven election timeouts in a Host that lags, on a clock that may be slow.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
-		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.limits.ElectionTimeout
+		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)
+}
+
+// timeoutOf returns the longest election timeout that the member has had since its start.
+func (h *History) timeoutOf(m *Member) time.Duration {
+	return max(h.limits.ElectionTimeout, m.LongestTimeout)
 }
 
 func mayLead(c *raft.Configuration, id raft.PeerID) bool {
@@ -153,6 +158,6 @@ func (h *History) expireRemoved(s *step) {
 		if pending || d.since == 0 {
 			d.since = now
 		}
-		d.expired = now-d.since > 2*h.limits.ElectionTimeout
+		d.expired = now-d.since > 2*h.timeoutOf(s.m)
 	}
 }

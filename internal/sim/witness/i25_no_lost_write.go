@@ -23,8 +23,8 @@ func (h *History) noLostWrite(group []*Member) {
 func (h *History) Acked(o *Op, at raft.LogID, value any) {
 	h.Check(at == o.At && o.Logged == at.Index && h.committed[at.Index-1].term == at.Term,
 		"I25 no lost write", "write %d is acknowledged at %v and committed at %d", o.Serial, at, o.Logged)
-	h.Check(value == any(o.Serial), "I25 no lost write", "write %d gets %v as its result", o.Serial,
-		value)
+	h.Check(h.Results.right(o.Serial, value), "I25 no lost write", "write %d gets %v as its result",
+		o.Serial, value)
 	h.floor[o.Key] = max(h.floor[o.Key], at.Index)
 	h.Writes++
 }

@@ -134,9 +134,27 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	if x.session.Op != message.SessionCommand {
 		return
 	}
-	h.Check(at.Index == x.effect && value == any(serial), sessionsOnce,
+	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
+}
+
+// ResultLost checks a command that is reported as applied, without its result. That must have no
+// encoding, or a database must have kept the command's effect over a restart.
+func (h *History) ResultLost(o *Op, serial uint64) {
+	h.Check(h.committed[o.At.Index-1].effect != 0, sessionsOnce,
+		"command %d at %d is reported as applied, and has not taken effect", serial, o.At.Index)
+	h.Check(h.Excuse(LostResult, h.Databases || h.Results.perishable(serial)), sessionsOnce,
+		"the result of command %d at %d is lost", serial, o.At.Index)
+}
+
+// Replayed checks what a reader of the log is told about an applied entry: whether the state
+// machine got its command, and whether it replaced the state.
+func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
+	x, r := &h.committed[i-1], h.restores.before(i)
+	h.Check(command == (x.serial != 0 || x.effect == i) && replaces == (r != nil && r.Index == i),
+		sessionsOnce, "m%d says of entry %d: it is a command: %v; it replaces the state: %v", m.Index, i,
+		command, replaces)
 }
 
 // SessionExpired checks that a session is reported as expired only if it is, or if the client has

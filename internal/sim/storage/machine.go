@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/sim/register"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// newApplier makes an applier with an empty state machine, or with the database.
+func (s *Snapshots) newApplier() {
+	env := s.env
+	var machine interface {
+		fsm.StateMachine
+		InBatches(begin func(*fsm.Batch) error) fsm.StateMachine
+	}
+	if s.base != nil {
+		s.Machine, machine = s.base.Machine, s.base
+	} else {
+		s.Machine = register.NewMachine(env.Swarm.Keys)
+		s.Machine.User, machine = env.UserMachine(), s.Machine
+	}
+	if env.Swarm.Batchers>>env.Index&1 == 1 {
+		s.Applier = apply.New(machine.InBatches(s.beginBatch), 0)
+	} else {
+		s.Applier = apply.New(machine, 0)
+	}
+	s.Machine.Results = env.Swarm.Results
+	s.Machine.Saw = func(e *raft.Entry) { env.History.SawTime(env.Member, e) }
+	s.Machine.Leads = func(t raft.Term) { env.History.ToldLeads(env.Member, t, s.Applier.Applied()) }
+	s.Applier.LimitSessions(apply.SessionLimits{
+		Sessions: witness.MaxSessions, Answers: witness.MaxAnswers,
+	})
+	s.Applier.Stage = func() (apply.Staged, error) { return s.Files.Stage() }
+}
+
+// beginBatch counts a batch, or fails it as a database does whose transaction can't be committed.
+func (s *Snapshots) beginBatch(b *fsm.Batch) error {
+	env, n := s.env, &s.env.Report.Batches
+	if env.Fire(swarm.WriteError, s.draw.Chance(env.Swarm.Rate[swarm.WriteError])) {
+		n.Failed++
+		return errInjected
+	}
+	sessions := 0
+	for i := range b.Entries {
+		if witness.Key(&b.Entries[i]) == witness.SessionKey {
+			sessions++
+		}
+	}
+	n.Applied++
+	if sessions > 0 && len(b.Entries) > 1 {
+		n.WithSessions++
+	}
+	return nil
+}
