@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
@@ -24,9 +25,33 @@ type forwarder struct {
 // least one.
 type batchReplies []keptReply
 
-// maxStarts is how many starts of a member are remembered. Messages of still earlier ones were lost
-// with their connections.
+// maxStarts is for how many starts of a member the replies are kept.
 const maxStarts = 64
+
+// pastSenders has the last batch of each Sender whose replies are no longer kept. Copies of its
+// batches may still arrive, for as long as the term lasts.
+type pastSenders map[senderID]uint64
+
+type senderID struct {
+	member raft.PeerID
+	sender uint64
+}
+
+// maxPastSenders bounds them, at a few megabytes. A leader that has reached it ends its term.
+const maxPastSenders = 1 << 16
+
+var errTooManySenders = errors.New("too many processes have forwarded commands in this term")
+
+// add keeps the numbers of some starts of a member.
+func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
+	if *p == nil {
+		*p = pastSenders{}
+	}
+	for _, list := range starts {
+		last := list[len(list)-1]
+		(*p)[senderID{member, last.Sender}] = last.Seq
+	}
+}
 
 // maxUnanswered bounds the commands in the earlier replies to one Sender. It is twice what a member
 // accepts at a time, so only a sender that breaks the protocol loses any.
@@ -73,12 +98,13 @@ func (t *forwarder) holds(asked *message.Propose) bool {
 }
 
 // remember keeps the reply to a batch, and drops those that its sender had received by then.
-func (t *forwarder) remember(b *message.Propose, reply *message.ProposeReply) {
+func (t *forwarder) remember(b *message.Propose, reply *message.ProposeReply, past *pastSenders) {
 	var list batchReplies
 	if at, _ := t.start(b.Sender); at >= 0 {
 		list = t.starts[at]
 		t.starts = slices.Delete(t.starts, at, at+1)
 	} else if len(t.starts) == maxStarts {
+		past.add(t.from, t.starts[:1])
 		t.starts = slices.Delete(t.starts, 0, 1)
 	}
 	list = slices.DeleteFunc(list, func(r keptReply) bool { return r.Seq < b.Oldest() })
@@ -108,8 +134,14 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 		c.refuse(from, "it has more batches of commands in flight than it may")
 		return
 	}
-	t := c.forwarderOf(from)
+	t, past := c.forwarderOf(from), c.leading.pastSenders
 	switch at, taken := t.start(b.Sender); {
+	case b.Seq <= past[senderID{from, b.Sender}]: // taken long ago; nobody waits for the reply
+	case at < 0 && len(past) >= maxPastSenders:
+		if c.now >= c.outsiderTermAt { // a learner may make up senders
+			c.outsiderTermAt = c.now + c.times.outsiderTerm
+			c.becomeFollower(c.term(), "", errTooManySenders)
+		}
 	case at >= 0 && b.Seq <= taken:
 		for _, reply := range t.starts[at] {
 			if reply.Seq == b.Seq {
@@ -135,7 +167,7 @@ func (c *Core) takeBatches(t *forwarder) {
 		t.waiting = slices.Delete(t.waiting, 0, at+1) // the sender has given up those before it
 		reply := c.appendForwarded(t.from, b)
 		c.held.overtaken = len(c.held.proposals) > 0
-		t.remember(b, reply)
+		t.remember(b, reply, &c.leading.pastSenders)
 		c.send(t.from, reply)
 	}
 }
@@ -174,8 +206,8 @@ func (c *Core) takeWaiting() {
 	}
 }
 
-// forwarderOf returns what is known of a member's batches. Removed members are forgotten only when
-// there are as many as members: a removed member may come back, and repeat what it sent before.
+// forwarderOf returns what is known of a member's batches. The replies to removed members are
+// dropped only when there are as many as members: one may come back, and ask for them.
 func (c *Core) forwarderOf(from raft.PeerID) *forwarder {
 	l := c.leading
 	if at := slices.IndexFunc(l.batches, func(t *forwarder) bool { return t.from == from }); at >= 0 {
@@ -184,6 +216,9 @@ func (c *Core) forwarderOf(from raft.PeerID) *forwarder {
 	if members := len(c.configuration().Members()); len(l.batches) >= 2*members {
 		l.batches = slices.DeleteFunc(l.batches, func(t *forwarder) bool {
 			_, member := c.configuration().Peer(t.from)
+			if !member {
+				l.pastSenders.add(t.from, t.starts)
+			}
 			return !member
 		})
 	}
