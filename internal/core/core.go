@@ -301,6 +301,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.observeLeadership()
 	c.repeatForwards()
 	c.settleHandovers()
+	c.shortenLease()
 }
 
 // NextDeadline returns when the next Tick is needed.
@@ -318,7 +319,7 @@ func (c *Core) NextDeadline() time.Duration {
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)
 	}
-	return min(at, c.requestDeadline(), c.linksDeadline())
+	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }
 
 // Written reports that every write up to number seq is durable.

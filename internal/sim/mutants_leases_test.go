@@ -17,6 +17,8 @@ var leaseMutants = []mutant{
 // leaseScripted are found by a scenario. They do harm only if the clocks are as wrong as they may
 // be, or if something happens at just the wrong moment.
 var leaseScripted = []mutant{
+	{"a long lease stays on the disk", "internal/core/lease.go", [][2]string{
+		{"if c.tail.HardState().Lease <= c.o.ElectionTimeout {", "if true {"}}},
 	{"a lease takes no account of wrong clocks", "internal/core/lease.go", [][2]string{
 		{"* (1 - c.o.ClockDrift))", "* 1)"}}},
 	{"a longer timeout extends what was promised before", "internal/core/lease.go", [][2]string{

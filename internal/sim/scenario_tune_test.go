@@ -74,3 +74,22 @@ func TestScenarioShorterTimeoutBreaksNoPromise(t *testing.T) {
 		l.tune(c.swarm.Election)
 	})
 }
+
+// The timeout is raised, and lowered again. When the long promises have ended, all members restart.
+func TestScenarioRestartLongAfterALongTimeout(t *testing.T) {
+	playIn(t, leased(3, 0), func(c *Cluster) {
+		c.holdsLeaseSoon(c.elect())
+		long := 50 * c.swarm.Election
+		for _, timeout := range []time.Duration{long, c.swarm.Election} {
+			for _, m := range c.members {
+				m.tune(timeout)
+			}
+			c.elapse(c.swarm.Election)
+		}
+		c.elapse(long)
+		for _, m := range c.members {
+			m.crash(true, c.swarm.Heartbeat)
+		}
+		c.elect()
+	})
+}
