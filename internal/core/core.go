@@ -155,6 +155,7 @@ type Core struct {
 
 	room           room              // on this member's disk
 	snapshot       raft.SnapshotMeta // the newest one on this member; zero: none
+	baseLost       bool              // see knowsConfiguration
 	older          []raft.Index      // last indexes of the snapshots kept before it, oldest first
 	saveAgainAt    time.Duration     // when a follower may cause another snapshot, see offerSnapshot
 	installing     Install           // the install in progress; zero: none
@@ -233,7 +234,8 @@ func New(
 	c := &Core{
 		o: o, times: newTimes(&o), now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index,
-		snapshot: snapshot, room: newRoom(), lastQuestion: o.Sender,
+		snapshot: snapshot, baseLost: o.losesBase(&s, snapshot),
+		room: newRoom(), lastQuestion: o.Sender,
 		promised: rememberedPromise(now, s.HardState),
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {

@@ -202,6 +202,7 @@ func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
 			l.transfer.agreed = true
 		}
 	case b.Last.Less(c.tail.Last()):
+		c.askForConfiguration(m.From)
 		c.noteRefusedCandidate(m.From)
 		c.outdoCandidate()
 	}

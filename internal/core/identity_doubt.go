@@ -129,7 +129,7 @@ func (c *Core) askMembers() {
 // onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
 // not know the members that add it.
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
-	if conf, last := c.configuration(), c.tail.Last(); conf.Index > b.Newest {
+	if conf, last := c.configuration(), c.tail.Last(); conf.Index > b.Newest && c.knowsConfiguration() {
 		c.rememberAddr(from, b.Addr, false)
 		c.send(from, &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
@@ -138,6 +138,9 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 }
 
 func (c *Core) onMembers(m *raft.Message, b *message.Members) {
+	if c.learnConfiguration(m.From, b) {
+		return
+	}
 	if !c.knownVoter(m.From) {
 		c.refuse(m.From, "it sends a configuration, but is not a voter of the group")
 		return
@@ -166,7 +169,10 @@ func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 		d.answered = append(d.answered, from.ID)
 	}
 	nothingNewer := func(id raft.PeerID) bool {
-		return slices.Contains(d.answered, id) || id == c.o.ID && newest.Counts(id, c.incarnation())
+		if id == c.o.ID {
+			return c.knowsConfiguration() && newest.Counts(id, c.incarnation())
+		}
+		return slices.Contains(d.answered, id)
 	}
 	if led || ballotbox.Agreed(newest, nothingNewer) {
 		*d = doubt{}

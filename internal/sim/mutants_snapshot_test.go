@@ -44,6 +44,12 @@ var snapshotMutants = []mutant{
 
 // snapshotScripted are found by a scenario.
 var snapshotScripted = []mutant{
+	{"a lost configuration is replaced by an older one", "internal/core/lacking_configuration.go",
+		[][2]string{{"return s.Base.Index > max(", "return false && s.Base.Index > max("}}},
+	{"a member campaigns with a lost configuration", "internal/core/fitness.go", [][2]string{
+		{"if !c.knowsConfiguration() {", "if false {"}}},
+	{"a lost configuration is not learned again", "internal/core/election.go", [][2]string{
+		{"c.askForConfiguration(m.From)", ""}}},
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",
 		[][2]string{{"case verdict.Err != nil:", "case false:"}}},
 	{"a Restore that fails is taken to have changed nothing", "internal/apply/trial.go",

@@ -3,6 +3,7 @@ package witness
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -11,10 +12,13 @@ import (
 //
 // The checker reads that configuration from its own copy of the log, after each step: so it holds
 // after a truncation and a restart, too. Where the log has none, the configuration of the snapshot
-// counts. If that snapshot is damaged, an older one may be in use.
+// counts. A member that has lost it with that snapshot must know so, and must not count votes.
 func (h *History) effectiveConfiguration(s *step) {
 	is, want := &s.after.Configuration, s.m.Configuration()
-	if s.after.LacksState && is.Index < want.Index && want.Index < s.after.First {
+	if s.after.ConfigurationLost {
+		h.Check(s.after.LacksState && (s.after.Role == core.Follower || s.after.Role == core.Learner),
+			"I15 effective configuration", "m%d has lost its configuration, and is %v", s.m.Index,
+			s.after.Role)
 		return
 	}
 	h.Check(is.Index == want.Index && equal(is, want) && slices.Equal(is.Incarnations,
