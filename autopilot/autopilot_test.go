@@ -1,6 +1,7 @@
 package autopilot_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,13 +32,16 @@ func (stateless) Restore(fsm.SnapshotReader) error               { return nil }
 func (stateless) Save(context.Context, fsm.SnapshotWriter) error { return nil }
 func (stateless) Release()                                       {}
 
-// site is machines in virtual time. Each has a digit as its id and rank, and the address m<id>:1.
+// site is machines in virtual time. Each has a digit as its id and rank, and the address m<id>:1
+// unless it is in moved.
 type site struct {
 	*testing.T
 	autopilot.Options
 	template node.Options
 	network  *transport.Network
 	dir      string
+	moved    map[rune]string
+	hosts    atomic.Pointer[[]string] // see useName
 	pilots   [10]*autopilot.Pilot
 	ports    [10]transport.Transport
 }
@@ -48,15 +53,41 @@ func inSite(t *testing.T, f func(*site)) {
 			Seeds: []string{"m0:1", "m1:1", "m2:1"}, Expect: 3, Admit: autopilot.AdmitAll,
 			StableAfter: time.Second, DeadAfter: 5 * time.Second,
 		}}
+		s.moved = map[rune]string{}
 		defer s.stop("0123456789")
 		f(s)
 	})
 }
 
+// neighbor returns another deployment on the same network. Its machines have the addresses x<id>:1.
+func (s *site) neighbor() *site {
+	n := &site{T: s.T, Options: s.Options, network: s.network, dir: s.TempDir()}
+	n.moved, n.LookupHost = map[rune]string{}, nil
+	for _, id := range "0123456789" {
+		n.moved[id] = "x" + string(id) + ":1"
+	}
+	s.Cleanup(func() { n.stop("0123456789") })
+	return n
+}
+
+func (s *site) addr(id rune) string { return cmp.Or(s.moved[id], "m"+string(id)+":1") }
+
+// useName has the seeds come from a name that lists these machines, wherever they are.
+func (s *site) useName(ids string) {
+	s.Seeds, s.SeedName = nil, "group.test:1"
+	var hosts []string
+	for _, id := range ids {
+		hosts = append(hosts, strings.TrimSuffix(s.addr(id), ":1"))
+	}
+	if s.hosts.Store(&hosts); s.LookupHost == nil {
+		s.LookupHost = func(context.Context, string) ([]string, error) { return *s.hosts.Load(), nil }
+	}
+}
+
 func (s *site) member(id rune) node.Options {
 	o, name := s.template, string(id)
 	if s.ports[id-'0'] == nil {
-		s.ports[id-'0'] = s.network.Transport("m" + name + ":1")
+		s.ports[id-'0'] = s.network.Transport(s.addr(id))
 	}
 	o.ID, o.Dir, o.Transport = raft.PeerID(name), filepath.Join(s.dir, name), s.ports[id-'0']
 	o.StateMachine, o.Labels = stateless{}, map[string]string{autopilot.RankLabel: name}
@@ -85,7 +116,7 @@ func (s *site) start(ids string) {
 func (s *site) stop(ids string) {
 	for _, id := range ids {
 		if p := s.pilots[id-'0']; p != nil {
-			require.NoError(s, p.Stop(s.Context()))
+			require.NoError(s, p.Stop(context.Background()))
 		}
 		if t := s.ports[id-'0']; t != nil {
 			require.NoError(s, t.Close())
@@ -123,6 +154,12 @@ func (s *site) await(voters, learners string) (leader *autopilot.Pilot) {
 		})
 	}, time.Minute, time.Second)
 	return leader
+}
+
+// members returns all members in the configuration of a machine.
+func (s *site) members(id rune) string {
+	c := s.pilots[id-'0'].Node().Status().Configuration
+	return ids(c.Members())
 }
 
 // write has a machine apply a command, and repeats that if the leader changes meanwhile.

@@ -213,7 +213,7 @@ func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
 }
 
 func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (discovery.Card, error) {
-	if addr == c.Addr {
+	if c.To = addr; addr == c.Addr {
 		return j.answer(c)
 	}
 	reply, err := j.member.Transport.Call(ctx, addr, &transport.Request{

@@ -3,15 +3,20 @@
 //
 // An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own.
 // The host does the sending and the waiting: package autopilot, or the simulator.
+//
+// Anybody may call: a machine of another deployment has perhaps had this address before. So an agent
+// learns of its group only from replies, and calls only its seeds and those whom they name.
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -58,7 +63,7 @@ type Agent struct {
 	round   int
 	seeds   []string // of this round
 	callers []caller
-	leaders []string // addresses heard since the round began
+	named   []string // whom to call in the next round, besides the seeds
 	attempt attempt
 	waiting string
 }
@@ -98,9 +103,7 @@ func (a *Agent) save(r Record) error {
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
 	if slices.ContainsFunc(r.Chosen, func(f Founder) bool { return f.ID == r.ID && f.Dir == r.Dir }) {
-		for _, f := range r.Chosen {
-			peers = append(peers, raft.Peer{ID: f.ID, Addr: f.Addr})
-		}
+		peers = peersOf(r.Chosen)
 	}
 	return peers, r.settled()
 }
@@ -112,35 +115,58 @@ func (a *Agent) Waiting() string { return a.waiting }
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
 	// A member that runs without the agent's word had a log before it had an agent.
-	return a.learn(m.Commit > 0 || !a.record.settled(), nil)
+	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
+	if r := a.identified(); r.Origin != a.record.Origin || r.Life != a.record.Life {
+		err = cmp.Or(err, a.save(r))
+	}
+	return err
+}
+
+// identified returns the record with the identity that the member's log has. A member forgets at a
+// restart what is committed, so the record keeps whether the life is.
+func (a *Agent) identified() Record {
+	r := a.record
+	if m := a.member; m != nil {
+		r.Origin = cmp.Or(m.Configuration.Origin, r.Origin)
+		if m.Commit > 0 {
+			r.Life = m.Configuration.Life
+		} else if r.Life != m.Configuration.Life {
+			r.Life = 0
+		}
+	}
+	return r
 }
 
 // learn records the outcome of the founding, which is final.
-func (a *Agent) learn(exists bool, chosen []Founder) error {
+func (a *Agent) learn(told *Record) error {
 	switch r := &a.record; {
-	case exists && !r.Exists:
-		return a.save(Record{ID: r.ID, Dir: r.Dir, Exists: true})
-	case len(chosen) > 0 && !r.settled():
-		return a.save(Record{ID: r.ID, Dir: r.Dir, Chosen: chosen})
+	case told.Exists && !r.Exists:
+		return a.save(Record{ID: r.ID, Dir: r.Dir, Exists: true, Origin: cmp.Or(r.Origin, told.Origin)})
+	case len(told.Chosen) > 0 && !r.settled():
+		first := message.WithOrigin(raft.Configuration{Voters: peersOf(told.Chosen)})
+		return a.save(Record{ID: r.ID, Dir: r.Dir, Chosen: told.Chosen, Origin: first.Origin})
 	}
 	return nil
 }
 
 func (a *Agent) card() Card {
-	c := Card{Record: a.record, Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
+	c := Card{Record: a.identified(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
 	if m := a.member; m != nil {
-		c.Running, c.HasLog, c.Leader = true, m.Configuration.Index > 0, m.Leader.Addr
-		if m.Commit > 0 { // before that, the life may be tentative
-			c.Life = m.Configuration.Life
-		}
+		conf := &m.Configuration
+		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
+		// A member that was imported has no life until it has led, and not every leader reads origins.
+		imported := conf.Index > 1 && !conf.Founded()
+		c.Running = !imported && !a.leads()
 	}
 	return c
 }
 
+func (a *Agent) leads() bool { return a.member != nil && a.member.Leader.ID == a.o.Self.ID }
+
 // Idle reports whether the member follows a leader. It then needs no rounds.
 func (a *Agent) Idle() bool {
 	m := a.member
-	return m != nil && m.Leader.ID != "" && m.Leader.ID != a.o.Self.ID && a.listed(a.o.Self)
+	return m != nil && m.Leader.ID != "" && !a.leads() && a.listed(a.o.Self)
 }
 
 // listed reports whether the group has that member, at that address.
@@ -152,45 +178,63 @@ func (a *Agent) listed(p raft.Peer) bool {
 	return listed.Addr == p.Addr
 }
 
-// Begin begins a round, and returns what to send where.
+// Begin begins a round, and returns what to send where. The host sets the card's To.
 func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.round++
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > memory })
-	to := slices.Concat(seeds, a.leaders)
-	a.seeds, a.leaders = seeds, nil
-	if m := a.member; m != nil {
-		to = a.audience(m, to)
-	}
+	a.seeds = seeds
+	to := a.audience()
+	a.named = nil
 	c := a.card()
 	c.Ballot, c.Proposal = a.attempt.ballot, a.attempt.proposal
 	slices.Sort(to)
 	return c, slices.Compact(to)
 }
 
-// audience returns whom a running member greets. A leader greets seeds and members that it does not
-// hear: they may be empty, and about to found a group. A member without a leader may have been
-// removed, and asks everybody it knows of.
-func (a *Agent) audience(m *Member, to []string) []string {
-	leads := m.Leader.ID == a.o.Self.ID
-	if a.Idle() || leads && a.round%announceEvery != 0 {
+// audience returns whom to greet. A leader greets the seeds that it does not hear: they may be
+// empty, and about to found a group. A member without a leader may have been removed, and asks
+// everybody it knows of.
+func (a *Agent) audience() []string {
+	m, to := a.member, slices.Concat(a.seeds, a.named)
+	switch {
+	case m == nil:
+	case a.Idle() || a.leads() && a.round%announceEvery != 0:
 		return nil
-	}
-	for _, p := range m.Configuration.Members() {
-		if leads && !slices.Contains(m.Silent, p.ID) {
-			to = slices.DeleteFunc(to, func(addr string) bool { return addr == p.Addr })
-		} else if leads || m.Configuration.IsVoter(p.ID) {
+	case a.leads():
+		return slices.DeleteFunc(slices.Clone(a.seeds), a.hears)
+	default:
+		for _, p := range slices.Concat(m.Configuration.Voters, m.Configuration.Outgoing) {
 			to = append(to, p.Addr)
 		}
 	}
 	return to
 }
 
+// hears reports whether this leader hears a member at an address.
+func (a *Agent) hears(addr string) bool {
+	return slices.ContainsFunc(a.member.Configuration.Members(), func(p raft.Peer) bool {
+		return p.Addr == addr && !slices.Contains(a.member.Silent, p.ID)
+	})
+}
+
 // End ends a round with the replies, by the address that was called. It reports whether the next
 // round should begin without a pause.
 func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
-	for _, addr := range slices.Sorted(maps.Keys(replies)) {
-		c := replies[addr]
-		err = errors.Join(err, a.hear(&c))
+	// If the replies are of several groups, the first decides: a seed, and best one with a leader.
+	addrs := slices.Sorted(maps.Keys(replies))
+	rank := func(addr string) int {
+		if !slices.Contains(a.seeds, addr) {
+			return 2
+		} else if replies[addr].Leader == "" {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(addrs, func(x, y string) int { return rank(x) - rank(y) })
+	for _, addr := range addrs {
+		if c := replies[addr]; !a.record.otherGroup(&c.Record) {
+			err = errors.Join(err, a.hear(&c))
+		}
 	}
 	if err != nil || a.record.settled() {
 		a.attempt = attempt{wait: patience}
@@ -200,10 +244,22 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 }
 
 func (a *Agent) hear(c *Card) error {
-	if c.Leader != "" && len(a.leaders) < maxCallers && !slices.Contains(a.leaders, c.Leader) {
-		a.leaders = append(a.leaders, c.Leader)
+	a.name(c.Leader)
+	return a.learn(&c.Record)
+}
+
+func (a *Agent) name(addr string) {
+	if addr != "" && len(a.named) < maxCallers && !slices.Contains(a.named, addr) {
+		a.named = append(a.named, addr)
 	}
-	return a.learn(c.Exists, c.Chosen)
+}
+
+// isSeedOf reports whether a caller has the same list of seeds, and has dialed one of them. Equal
+// names prove nothing, because each deployment may resolve them in its own way. For that reason even
+// such a caller is only called back.
+func (a *Agent) isSeedOf(c *Card) bool {
+	return !a.o.Unanimous && c.Terms == a.o.Terms &&
+		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
 }
 
 // Answer returns the reply to the card of a machine that the application admits. If this member
@@ -211,15 +267,16 @@ func (a *Agent) hear(c *Card) error {
 func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
+	case own.otherGroup(&c.Record):
+		return Card{}, fmt.Errorf("%s and %s belong to different groups of the same name: start the "+
+			"wrong side with empty directories", c.ID, own.ID)
 	case c.ID == own.ID && c.Dir != own.Dir:
 		return Card{}, fmt.Errorf("the machines at %s and %s have the same id %s: change one", c.Addr,
 			own.Addr, c.ID)
-	case c.Life != 0 && own.Life != 0 && c.Life != own.Life:
-		return Card{}, fmt.Errorf("%s and %s belong to different groups of the same name: start the "+
-			"wrong side with empty directories", c.ID, own.ID)
 	}
-	if err := a.hear(&c); err != nil {
-		return Card{}, err
+	if c.settled() && a.isSeedOf(&c) {
+		a.name(c.Addr)
+		a.attempt = attempt{wait: patience}
 	}
 	at := slices.IndexFunc(a.callers, func(k caller) bool { return k.ID == c.ID })
 	if at >= 0 {

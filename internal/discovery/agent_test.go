@@ -39,9 +39,69 @@ func TestRefusesTwinsAndOtherLives(t *testing.T) {
 	require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Life: 4}, Commit: 2}))
 	_, err := a.Answer(Card{Record: Record{ID: "a", Dir: 3}, Addr: "x:1", Running: true}, true)
 	require.ErrorContains(t, err, "the same id")
-	_, err = a.Answer(Card{Record: Record{ID: "b"}, Addr: "b:1", Life: 8, Running: true}, true)
+	_, err = a.Answer(Card{Record: Record{ID: "b", Life: 8}, Addr: "b:1", Running: true}, true)
 	require.ErrorContains(t, err, "different groups")
 	require.Empty(t, a.Applicants())
+}
+
+func TestCardHasTheLifeAfterARestart(t *testing.T) {
+	a := agent(t, Record{ID: "a", Dir: 1}, nil)
+	require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Life: 4}}))
+	require.Zero(t, a.card().Life, "it may be tentative")
+	require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Life: 4}, Commit: 2}))
+	a = agent(t, a.record, nil)
+	require.NoError(t, a.Observe(Member{Configuration: raft.Configuration{Life: 4}}))
+	require.EqualValues(t, 4, a.card().Life)
+}
+
+// Leaders of eccae5fb add whoever is running and names no other life.
+func TestImportedMemberDoesNotApply(t *testing.T) {
+	a := agent(t, Record{ID: "a", Dir: 1}, nil)
+	m := Member{Configuration: raft.Configuration{Index: 7, Voters: []raft.Peer{a.o.Self}}}
+	require.NoError(t, a.Observe(m))
+	require.False(t, a.card().Running)
+	m.Configuration.Incarnations, m.Leader = []raft.Incarnation{{ID: "a", Number: 2}}, a.o.Self
+	require.NoError(t, a.Observe(m))
+	require.False(t, a.card().Running, "it leads, and has committed nothing yet")
+}
+
+func TestOnlyACallerWithTheSameSeedsIsCalledBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		spoil func(*Agent, *Card)
+		want  []string
+	}{
+		"the same seeds":      {func(*Agent, *Card) {}, []string{"a:1", "x:1"}},
+		"an earlier release":  {func(_ *Agent, c *Card) { c.To = "" }, []string{"a:1", "x:1"}},
+		"other seeds":         {func(_ *Agent, c *Card) { c.Terms++ }, []string{"a:1"}},
+		"it dialed no seed":   {func(_ *Agent, c *Card) { c.To = "10.0.0.1:1" }, []string{"a:1"}},
+		"seeds are of a name": {func(a *Agent, _ *Card) { a.o.Unanimous = true }, []string{"a:1"}},
+	} {
+		a := agent(t, Record{ID: "a", Dir: 1}, nil)
+		a.Begin([]string{"a:1"})
+		caller := Card{
+			Record: Record{ID: "x", Exists: true}, Addr: "x:1", Leader: "x:1", To: "a:1", Expect: 1,
+		}
+		c.spoil(a, &caller)
+		_, err := a.Answer(caller, false)
+		require.NoError(t, err)
+		require.False(t, a.record.settled(), name)
+		require.Len(t, a.founders(), 1, name)
+		_, to := a.Begin([]string{"a:1"})
+		require.Equal(t, c.want, to, name)
+	}
+}
+
+func TestSeedsAreBelievedFirst(t *testing.T) {
+	a := agent(t, Record{ID: "a", Dir: 1}, nil)
+	a.Begin([]string{"s:1", "t:1"})
+	_, err := a.End(map[string]Card{
+		"b:1": {Record: Record{Exists: true, Origin: 1}, Leader: "b:1"},
+		"s:1": {Record: Record{Exists: true, Origin: 2}},
+		"t:1": {Record: Record{Exists: true, Origin: 3}, Leader: "l:1"},
+	})
+	require.NoError(t, err)
+	require.EqualValues(t, 3, a.record.Origin)
+	require.Equal(t, []string{"l:1"}, a.named)
 }
 
 // stored is a record as it is on disks. Never edit it.
@@ -53,7 +113,10 @@ func TestStoredRecord(t *testing.T) {
 	founders := []Founder{{"a", "a:1", 1}}
 	got, err := Decode[Record]([]byte(stored))
 	require.NoError(t, err)
-	require.Equal(t, Record{"a", 1, Ballot{3, 5}, Ballot{2, 1}, founders, founders, true}, got)
+	require.Equal(t, Record{
+		ID: "a", Dir: 1, Promised: Ballot{3, 5}, Accepted: Ballot{2, 1}, Value: founders,
+		Chosen: founders, Exists: true,
+	}, got)
 	_, err = Decode[Record]([]byte("JRJ2" + stored[4:]))
 	require.ErrorIs(t, err, raft.ErrFormat)
 	for i := range stored {
@@ -76,6 +139,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		a := agent(t, Record{ID: "a", Dir: 1}, nil)
 		_, _ = a.Answer(c, true)
+		_, _ = a.End(map[string]Card{"b:1": c})
 		_, err = Decode[Record](Encode(a.record))
 		require.NoError(t, err, "no card makes an agent store what it can't read")
 	})

@@ -40,9 +40,19 @@ type Record struct {
 
 	Chosen []Founder `json:"chosen,omitempty"` // until the group exists
 	Exists bool      `json:"exists,omitempty"` // the group has committed an entry
+
+	// These tell the group from others of the same name; 0: not known. See [raft.Configuration].
+	Origin uint32 `json:"origin,omitempty"`
+	Life   uint64 `json:"life,omitempty"` // once this machine's member knows that it is committed
 }
 
 func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
+
+// otherGroup reports whether two machines are known to belong to different groups.
+func (r *Record) otherGroup(than *Record) bool {
+	return r.Origin != 0 && than.Origin != 0 && r.Origin != than.Origin ||
+		r.Life != 0 && than.Life != 0 && r.Life != than.Life
+}
 
 // Card is what a machine says about itself, in a request or a reply.
 type Card struct {
@@ -50,10 +60,10 @@ type Card struct {
 	Addr   string `json:"addr"`
 	Expect int    `json:"expect,omitempty"`
 	Terms  uint32 `json:"terms,omitempty"`
+	To     string `json:"to,omitempty"` // of a request: the address that was dialed
 
-	Running bool   `json:"running,omitempty"` // its member has started
+	Running bool   `json:"running,omitempty"` // its member has started, and may be added
 	HasLog  bool   `json:"has_log,omitempty"`
-	Life    uint64 `json:"life,omitempty"`
 	Leader  string `json:"leader,omitempty"` // an address
 
 	Ballot   Ballot    `json:"ballot,omitzero"`    // asks for a promise
@@ -110,16 +120,22 @@ func (b Ballot) check() error {
 	return nil
 }
 
+func peersOf(founders []Founder) (peers []raft.Peer) {
+	for _, f := range founders {
+		peers = append(peers, raft.Peer{ID: f.ID, Addr: f.Addr})
+	}
+	return peers
+}
+
 func checkFounders(list []Founder) error {
 	if len(list) == 0 {
 		return nil
 	}
-	var conf raft.Configuration
 	for _, f := range list {
 		if err := address.Check(f.Addr); err != nil {
 			return err
 		}
-		conf.Voters = append(conf.Voters, raft.Peer{ID: f.ID, Addr: f.Addr})
 	}
+	conf := raft.Configuration{Voters: peersOf(list)}
 	return conf.Validate()
 }

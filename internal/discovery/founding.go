@@ -65,7 +65,7 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 		}
 		return true, nil
 	}
-	return true, a.learn(false, t.proposal)
+	return true, a.learn(&Record{Chosen: t.proposal})
 }
 
 func (t *attempt) grantedBy(c *Card) bool {
@@ -98,7 +98,7 @@ func (a *Agent) founders() []Founder {
 	list := []Founder{{a.record.ID, a.o.Self.Addr, a.record.Dir}}
 	for _, c := range slices.Backward(a.callers) { // the newest one has the address now
 		clashes := func(f Founder) bool { return f.ID == c.ID || f.Addr == c.Addr }
-		if a.agrees(&c.Card) && !slices.ContainsFunc(list, clashes) {
+		if a.agrees(&c.Card) && !c.settled() && !slices.ContainsFunc(list, clashes) {
 			list = append(list, Founder{c.ID, c.Addr, c.Dir})
 		}
 	}

@@ -10,6 +10,10 @@ var autopilotScripted = []mutant{
 		{"if len(latest.Value) > 0 {", "if false {"}}},
 	{"a seed forgets the founders that it accepted", "internal/discovery/founding.go", [][2]string{
 		{"return a.save(r)", "a.record = r\nreturn nil"}}},
+	{"an empty machine believes any caller", "internal/discovery/agent.go", [][2]string{
+		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
+	{"groups of different origins exchange cards", "internal/discovery/card.go", [][2]string{
+		{"r.Origin != than.Origin", "false"}}},
 	{"the autopilot gives up a spare voter", "internal/policy/plan.go", [][2]string{
 		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
 	{"the autopilot promotes a learner that is down", "internal/policy/plan.go", [][2]string{

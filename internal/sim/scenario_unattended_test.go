@@ -49,7 +49,8 @@ func TestLongUnattended(t *testing.T) {
 	for _, what := range []string{
 		"uses a name", "partitions", "one long partition", "a voter dies, and then learners fail",
 		"a voter and all learners lose their disks", "fewer voters are wanted",
-		"a voter is switched off while a learner waits",
+		"a voter is switched off while a learner waits", "another group has used an address",
+		"a backup is tried",
 		"adds", "moves", "promotes", "demotes", "removes", "steps held against the truth",
 	} {
 		require.Positive(t, seen[what], what)

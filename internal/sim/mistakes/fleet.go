@@ -18,6 +18,8 @@ type fleet struct {
 	policy policy.Policy
 	zones  int
 
+	stranger *discovery.Agent // nil: there is none
+
 	chosen  []discovery.Founder
 	life    uint64
 	quietAt time.Duration // from when on verdicts know of all faults, unless it is stormy
@@ -73,6 +75,10 @@ func (f *fleet) found() {
 		f.count("uses a name")
 		f.seeds = nil
 	}
+	if f.draw.Chance(0.3) {
+		f.count("another group has used an address")
+		f.reuseAddress()
+	}
 	f.stormy = true
 	unsettled := func(m *machine) bool { return m.core == nil }
 	split := f.draw.Chance(0.6)
@@ -86,6 +92,7 @@ func (f *fleet) found() {
 	f.await(takesShape, "every member starts", func() bool {
 		return !slices.ContainsFunc(f.machines, unsettled)
 	})
+	f.stranger = nil
 }
 
 // resolve returns the seeds as a machine sees them. Answers for a name overlap, and no more than
@@ -182,6 +189,7 @@ var fleetFaults = []struct {
 		}
 		f.pass(10 * election)
 	}},
+	{"a backup is tried", (*fleet).tryBackup},
 	{"fewer voters are wanted", func(f *fleet, _ *raft.Configuration) {
 		wanted := f.policy.Voters
 		f.pass(verdictDelay)

@@ -14,6 +14,7 @@ const (
 	oneGroup   = "I80 the seeds found one group"
 	doesNoHarm = "I81 the autopilot does no harm"
 	takesShape = "I82 an unattended group takes shape"
+	keepsApart = "I83 machines keep to their own group"
 )
 
 // verdictDelay is how long a leader may be wrong about a member that has gone, or has come back.

@@ -30,6 +30,7 @@ func (f *fleet) boot(m *machine) {
 		Save: func(r discovery.Record) error {
 			m.disk.record = r
 			f.checkChosen(m, r.Chosen)
+			f.checkOrigin(m, r.Origin)
 			return nil
 		},
 	}
@@ -71,8 +72,10 @@ func (p *pilot) round() {
 	card, to := p.agent.Begin(p.fleet.resolve(p.machine))
 	replies := map[string]discovery.Card{}
 	for _, addr := range to {
+		card.To = addr
+		p.fleet.callStranger(card, replies)
 		p.carry(addr, card, func(other *pilot, c discovery.Card) {
-			if reply, err := other.agent.Answer(c, other.situation.Role == core.Leader); err == nil {
+			if reply, err := other.answer(c); err == nil {
 				other.carry(p.Addr, reply, func(_ *pilot, c discovery.Card) { replies[addr] = c })
 			}
 		})
@@ -85,6 +88,10 @@ func (p *pilot) round() {
 			p.after(pause, p.round)
 		}
 	})
+}
+
+func (p *pilot) answer(c discovery.Card) (discovery.Card, error) {
+	return p.agent.Answer(c, p.situation.Role == core.Leader)
 }
 
 // carry takes a card over the network.
@@ -109,6 +116,7 @@ func (p *pilot) steer() {
 		return
 	}
 	g.Applicants = p.agent.Applicants()
+	p.fleet.checkApplicants(g.Applicants)
 	s := p.fleet.policy.Plan(&g)
 	if len(s.Peers()) == 0 {
 		return

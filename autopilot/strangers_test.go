@@ -1,0 +1,71 @@
+package autopilot_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestNewGroupStartsAtAnAddressThatAnotherHasUsed(t *testing.T) {
+	for name, useSeeds := range map[string]func(production, staging *site){
+		"lists": func(_, staging *site) { staging.Seeds = []string{"m2:1", "x4:1", "x5:1"} },
+		"names": func(production, staging *site) {
+			production.useName("012") // which goes on listing the dead machine
+			staging.useName("345")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(production *site) {
+				production.DeadAfter = time.Minute
+				staging := production.neighbor()
+				staging.moved['3'] = production.addr('2')
+				useSeeds(production, staging)
+				production.start("012")
+				production.await("012", "")
+				production.stop("2")
+				time.Sleep(5 * time.Second)
+
+				staging.start("345")
+				staging.await("345", "")
+				staging.write('4')
+				require.Equal(production, "012", production.members('0'))
+			})
+		})
+	}
+}
+
+func TestTrialOfABackupDoesNotJoin(t *testing.T) {
+	for name, id := range map[string]rune{"a new id": '7', "the id of a member that is down": '2'} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(live *site) {
+				live.DeadAfter = 0
+				live.start("012")
+				live.write('0')
+				var backup bytes.Buffer
+				_, err := live.await("012", "").Node().Backup(live.Context(), &backup)
+				require.NoError(live, err)
+				live.stop("2")
+				time.Sleep(10 * time.Second)
+				before := live.pilots[0].Node().Status().Configuration
+
+				trial := live.neighbor()
+				o := trial.member(id)
+				o.Peers = []raft.Peer{{ID: o.ID, Addr: trial.addr(id)}}
+				_, err = node.Import(o, &backup)
+				require.NoError(live, err)
+				for range 2 { // a restart forgets what is committed
+					trial.start(string(id))
+					time.Sleep(10 * time.Second)
+					trial.write(id)
+					trial.stop(string(id))
+				}
+				require.Equal(live, before, live.pilots[0].Node().Status().Configuration)
+			})
+		})
+	}
+}

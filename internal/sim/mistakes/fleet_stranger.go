@@ -1,0 +1,83 @@
+package mistakes
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A stranger is the agent of a machine that belongs to another group of the same name. It has no
+// core, and its cards are never lost.
+
+var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
+
+const strangerOrigin = 1
+
+// reuseAddress brings the leader of another deployment, which takes a machine for one of its seeds.
+// The two have the same name for their seeds, or different lists.
+func (f *fleet) reuseAddress() {
+	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
+	if f.seeds != nil {
+		o.Terms++
+	}
+	victim := f.machines[f.draw.Pick(len(f.machines))]
+	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
+}
+
+// tryBackup starts a member that was imported from a backup, with the settings of all others. It has
+// elected itself, and has just restarted: so it does not know that its life is committed.
+func (f *fleet) tryBackup(*raft.Configuration) {
+	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
+	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
+	f.pass(4 * election)
+	f.stranger = nil
+}
+
+func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
+	o.Self, o.Save = strangerPeer, func(discovery.Record) error { return nil }
+	m.Configuration = raft.Configuration{
+		Index: 9, Voters: []raft.Peer{strangerPeer}, Origin: strangerOrigin, Life: 2,
+		Incarnations: []raft.Incarnation{{ID: strangerPeer.ID, Number: 2}},
+	}
+	f.stranger, _ = discovery.New(o, discovery.Record{})
+	_ = f.stranger.Observe(m)
+	f.greet(f.stranger, seeds)
+}
+
+// greet runs the rounds of a stranger for as long as it is there.
+func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
+	if f.stranger != stranger {
+		return
+	}
+	card, to := stranger.Begin(seeds)
+	replies := map[string]discovery.Card{}
+	for _, m := range f.machines {
+		if card.To = m.Addr; m.pilot != nil && slices.Contains(to, m.Addr) {
+			if reply, err := m.pilot.answer(card); err == nil {
+				replies[m.Addr] = reply
+			}
+		}
+	}
+	_, _ = stranger.End(replies)
+	f.After(pause, func() { f.greet(stranger, seeds) })
+}
+
+// callStranger adds the stranger's reply, if the card is for it.
+func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card) {
+	if f.stranger != nil && c.To == strangerPeer.Addr {
+		if reply, err := f.stranger.Answer(c, true); err == nil {
+			replies[c.To] = reply
+		}
+	}
+}
+
+// checkOrigin is I83, for each record that is saved.
+func (f *fleet) checkOrigin(m *machine, origin uint32) {
+	f.check(origin != strangerOrigin, keepsApart, "m%d takes another group for its own", m.index)
+}
+
+// checkApplicants is I83, for those whom a leader would add.
+func (f *fleet) checkApplicants(list []raft.Peer) {
+	f.check(!slices.Contains(list, strangerPeer), keepsApart, "a member of another group may join")
+}
