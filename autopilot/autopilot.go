@@ -20,6 +20,7 @@ import (
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/internal/policy"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // changeTimeouts is how many election timeouts a change may take. Only learners that are up to date
@@ -138,9 +139,7 @@ func (p *Pilot) steer(ctx context.Context) {
 	if len(step.Peers()) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeouts*p.timeout)
-	defer cancel()
-	_, err := p.node.ChangePeers(ctx, append(changes(step), node.IfIndex(look.Configuration.Index))...)
+	err := p.change(ctx, step, look.Configuration.Index)
 	if err != nil && news && !errors.Is(err, context.Canceled) {
 		p.log.Warn("autopilot: a change has failed, and is tried again if it is still needed",
 			"change", text, "error", err)
@@ -148,6 +147,19 @@ func (p *Pilot) steer(ctx context.Context) {
 	if p.watch.Tried(step); p.joiner != nil {
 		p.joiner.dismiss(step.Peers())
 	}
+}
+
+// change makes a step that was planned for the configuration at an index.
+func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) error {
+	if p.joiner != nil {
+		if err := p.joiner.noteDead(step.Remove, index); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeouts*p.timeout)
+	defer cancel()
+	_, err := p.node.ChangePeers(ctx, append(changes(step), node.IfIndex(index))...)
+	return err
 }
 
 // look reads the status before the verdict. If the members change in between, IfIndex notices.

@@ -245,13 +245,14 @@ func TestAdmitDecides(t *testing.T) {
 			return nil
 		}
 		s.start("0123")
-		leader := s.await("012", "3").Node()
-		removed, err := leader.ChangePeers(s.Context(), node.Remove("3"))
-		require.NoError(s, err)
-		err = s.try("45")
+		s.await("012", "3")
+		s.stop("3")
+		s.await("012", "")
+		s.start("3")
+		err := s.try("45")
 		require.ErrorContains(s, err, "does not admit 4: not wanted")
 		require.ErrorContains(s, err, "does not admit 5: Options.Admit panicked")
-		require.Equal(s, removed.Index, leader.Status().Configuration.Index)
+		require.Equal(s, "012", s.members('0'))
 	})
 }
 
@@ -294,7 +295,11 @@ func TestLearnerThatOutlivesARecoveryServesNoReads(t *testing.T) {
 		require.NoError(s, err)
 		s.start("0")
 		time.Sleep(15 * time.Second)
-		require.Equal(s, "3", ids(s.pilots[0].Node().Status().Configuration.Learners))
+		require.Equal(s, "0", s.members('0'), "the operator has left it out")
+		again := node.AddLearner(raft.Peer{ID: "3", Addr: "m3:1"})
+		_, err = s.pilots[0].Node().ChangePeers(s.Context(), again)
+		require.NoError(s, err)
+		time.Sleep(5 * time.Second)
 
 		for _, age := range []time.Duration{0, 5 * time.Second} {
 			ctx, cancel := context.WithTimeout(s.Context(), 3*time.Second)

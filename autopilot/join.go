@@ -128,9 +128,7 @@ func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 		if hurry || ctx.Err() != nil {
 			continue
 		}
-		j.mu.Lock()
-		why = errors.Join(errors.New(j.agent.Waiting()), err)
-		j.mu.Unlock()
+		why = errors.Join(j.waiting(), err)
 		j.leftOut(why)
 		select {
 		case <-time.After(j.pause):
@@ -145,9 +143,19 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	_, failed := j.round(ctx, idle)
 	if s := j.node.Load().Status(); s.Leader.ID != "" && !s.Removed && err == nil {
 		j.outSince = time.Time{}
-	} else if err = errors.Join(err, failed); err != nil && ctx.Err() == nil {
+	} else if err = errors.Join(j.waiting(), err, failed); err != nil && ctx.Err() == nil {
 		j.leftOut(err)
 	}
+}
+
+// waiting returns what the agent waits for, or nil.
+func (j *joiner) waiting() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if why := j.agent.Waiting(); why != "" {
+		return errors.New(why)
+	}
+	return nil
 }
 
 // leftOut logs, less and less often, why this machine is not in its group.
@@ -167,6 +175,8 @@ func (j *joiner) observe() (idle bool, err error) {
 	if n == nil {
 		return false, nil
 	}
+	j.mu.Lock() // first, so that no older status follows a newer one
+	defer j.mu.Unlock()
 	s := n.Status()
 	m := discovery.Member{Configuration: s.Configuration, Commit: s.Commit, Leader: s.Leader}
 	for _, f := range n.Health().Problems {
@@ -174,8 +184,6 @@ func (j *joiner) observe() (idle bool, err error) {
 			m.Silent = append(m.Silent, f.Member)
 		}
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	err = j.agent.Observe(m)
 	return j.agent.Idle(), err
 }
@@ -257,6 +265,9 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 			return discovery.Card{}, fmt.Errorf("%s does not admit %s: %w", j.member.ID, c.ID, err)
 		}
 	}
+	if leads {
+		_, _ = j.observe() // the next round reports an error
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.agent.Answer(c, leads && stranger)
@@ -272,13 +283,21 @@ func (j *joiner) admit(a Applicant) (err error) {
 	return j.o.Admit(a)
 }
 
+func (j *joiner) noteDead(dead []raft.Peer, index raft.Index) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.agent.NoteDead(dead, index)
+}
+
 func (j *joiner) applicants() []raft.Peer {
+	_, _ = j.observe() // the next round reports an error
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.agent.Applicants()
 }
 
 func (j *joiner) dismiss(peers []raft.Peer) {
+	_, _ = j.observe()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.agent.Dismiss(peers)

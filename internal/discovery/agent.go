@@ -66,6 +66,9 @@ type Agent struct {
 	named   []string // whom to call in the next round, besides the seeds
 	attempt attempt
 	waiting string
+	keptOut bool // says the leader that has answered last
+	// added has the directories that this leader has added, and that may not know it yet.
+	added map[uint64]raft.Index
 }
 
 // caller is a machine that has sent its card lately. Replies make no callers: the transport proves
@@ -102,14 +105,23 @@ func (a *Agent) save(r Record) error {
 // directories that were chosen get any: a founder that has lost its disk must not found again.
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
-	if slices.ContainsFunc(r.Chosen, func(f Founder) bool { return f.ID == r.ID && f.Dir == r.Dir }) {
+	if r.founds() {
 		peers = peersOf(r.Chosen)
 	}
 	return peers, r.settled()
 }
 
-// Waiting says why the last round has not settled the founding.
-func (a *Agent) Waiting() string { return a.waiting }
+// Waiting says what keeps this machine out of its group, as far as the agent knows; empty: nothing.
+func (a *Agent) Waiting() string {
+	switch {
+	case !a.record.settled():
+		return a.waiting
+	case a.keptOut && !a.Idle() && !a.leads():
+		return "this member was removed, and does not rejoin by itself: stop it, add it again, or start " +
+			"it with an empty directory"
+	}
+	return ""
+}
 
 // Observe tells the agent how the member is doing.
 func (a *Agent) Observe(m Member) error {
@@ -118,6 +130,9 @@ func (a *Agent) Observe(m Member) error {
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
 	if r := a.identified(); r.Origin != a.record.Origin || r.Life != a.record.Life {
 		err = cmp.Or(err, a.save(r))
+	}
+	if i := a.listing(a.o.Self.ID); i > a.record.Joined {
+		err = cmp.Or(err, a.remember(nil, i))
 	}
 	return err
 }
@@ -141,10 +156,16 @@ func (a *Agent) identified() Record {
 func (a *Agent) learn(told *Record) error {
 	switch r := &a.record; {
 	case told.Exists && !r.Exists:
-		return a.save(Record{ID: r.ID, Dir: r.Dir, Exists: true, Origin: cmp.Or(r.Origin, told.Origin)})
+		return a.save(Record{
+			ID: r.ID, Dir: r.Dir, Exists: true, Origin: cmp.Or(r.Origin, told.Origin), Joined: r.Joined,
+		})
 	case len(told.Chosen) > 0 && !r.settled():
 		first := message.WithOrigin(raft.Configuration{Voters: peersOf(told.Chosen)})
-		return a.save(Record{ID: r.ID, Dir: r.Dir, Chosen: told.Chosen, Origin: first.Origin})
+		next := Record{ID: r.ID, Dir: r.Dir, Chosen: told.Chosen, Origin: first.Origin}
+		if next.founds() {
+			next.Joined = 1
+		}
+		return a.save(next)
 	}
 	return nil
 }
@@ -163,7 +184,7 @@ func (a *Agent) card() Card {
 
 func (a *Agent) leads() bool { return a.member != nil && a.member.Leader.ID == a.o.Self.ID }
 
-// Idle reports whether the member follows a leader. It then needs no rounds.
+// Idle reports whether the member follows a leader. It then needs no seeds.
 func (a *Agent) Idle() bool {
 	m := a.member
 	return m != nil && m.Leader.ID != "" && !a.leads() && a.listed(a.o.Self)
@@ -198,6 +219,8 @@ func (a *Agent) audience() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.named)
 	switch {
 	case m == nil:
+	case a.Idle() && a.record.Joined < m.Configuration.Index:
+		return []string{m.Leader.Addr} // see removal.go
 	case a.Idle() || a.leads() && a.round%announceEvery != 0:
 		return nil
 	case a.leads():
@@ -245,7 +268,13 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 
 func (a *Agent) hear(c *Card) error {
 	a.name(c.Leader)
-	return a.learn(&c.Record)
+	if c.Leader == c.Addr || c.StaysOut {
+		a.keptOut = c.StaysOut
+	}
+	if err := a.learn(&c.Record); err != nil || !a.record.Exists {
+		return err
+	}
+	return a.remember(a.departuresOf(c), c.Lists)
 }
 
 func (a *Agent) name(addr string) {
@@ -278,29 +307,44 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 		a.name(c.Addr)
 		a.attempt = attempt{wait: patience}
 	}
+	c.Joined = max(c.Joined, a.added[c.Dir])
 	at := slices.IndexFunc(a.callers, func(k caller) bool { return k.ID == c.ID })
 	if at >= 0 {
 		a.callers[at] = caller{c, a.round, applies}
-	} else if len(a.callers) < maxCallers {
+	} else if len(a.callers) < maxCallers && !a.listed(c.Peer()) {
 		a.callers = append(a.callers, caller{c, a.round, applies})
 	}
 	err := a.vote(&c)
-	return a.card(), err
+	if a.leads() {
+		_ = a.remember(a.departuresOf(&c), 0) // a full disk must not keep the reply back
+	}
+	reply := a.card()
+	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
+	return reply, err
 }
 
 // Applicants returns the machines that ask to be in the group at their address, the oldest first.
 func (a *Agent) Applicants() (list []raft.Peer) {
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.listed(c.Peer()) })
 	for i := range a.callers {
-		if c := &a.callers[i]; c.applies && c.Running {
+		if c := &a.callers[i]; c.applies && c.Running && !a.staysOut(&c.Card) {
 			list = append(list, c.Peer())
 		}
 	}
 	return list
 }
 
-// Dismiss forgets applicants. One that asks again goes to the back of the queue.
+// Dismiss forgets applicants after a change, which the agent has observed. One that asks again goes
+// to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
+	for i := range a.callers {
+		if c := &a.callers[i]; slices.Contains(peers, c.Peer()) && a.listed(c.Peer()) {
+			if a.added == nil || len(a.added) == maxCallers {
+				a.added = map[uint64]raft.Index{}
+			}
+			a.added[c.Dir] = a.listing(c.ID)
+		}
+	}
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool {
 		return slices.Contains(peers, c.Peer())
 	})

@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -143,4 +144,15 @@ func FuzzDecode(f *testing.F) {
 		_, err = Decode[Record](Encode(a.record))
 		require.NoError(t, err, "no card makes an agent store what it can't read")
 	})
+}
+
+func TestLargestCardFitsIntoARequest(t *testing.T) {
+	a := agent(t, Record{ID: "a", Dir: 1, Exists: true}, nil)
+	for i := range raft.Index(2 * maxDepartures) {
+		id := raft.PeerID(fmt.Sprintf("%0*d", raft.MaxIDBytes, i))
+		require.NoError(t, a.NoteDead([]raft.Peer{{ID: id}}, 1<<62+i))
+	}
+	require.Len(t, a.record.Dead, maxDepartures)
+	require.EqualValues(t, 1<<62+maxDepartures, a.record.Dead[maxDepartures-1].Index)
+	require.Less(t, len(Encode(a.card())), 32<<10, "half of transport.MaxRequestBytes")
 }

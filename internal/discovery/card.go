@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/raft"
@@ -44,9 +45,19 @@ type Record struct {
 	// These tell the group from others of the same name; 0: not known. See [raft.Configuration].
 	Origin uint32 `json:"origin,omitempty"`
 	Life   uint64 `json:"life,omitempty"` // once this machine's member knows that it is committed
+
+	// See removal.go.
+	Joined raft.Index  `json:"joined,omitempty"` // a committed configuration that lists this machine
+	Dead   []Departure `json:"dead,omitempty"`   // the newest first
 }
 
 func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
+
+// founds reports whether this very directory is one of the chosen founders.
+func (r *Record) founds() bool {
+	own := func(f Founder) bool { return f.ID == r.ID && f.Dir == r.Dir }
+	return slices.ContainsFunc(r.Chosen, own)
+}
 
 // otherGroup reports whether two machines are known to belong to different groups.
 func (r *Record) otherGroup(than *Record) bool {
@@ -65,6 +76,10 @@ type Card struct {
 	Running bool   `json:"running,omitempty"` // its member has started, and may be added
 	HasLog  bool   `json:"has_log,omitempty"`
 	Leader  string `json:"leader,omitempty"` // an address
+
+	// A leader's reply says what has become of the caller.
+	Lists    raft.Index `json:"lists,omitempty"` // this committed configuration has it
+	StaysOut bool       `json:"stays_out,omitempty"`
 
 	Ballot   Ballot    `json:"ballot,omitzero"`    // asks for a promise
 	Proposal []Founder `json:"proposal,omitempty"` // asks to accept this under Ballot
@@ -105,7 +120,7 @@ func Decode[T interface {
 
 func (r Record) check() error {
 	return errors.Join(r.ID.Validate(), r.Promised.check(), checkFounders(r.Value),
-		checkFounders(r.Chosen))
+		checkFounders(r.Chosen), checkDepartures(r.Dead))
 }
 
 func (c Card) check() error {

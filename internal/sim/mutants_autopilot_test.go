@@ -14,6 +14,12 @@ var autopilotScripted = []mutant{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
 	{"groups of different origins exchange cards", "internal/discovery/card.go", [][2]string{
 		{"r.Origin != than.Origin", "false"}}},
+	{"a removed member rejoins", "internal/discovery/agent.go", [][2]string{
+		{" && !a.staysOut(&c.Card)", ""}}},
+	{"a member that was dead once may always rejoin", "internal/discovery/removal.go", [][2]string{
+		{" && d.Index >= c.Joined", ""}}},
+	{"a member that was taken for dead stays out", "internal/discovery/removal.go", [][2]string{
+		{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
 	{"the autopilot gives up a spare voter", "internal/policy/plan.go", [][2]string{
 		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
 	{"the autopilot promotes a learner that is down", "internal/policy/plan.go", [][2]string{

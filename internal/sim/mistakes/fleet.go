@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/policy"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,6 +21,7 @@ type fleet struct {
 	zones  int
 
 	stranger *discovery.Agent // nil: there is none
+	removed  *machine         // by the operator
 
 	chosen  []discovery.Founder
 	life    uint64
@@ -61,6 +64,37 @@ func (f *fleet) succeed(old *machine) {
 	if m := f.provision(); slices.Contains(f.seeds, old.Addr) {
 		m.Addr = old.Addr
 	}
+}
+
+// removeMember has the operator remove any member. It may have returned from the dead before, and
+// may be cut off now. It stays out through a storm, until its directory is emptied.
+func (f *fleet) removeMember(conf *raft.Configuration) {
+	m := f.shuffled(conf.Members())[0]
+	if f.draw.Chance(0.5) {
+		f.quietAt = f.Now() + 2*f.policy.DeadAfter + verdictDelay
+		m.cutOff(2 * f.policy.DeadAfter)
+		f.pass(2 * f.policy.DeadAfter)
+		f.awaitShape()
+	}
+	f.pass(2 * election)
+	f.quietAt = f.Now() + patience
+	if m != f.leader(0) && f.draw.Chance(0.3) {
+		m.cutOff(6 * election)
+	}
+	remove := []message.Edit{{Kind: message.EditRemove, Peers: []raft.Peer{m.Peer}}}
+	f.removed = m
+	f.await(takesShape, "the operator's removal is committed", func() bool {
+		l := f.awaitLeader(0)
+		f.serial++
+		l.input(func(now time.Duration) { l.core.Change(now, core.Change{ID: f.serial, Edits: remove}) })
+		_, member := l.state.Configuration.Peer(m.ID)
+		return !member
+	})
+	f.storm(10)
+	f.calm()
+	f.pass(6 * election)
+	f.removed = nil
+	m.wipe(false)
 }
 
 // found starts five or seven machines at any time, amid partitions and restarts.
@@ -189,6 +223,7 @@ var fleetFaults = []struct {
 		}
 		f.pass(10 * election)
 	}},
+	{"the operator removes a member", (*fleet).removeMember},
 	{"a backup is tried", (*fleet).tryBackup},
 	{"fewer voters are wanted", func(f *fleet, _ *raft.Configuration) {
 		wanted := f.policy.Voters

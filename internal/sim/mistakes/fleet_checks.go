@@ -15,6 +15,7 @@ const (
 	doesNoHarm = "I81 the autopilot does no harm"
 	takesShape = "I82 an unattended group takes shape"
 	keepsApart = "I83 machines keep to their own group"
+	staysOut   = "I84 an operator's removal lasts"
 )
 
 // verdictDelay is how long a leader may be wrong about a member that has gone, or has come back.
@@ -46,6 +47,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	f.counts["promotes"] += len(s.Promote)
 	f.counts["demotes"] += len(s.Demote)
 	f.counts["removes"] += len(s.Remove)
+	f.check(f.removed == nil || !slices.Contains(s.Add, f.removed.Peer), staysOut, "%v", s)
 	for _, p := range s.Remove {
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)

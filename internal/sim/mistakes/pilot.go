@@ -54,20 +54,25 @@ func (m *machine) look() policy.Look {
 	return policy.Look{ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v}
 }
 
+func (p *pilot) observe() {
+	s := p.core.Status()
+	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed}
+	m.Leader.ID = s.Leader
+	m.Leader.Addr, _ = p.core.Address(s.Leader)
+	for _, f := range p.look().Verdict.Problems {
+		if f.Kind == health.Silent {
+			m.Silent = append(m.Silent, f.Member)
+		}
+	}
+	_ = p.agent.Observe(m)
+}
+
 func (p *pilot) round() {
 	if peers, ok := p.agent.Settled(); ok && p.core == nil {
 		p.startCore(peers)
 	}
 	if p.core != nil {
-		s := p.core.Status()
-		m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed}
-		m.Leader, _ = s.Configuration.Peer(s.Leader)
-		for _, f := range p.look().Verdict.Problems {
-			if f.Kind == health.Silent {
-				m.Silent = append(m.Silent, f.Member)
-			}
-		}
-		_ = p.agent.Observe(m)
+		p.observe()
 	}
 	card, to := p.agent.Begin(p.fleet.resolve(p.machine))
 	replies := map[string]discovery.Card{}
@@ -91,7 +96,11 @@ func (p *pilot) round() {
 }
 
 func (p *pilot) answer(c discovery.Card) (discovery.Card, error) {
-	return p.agent.Answer(c, p.situation.Role == core.Leader)
+	leads := p.situation.Role == core.Leader
+	if leads {
+		p.observe()
+	}
+	return p.agent.Answer(c, leads)
 }
 
 // carry takes a card over the network.
@@ -115,6 +124,7 @@ func (p *pilot) steer() {
 	if !ok {
 		return
 	}
+	p.observe()
 	g.Applicants = p.agent.Applicants()
 	p.fleet.checkApplicants(g.Applicants)
 	s := p.fleet.policy.Plan(&g)
@@ -130,6 +140,7 @@ func (p *pilot) steer() {
 		{Kind: message.EditRemove, Peers: s.Remove},
 	}, func(e message.Edit) bool { return len(e.Peers) == 0 })
 	p.fleet.checkStep(p.machine, &look.Configuration, s, change.Edits)
+	_ = p.agent.NoteDead(s.Remove, change.IfIndex)
 	p.input(func(now time.Duration) { p.core.Change(now, change) })
 	p.later(5*election, func(now time.Duration) {
 		p.core.AbandonChange(now, change.ID, raft.ErrCatchUp)

@@ -1,0 +1,96 @@
+package discovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A machine that has been a member stays out once it is removed, unless the autopilot took it for
+// dead. So an operator's decision needs no record, and can't be lost. The exception has one: the
+// leader saves a [Departure] before it removes a member. Each follower exchanges cards with the
+// leader once per configuration, and both keep the departures of both. If those are lost all the
+// same, a machine stays out that could have returned.
+
+// Departure says that the autopilot took a member of the configuration at Index for dead.
+type Departure struct {
+	ID    raft.PeerID `json:"id"`
+	Index raft.Index  `json:"index"`
+}
+
+// maxDepartures bounds a record. The oldest are forgotten.
+const maxDepartures = 128
+
+// NoteDead must succeed before a leader removes members of the configuration at an index.
+func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
+	var list []Departure
+	for _, p := range dead {
+		list = append(list, Departure{p.ID, index})
+	}
+	return a.remember(list, 0)
+}
+
+// remember adds to the record departures, and a configuration that lists this machine.
+func (a *Agent) remember(dead []Departure, joined raft.Index) error {
+	r := a.record
+	r.Joined, r.Dead = max(r.Joined, joined), nil
+	all := slices.Concat(a.record.Dead, dead)
+	slices.SortFunc(all, func(x, y Departure) int {
+		return cmp.Or(cmp.Compare(y.Index, x.Index), cmp.Compare(x.ID, y.ID))
+	})
+	for _, d := range all {
+		newer := func(e Departure) bool { return e.ID == d.ID }
+		if len(r.Dead) < maxDepartures && !slices.ContainsFunc(r.Dead, newer) {
+			r.Dead = append(r.Dead, d)
+		}
+	}
+	if r.Joined == a.record.Joined && slices.Equal(r.Dead, a.record.Dead) {
+		return nil
+	}
+	return a.save(r)
+}
+
+// departuresOf returns those of a card, if its indexes are of this machine's log.
+func (a *Agent) departuresOf(c *Card) []Departure {
+	if c.Life != a.record.Life {
+		return nil
+	}
+	return c.Dead
+}
+
+// listing returns the index of the configuration if this member leads, and knows for sure that it
+// lists a peer; otherwise 0.
+func (a *Agent) listing(id raft.PeerID) raft.Index {
+	if !a.leads() {
+		return 0
+	}
+	conf := &a.member.Configuration
+	if _, member := conf.Peer(id); !member || conf.Joint() || conf.Index > a.member.Commit {
+		return 0
+	}
+	return conf.Index
+}
+
+// staysOut reports whether this member leads, and will not add a caller again.
+func (a *Agent) staysOut(c *Card) bool {
+	if !a.leads() || c.Joined == 0 {
+		return false
+	}
+	_, member := a.member.Configuration.Peer(c.ID)
+	return !member && !slices.ContainsFunc(a.record.Dead, func(d Departure) bool {
+		return d.ID == c.ID && d.Index >= c.Joined
+	})
+}
+
+func checkDepartures(list []Departure) (err error) {
+	if len(list) > maxDepartures {
+		return fmt.Errorf("%d departures, the limit is %d", len(list), maxDepartures)
+	}
+	for _, d := range list {
+		err = errors.Join(err, d.ID.Validate())
+	}
+	return err
+}
