@@ -64,12 +64,13 @@ type Applicant struct {
 	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
 	Addr string      // claimed
 	// Removed: it says that it has a log, but it is no member. The autopilot or an operator has
-	// removed it. Only the leader sets this, and it has the last word.
+	// removed it. Only the leader sets this, and it has the last word. A member that an operator has
+	// removed stays out even if it is admitted.
 	Removed bool
 }
 
 // AdmitAll is an [Options].Admit for a transport that only trusted machines can use, through mutual
-// TLS or a firewall. A removed member comes back for as long as it runs.
+// TLS or a firewall. A member that was taken for dead may return.
 func AdmitAll(Applicant) error { return nil }
 
 const (
