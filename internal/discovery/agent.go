@@ -4,8 +4,8 @@
 // An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own.
 // The host does the sending and the waiting: package autopilot, or the simulator.
 //
-// Anybody may call: a machine of another deployment has perhaps had this address before. So an agent
-// learns of its group only from replies, and calls only its seeds and those whom they name.
+// Anybody may call: a machine of another deployment has perhaps had this address before. So an
+// agent learns of its group only from replies, and calls only its seeds and those whom they name.
 package discovery
 
 import (
@@ -117,8 +117,8 @@ func (a *Agent) Waiting() string {
 	case !a.record.settled():
 		return a.waiting
 	case a.keptOut && !a.Idle() && !a.leads():
-		return "this member was removed, and does not rejoin by itself: stop it, add it again, or start " +
-			"it with an empty directory"
+		return "this member was removed, and does not rejoin by itself: stop it, add it again, or " +
+			"start it with an empty directory"
 	}
 	return ""
 }
@@ -137,8 +137,8 @@ func (a *Agent) Observe(m Member) error {
 	return err
 }
 
-// identified returns the record with the identity that the member's log has. A member forgets at a
-// restart what is committed, so the record keeps whether the life is.
+// identified returns the record with the identity that the member's log has. A member forgets at
+// a restart what is committed, so the record keeps whether the life is.
 func (a *Agent) identified() Record {
 	r := a.record
 	if m := a.member; m != nil {
@@ -284,8 +284,8 @@ func (a *Agent) name(addr string) {
 }
 
 // isSeedOf reports whether a caller has the same list of seeds, and has dialed one of them. Equal
-// names prove nothing, because each deployment may resolve them in its own way. For that reason even
-// such a caller is only called back.
+// names prove nothing, because each deployment may resolve them in its own way. For that reason
+// even such a caller is only called back.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
 		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))

@@ -25,8 +25,8 @@ func (f *fleet) reuseAddress() {
 	f.meet(o, discovery.Member{Commit: 9, Leader: strangerPeer}, []string{victim.Addr})
 }
 
-// tryBackup starts a member that was imported from a backup, with the settings of all others. It has
-// elected itself, and has just restarted: so it does not know that its life is committed.
+// tryBackup starts a member that was imported from a backup, with the settings of all others. It
+// has elected itself, and has just restarted: so it does not know that its life is committed.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
