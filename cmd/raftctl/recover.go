@@ -255,6 +255,18 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 	return strings.Join(slices.Compact(here), ", ")
 }
 
+// strangersToSurvivor returns the new voters that don't know the chosen survivor as a voter.
+func (r *recovery) strangersToSurvivor() string {
+	var ids []string
+	for _, d := range r.Directories {
+		stays := slices.ContainsFunc(r.voters, func(p raft.Peer) bool { return p.ID == d.ID })
+		if stays && d != r.survivor && !d.report.Configuration.IsVoter(r.Survivor) {
+			ids = append(ids, string(d.ID))
+		}
+	}
+	return strings.Join(ids, ", ")
+}
+
 // comparison lists the directories with what decides.
 func (r *recovery) comparison() string {
 	var b strings.Builder
@@ -293,6 +305,11 @@ func (r *recovery) String() string {
 	add("1. Start %s with %s.", r.Survivor, r.Dir)
 	if len(r.voters) > 1 {
 		add("   Start the other members from now on, too, with their own directories.")
+	}
+	if ids := r.strangersToSurvivor(); ids != "" {
+		add("   %s is a new voter to %s, so the first election takes a few seconds longer. If you set\n"+
+			"   Options.StrictMembership, give them the members from now on in Options.Peers.",
+			r.Survivor, ids)
 	}
 	add("2. Write something, and check your data: what was acknowledged last may be missing.")
 	add("3. Add new members with raftctl add, with empty directories and new ids.")

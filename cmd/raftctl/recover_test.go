@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
@@ -21,6 +24,26 @@ func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
 	other.apply("n1", "c")
 	t.Setenv(addrVariable, other.urls["n1"])
 	ctl(t, 0, command...)
+}
+
+func TestRecoveryChoosesALearner(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.start("n4")
+	_, err := g.nodes["n1"].ChangePeers(t.Context(), node.AddLearner(peerOf("n4")))
+	require.NoError(t, err)
+	require.Equal(t, "a", g.state("n4"))
+	g.stop("n1")
+	g.apply("n4", "b")
+	for _, id := range []raft.PeerID{"n2", "n3", "n4"} {
+		g.stop(id)
+	}
+	out := ctl(t, 0, "dir", "recover", g.dir("n1"), g.dir("n4"), "--yes")
+	require.Contains(t, out, "n4 is a new voter to n1")
+	g.start("n1")
+	g.start("n4")
+	require.Equal(t, "ab", g.state("n1"))
 }
 
 func TestTwoLeadersAfterARecoveryAreReported(t *testing.T) {
