@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -59,6 +60,9 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	var n *node.Node
 	if m.Peers, err = j.settle(ctx); err == nil {
 		m.Bootstrap = node.BootstrapIfEmpty // without peers, that founds nothing
+		j.mu.Lock()
+		m.Origin = cmp.Or(m.Origin, j.agent.Origin())
+		j.mu.Unlock()
 		n, err = node.Start(m)
 	}
 	if err != nil {
@@ -71,7 +75,9 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 // resume starts a member whose group exists. The member goes first: it checks that the directory is
 // its own.
 func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
-	n, err := node.Start(j.member)
+	m := j.member
+	m.Origin = cmp.Or(m.Origin, r.Origin)
+	n, err := node.Start(m)
 	if err != nil {
 		return nil, err
 	}

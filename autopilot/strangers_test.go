@@ -39,6 +39,34 @@ func TestNewGroupStartsAtAnAddressThatAnotherHasUsed(t *testing.T) {
 	}
 }
 
+// Two deployments of one manifest have the same ids. So the old leader sends its log to the new
+// machine, whatever the autopilots say to each other.
+func TestNewMachineHasTheIDAndTheAddressOfADeadOne(t *testing.T) {
+	for name, turns := range map[string][]string{"a founder": {"012"}, "a latecomer": {"013", "2"}} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(production *site) {
+				production.DeadAfter = 0
+				staging := production.neighbor()
+				staging.moved['2'] = production.addr('2')
+				staging.useName(turns[0])
+				production.start("012")
+				life := production.await("012", "").Node().Status().Configuration.Life
+				production.stop("2")
+
+				for _, ids := range turns {
+					staging.start(ids)
+				}
+				time.Sleep(20 * time.Second)
+				staging.write('2')
+				s := staging.pilots[2].Node().Status()
+				require.NotEqual(staging, life, s.Configuration.Life)
+				require.Equal(staging, "012", ids(s.Configuration.Voters))
+				require.NotEmpty(staging, s.MismatchedPeers, "it says who calls")
+			})
+		})
+	}
+}
+
 func TestTrialOfABackupDoesNotJoin(t *testing.T) {
 	for name, id := range map[string]rune{"a new id": '7', "the id of a member that is down": '2'} {
 		t.Run(name, func(t *testing.T) {

@@ -48,6 +48,10 @@ type Options struct {
 	Learners []raft.Peer
 	// Bootstrap says whether a member without data may found a group from Peers. Default: it may.
 	Bootstrap BootstrapMode
+	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it
+	// has no data. Package autopilot sets it. Default: the member follows the first leader that calls
+	// it by its ID, even one of another deployment that has had its address before.
+	Origin uint32
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine

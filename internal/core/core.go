@@ -53,6 +53,8 @@ type Options struct {
 	// Peers are the members that this one was given at its start, with their origin. The list may be
 	// older than the log, or newer.
 	Peers raft.Configuration
+	// Origin is that of the only group that this member joins while it has no data; 0: any.
+	Origin uint32
 	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
 	// While it has no data, its vote counts in a first election only if every voter agrees.
 	NeverFounds bool

@@ -158,6 +158,9 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.founded() || c.tail.Last() != firstPeersOnly || !claimsToLead(m) || c.box.Commit() > 0 {
 		return false
 	}
+	if c.o.Origin != 0 && c.o.Origin != originOf(m.Body) {
+		return false
+	}
 	if m.Term >= c.term() { // else the leader is told the later term
 		c.dropPromises()
 		c.verified = 0

@@ -111,6 +111,9 @@ func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	return peers, r.settled()
 }
 
+// Origin returns that of the group on which the seeds have settled; 0: they have not said.
+func (a *Agent) Origin() uint32 { return a.record.Origin }
+
 // Waiting says what keeps this machine out of its group, as far as the agent knows; empty: nothing.
 func (a *Agent) Waiting() string {
 	switch {
