@@ -236,7 +236,7 @@ func New(
 	c := &Core{
 		o: o, times: newTimes(&o), now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index,
-		snapshot: snapshot, baseLost: o.losesBase(&s, snapshot),
+		snapshot: snapshot, baseLost: o.losesConfiguration(&s, snapshot),
 		room: newRoom(), lastQuestion: o.Sender,
 		promised: rememberedPromise(now, s.HardState),
 	}

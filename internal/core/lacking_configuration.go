@@ -16,8 +16,8 @@ import (
 // case in which it has to stand in, because a voter with a still shorter log needs the state that
 // this member lacks.
 
-// losesBase reports whether no snapshot says which configuration was in force at the log's base.
-func (o *Options) losesBase(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
+// losesConfiguration reports whether no snapshot says which one was in force at the log's base.
+func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
 	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
 }
 

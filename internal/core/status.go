@@ -10,34 +10,35 @@ import (
 // Status is a copy of what a member knows of itself and, while it leads, of the others.
 type Status struct {
 	Situation
-	Vote              raft.PeerID
-	Incarnation       uint64      // of this member's directory
-	WasCurrent        bool        // since its start, the log has reached what a leader had committed
-	Doubting          bool        // since it last heard a leader, an unknown peer has asked to lead it
-	Believed          raft.PeerID // the last such peer that was believed although nobody vouched for it
-	Superseded        bool        // it has founded its group a second time, and met the first one
-	Relocated         []raft.Peer // members that answer at these addresses, not at the listed ones
-	RolledBack        bool        // since its start, the log has lacked what it had acknowledged
-	First             raft.Index  // of the log
-	Last              raft.LogID
-	Durable           raft.Index // the log is on disk up to here
-	Committed         raft.Index
-	LeaderCommit      raft.Index    // the highest that the leader has named, at least Committed
-	LeaderHeardAt     time.Duration // when another member that led was last heard; 0: never
-	Applied           raft.Index
-	Configuration     raft.Configuration // shared: read only
-	Snapshot          raft.SnapshotMeta  // the newest one on this member
-	Installing        raft.SnapshotMeta  // being received from the leader; zero: none
-	InstalledBytes    int64              // of it, received so far
-	LacksState        bool               // the newest snapshot was damaged, see [Core.lacksState]
-	ConfigurationLost bool               // Configuration may be outdated, see [Core.knowsConfiguration]
-	Peers             []PeerStatus       // while leading: every other member, joiners and leavers
-	PendingBytes      int64              // of commands not yet durable and applied
-	PendingReads      int
-	Changing          *raft.Configuration // while leading: what the membership is being changed to
-	Transferring      raft.PeerID         // while leading: who is to take over; empty: nobody
-	NoVote            []raft.PeerID       // voters whose votes don't count now, see incarnation.go
-	Awaited           []raft.PeerID       // voters that the group's first election waits for
+	Vote           raft.PeerID
+	Incarnation    uint64      // of this member's directory
+	WasCurrent     bool        // since its start, the log has reached what a leader had committed
+	Doubting       bool        // since it last heard a leader, a stranger has asked to lead it
+	Believed       raft.PeerID // the last such peer that was believed although nobody vouched for it
+	Superseded     bool        // it has founded its group a second time, and met the first one
+	Relocated      []raft.Peer // members that answer at these addresses, not at the listed ones
+	RolledBack     bool        // since its start, the log has lacked what it had acknowledged
+	First          raft.Index  // of the log
+	Last           raft.LogID
+	Durable        raft.Index // the log is on disk up to here
+	Committed      raft.Index
+	LeaderCommit   raft.Index    // the highest that the leader has named, at least Committed
+	LeaderHeardAt  time.Duration // when another member that led was last heard; 0: never
+	Applied        raft.Index
+	Configuration  raft.Configuration // shared: read only
+	Snapshot       raft.SnapshotMeta  // the newest one on this member
+	Installing     raft.SnapshotMeta  // being received from the leader; zero: none
+	InstalledBytes int64              // of it, received so far
+	LacksState     bool               // the newest snapshot was damaged, see [Core.lacksState]
+	Peers          []PeerStatus       // while leading: every other member, joiners and leavers
+	PendingBytes   int64              // of commands not yet durable and applied
+	PendingReads   int
+	Changing       *raft.Configuration // while leading: what the membership is being changed to
+	Transferring   raft.PeerID         // while leading: who is to take over; empty: nobody
+	NoVote         []raft.PeerID       // voters whose votes don't count now, see incarnation.go
+	Awaited        []raft.PeerID       // voters that the group's first election waits for
+	// ConfigurationLost: Configuration may be outdated, see [Core.knowsConfiguration].
+	ConfigurationLost bool
 	// AwaitsAll: no majority will do without them, because too many of the others are blank.
 	AwaitsAll       bool
 	MismatchedPeers []raft.PeerID // peers of another group of the same name, see identity.go
