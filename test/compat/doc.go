@@ -1,5 +1,6 @@
 // Package compat tests that what was released keeps working: exported names, commands, flags,
-// routes, JSON and metrics, and groups that are upgraded one member at a time.
+// routes, JSON and metrics; directories and backups; and groups that are upgraded one process at a
+// time, and rolled back.
 //
 //	JRAFT_LONG=1 go test ./test/compat
 //

@@ -24,42 +24,65 @@ import (
 const patience = time.Minute
 
 // version is the programs that were built from one source.
-type version struct{ name, member, raftctl string }
+type version struct{ name, service, raftctl string }
 
-func buildVersion(t *testing.T, name string, s source) version {
-	return version{name, s.buildTestdata(t, ".", "member"), s.build(t, "cmd/raftctl")}
+// buildVersions builds testdata/service as a member, a host or a pilot.
+func buildVersions(t *testing.T, r release, kind string) (old, current version) {
+	build := func(name string, s source) version {
+		dir := testdata(t, "service")
+		shared, main := filepath.Join(dir, "service.go"), filepath.Join(dir, kind+".go")
+		return version{name, s.compile(t, ".", kind, shared, main), s.build(t, "cmd/raftctl")}
+	}
+	return build("old", r.source(t)), build("new", checkout(t))
 }
 
-// member is a process of testdata/member.
-type member struct {
+// process runs testdata/service.
+type process struct {
 	t              *testing.T
 	id, addr, http string
 	args           []string
 	log            *os.File // of all its runs
 
 	version version
-	process *exec.Cmd // nil while it is down
+	running *exec.Cmd // nil while it is down
 	input   io.Closer
 }
 
-// newMembers prepares n members, of which the first three found the group.
-func newMembers(t *testing.T, n int, store string) []*member {
-	var members []*member
+// member is a process as the member of one group.
+type member struct {
+	*process
+	group string // empty unless the process is a Host
+}
+
+func membersOf(group string, processes ...*process) (members []*member) {
+	for _, p := range processes {
+		members = append(members, &member{p, group})
+	}
+	return members
+}
+
+// newProcesses prepares n processes, of which the first three are founders.
+func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	var peers []string
 	addrs := freeAddrs(t, 2*n)
 	for i := range n {
-		m := &member{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i]}
-		members, peers = append(members, m), append(peers, m.id+"="+m.addr)
+		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i]}
+		processes, peers = append(processes, p), append(peers, p.id+"="+p.addr)
 	}
-	for _, m := range members {
-		m.args = []string{"--id", m.id, "--dir", t.TempDir(), "--addr", m.addr, "--http", m.http,
-			"--store", store, "--peers", strings.Join(peers[:3], ",")}
+	for _, p := range processes {
+		p.args = append([]string{"--id", p.id, "--dir", t.TempDir(), "--addr", p.addr,
+			"--http", p.http, "--peers", strings.Join(peers[:3], ",")}, args...)
 		var err error
-		m.log, err = os.Create(filepath.Join(t.TempDir(), "log"))
+		p.log, err = os.Create(filepath.Join(t.TempDir(), "log"))
 		require.NoError(t, err)
-		t.Cleanup(m.finish)
+		t.Cleanup(p.finish)
 	}
-	return members
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("to run it again: JRAFT_LONG=1 go test ./test/compat -run %s", t.Name())
+		}
+	})
+	return processes
 }
 
 // freeAddrs avoids the ephemeral ports, which a connection could take while a member is down.
@@ -76,47 +99,47 @@ func freeAddrs(t *testing.T, n int) (addrs []string) {
 	return addrs
 }
 
-func (m *member) String() string { return m.id + " (" + m.version.name + ")" }
+func (p *process) String() string { return p.id + " (" + p.version.name + ")" }
 
-func (m *member) start(v version) {
-	m.version = v
-	fmt.Fprintln(m.log, "=== starting", m)
-	cmd := exec.Command(v.member, m.args...)
-	cmd.Stderr = m.log
+func (p *process) start(v version) {
+	p.version = v
+	fmt.Fprintln(p.log, "=== starting", p)
+	cmd := exec.Command(v.service, p.args...)
+	cmd.Stderr = p.log
 	input, err := cmd.StdinPipe()
-	require.NoError(m.t, err)
-	require.NoError(m.t, cmd.Start())
-	m.process, m.input = cmd, input
+	require.NoError(p.t, err)
+	require.NoError(p.t, cmd.Start())
+	p.running, p.input = cmd, input
 }
 
-func (m *member) shutDown() {
-	cmd := m.process
-	m.process = nil
+func (p *process) shutDown() {
+	cmd := p.running
+	p.running = nil
 	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
-	require.NoError(m.t, m.input.Close())
-	require.NoError(m.t, cmd.Wait(), "graceful shutdown of %v", m)
+	require.NoError(p.t, p.input.Close())
+	require.NoError(p.t, cmd.Wait(), "graceful shutdown of %v", p)
 }
 
-func (m *member) kill() {
-	_ = m.process.Process.Kill()
-	_ = m.process.Wait()
-	m.process = nil
+func (p *process) kill() {
+	_ = p.running.Process.Kill()
+	_ = p.running.Wait()
+	p.running = nil
 }
 
 // misunderstood matches what a member logs about data that it can't read. Retries could hide that
 // from the clients.
 var misunderstood = regexp.MustCompile(`(?i).*(corrupt|malformed|unknown kind|damaged|panic).*`)
 
-func (m *member) finish() {
-	if m.process != nil {
-		m.kill()
+func (p *process) finish() {
+	if p.running != nil {
+		p.kill()
 	}
-	require.NoError(m.t, m.log.Close())
-	text, err := os.ReadFile(m.log.Name())
-	require.NoError(m.t, err)
-	assert.Empty(m.t, misunderstood.FindAllString(string(text), 3), "in the log of %s", m.id)
-	if all := lines(string(text)); m.t.Failed() {
-		m.t.Logf("the log of %v ends with:\n%s", m, strings.Join(all[max(0, len(all)-25):], "\n"))
+	require.NoError(p.t, p.log.Close())
+	text, err := os.ReadFile(p.log.Name())
+	require.NoError(p.t, err)
+	assert.Empty(p.t, misunderstood.FindAllString(string(text), 3), "in the log of %s", p.id)
+	if all := lines(string(text)); p.t.Failed() {
+		p.t.Logf("the log of %v ends with:\n%s", p, strings.Join(all[max(0, len(all)-25):], "\n"))
 	}
 }
 
@@ -126,6 +149,11 @@ func (m *member) call(method, path string) (string, error) {
 	request, err := http.NewRequest(method, "http://"+m.http+path, nil)
 	if err != nil {
 		return "", err
+	}
+	if m.group != "" {
+		query := request.URL.Query()
+		query.Set("group", m.group)
+		request.URL.RawQuery = query.Encode()
 	}
 	response, err := web.Do(request)
 	if err != nil {
@@ -161,11 +189,26 @@ func (m *member) status() (s status) {
 // operate runs a version's raftctl against the member, until the command succeeds.
 func (m *member) operate(v version, args ...string) {
 	m.t.Helper()
-	eventually(m.t, fmt.Sprintf("raftctl (%s) %v succeeds on %v", v.name, args, m), func() error {
-		ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	if m.group != "" {
+		args = append(args, "--group", m.group)
+	}
+	operate(v, []*process{m.process}, args...)
+}
+
+// operate gives raftctl the addresses of several processes.
+func operate(v version, processes []*process, args ...string) {
+	t := processes[0].t
+	t.Helper()
+	var addrs []string
+	for _, p := range processes {
+		addrs = append(addrs, "http://"+p.http+"/raft")
+	}
+	what := fmt.Sprintf("raftctl (%s) %v succeeds on %v", v.name, args, processes)
+	eventually(t, what, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, v.raftctl, args...)
-		cmd.Env = []string{"RAFTCTL_ADDR=http://" + m.http + "/raft"}
+		cmd.Env = []string{"RAFTCTL_ADDR=" + strings.Join(addrs, ",")}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}

@@ -3,9 +3,14 @@ package compat
 import (
 	"archive/zip"
 	"bytes"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,13 +29,32 @@ func long(t *testing.T) {
 // release is the name of a directory in testdata: VERSION-COMMIT.
 type release string
 
-func eachRelease(t *testing.T, test func(*testing.T, release)) {
+var record = flag.String("record", "", "add the release `VERSION-COMMIT` to testdata")
+
+func (r release) file(name string) string { return filepath.Join("testdata", string(r), name) }
+
+// create makes a golden file of the release. It is closed when the test ends.
+func (r release) create(t *testing.T, name string) *os.File {
+	require.NoError(t, os.MkdirAll(r.file(""), 0o755))
+	f, err := os.OpenFile(r.file(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	require.NoError(t, err, "the files of a release are never changed")
+	t.Cleanup(func() { require.NoError(t, f.Close()) })
+	return f
+}
+
+// eachReleaseWithHosts leaves out the release that has neither Hosts nor the autopilot.
+func eachReleaseWithHosts(t *testing.T, test func(*testing.T, release)) {
+	eachRelease(t, test, "v0-dc34b9a")
+}
+
+func eachRelease(t *testing.T, test func(*testing.T, release), except ...string) {
 	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
 	require.NoError(t, err)
 	require.NotEmpty(t, dirs)
 	for _, dir := range dirs {
-		name := filepath.Base(dir)
-		t.Run(name, func(t *testing.T) { test(t, release(name)) })
+		if name := filepath.Base(dir); !slices.Contains(except, name) {
+			t.Run(name, func(t *testing.T) { test(t, release(name)) })
+		}
 	}
 }
 
@@ -75,24 +99,51 @@ func (r release) source(t *testing.T) source {
 
 func (s source) path(dir string) string { return filepath.Join(string(s), dir) }
 
-// build compiles the main package in dir, and returns the path of the program.
-func (s source) build(t *testing.T, dir string) string {
-	program := filepath.Join(t.TempDir(), filepath.Base(dir)+".exe")
-	output(t, s.path(dir), "go", "build", "-buildvcs=false", "-o", program, ".")
-	return program
+// programs is the directory of all that the tests have built. A program is linked only once.
+var programs string
+
+func TestMain(m *testing.M) {
+	var err error
+	if programs, err = os.MkdirTemp("", "compat"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(programs)
+	m.Run()
 }
 
-// buildTestdata compiles testdata/name/main.go against this version of the module in dir.
+// build compiles the main package in dir, and returns the path of the program.
+func (s source) build(t *testing.T, dir string) string {
+	return s.compile(t, dir, filepath.Base(dir), ".")
+}
+
+// buildTestdata compiles the files in testdata/name against this version of the module in dir.
 func (s source) buildTestdata(t *testing.T, dir, name string) string {
-	main, err := filepath.Abs(filepath.Join("testdata", name, "main.go"))
+	files, err := filepath.Glob(filepath.Join(testdata(t, name), "*.go"))
 	require.NoError(t, err)
-	program := filepath.Join(t.TempDir(), name+".exe")
-	output(t, s.path(dir), "go", "build", "-buildvcs=false", "-o", program, main)
+	return s.compile(t, dir, name, files...)
+}
+
+func testdata(t *testing.T, name string) string {
+	return checkout(t).path(filepath.Join("test", "compat", "testdata", name))
+}
+
+func (s source) compile(t *testing.T, dir, name string, files ...string) string {
+	program := filepath.Join(programs, fmt.Sprintf("%.8x", sha256.Sum256([]byte(s))), name+".exe")
+	if _, err := os.Stat(program); err != nil {
+		build := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", program}
+		output(t, s.path(dir), "go", append(build, files...)...)
+	}
 	return program
 }
 
 // output runs a program that must succeed, and returns its standard output.
 func output(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	out, _ := outputs(t, dir, program, args...)
+	return out
+}
+
+func outputs(t *testing.T, dir, program string, args ...string) (stdout, stderr string) {
 	t.Helper()
 	var messages bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), program, args...)
@@ -100,5 +151,5 @@ func output(t *testing.T, dir, program string, args ...string) string {
 	cmd.Env = append(cmd.Environ(), "GOWORK=off")
 	out, err := cmd.Output()
 	require.NoError(t, err, "%v in %s:\n%s%s", cmd, dir, out, &messages)
-	return string(out)
+	return string(out), messages.String()
 }

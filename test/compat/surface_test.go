@@ -1,11 +1,9 @@
 package compat
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
-
-var record = flag.String("record", "", "add the release `VERSION-COMMIT` to testdata")
 
 // A surface is what scripts, clients and dashboards depend on, and the compiler knows nothing of.
 // Each line is "subject: item item ...", such as a command and its flags.
@@ -63,14 +59,14 @@ func TestAdditionsAreFreeAndRemovalsAreFound(t *testing.T) {
 func TestLongSurface(t *testing.T) {
 	long(t)
 	if *record != "" {
-		text := strings.Join(surfaceOf(t, release(*record).source(t)), "\n") + "\n"
-		dir := filepath.Join("testdata", *record)
-		require.NoError(t, os.Mkdir(dir, 0o755), "the list of a release is never changed")
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "surface.txt"), []byte(text), 0o644))
+		r := release(*record)
+		text := strings.Join(surfaceOf(t, r.source(t)), "\n")
+		_, err := fmt.Fprintln(r.create(t, "surface.txt"), text)
+		require.NoError(t, err)
 	}
 	current := surfaceOf(t, checkout(t))
 	eachRelease(t, func(t *testing.T, r release) {
-		golden, err := os.ReadFile(filepath.Join("testdata", string(r), "surface.txt"))
+		golden, err := os.ReadFile(r.file("surface.txt"))
 		require.NoError(t, err)
 		for _, finding := range current.lost(lines(string(golden))) {
 			t.Error(finding)

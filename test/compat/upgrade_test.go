@@ -16,15 +16,17 @@ import (
 func TestLongUpgrade(t *testing.T) {
 	long(t)
 	eachRelease(t, func(t *testing.T, r release) {
-		old, current := buildVersion(t, "old", r.source(t)), buildVersion(t, "new", checkout(t))
+		old, current := buildVersions(t, r, "member")
 		for _, store := range []string{"segments", "bbolt"} {
 			t.Run(store, func(t *testing.T) {
-				(&upgrade{t: t, old: old, new: current, members: newMembers(t, 5, store)}).run()
+				members := membersOf("", newProcesses(t, 5, "--store", store)...)
+				(&upgrade{t: t, old: old, new: current, members: members}).run()
 			})
 		}
 	})
 }
 
+// upgrade is one group, and the clients that know its state.
 type upgrade struct {
 	t        *testing.T
 	old, new version
@@ -35,19 +37,12 @@ type upgrade struct {
 }
 
 func (u *upgrade) run() {
-	defer func() {
-		if u.t.Failed() {
-			u.t.Logf("to run it again: JRAFT_LONG=1 go test ./test/compat -run %s", u.t.Name())
-		}
-	}()
 	voters := u.members[:3]
 	a, b, c := voters[0], voters[1], voters[2]
 	for _, m := range voters {
 		m.start(u.old)
 	}
-	u.plain, u.once = u.client("plain"), u.client("once")
-	u.once.beginSession(a)
-	u.must("a write", u.once.write, a)
+	u.begin()
 	endLoad := u.load("first", voters)
 
 	u.restart(a, u.new)
@@ -88,6 +83,12 @@ func (u *upgrade) run() {
 		u.lead(m)
 	}
 	endLoad()
+}
+
+func (u *upgrade) begin() {
+	u.plain, u.once = u.client("plain"), u.client("once")
+	u.once.beginSession(u.members[0])
+	u.must("a write", u.once.write, u.members[0])
 }
 
 func (u *upgrade) client(counter string) *client {
@@ -132,7 +133,7 @@ func (u *upgrade) must(what string, request func(*member) error, m *member) {
 // verify requires every running member to serve reads and writes, which all but the leader forward.
 func (u *upgrade) verify() {
 	for _, m := range u.members {
-		if m.process != nil {
+		if m.running != nil {
 			u.must("a read", u.plain.read, m)
 			u.must("a write", u.plain.write, m)
 			u.must("a repeated write", u.once.repeat, m)

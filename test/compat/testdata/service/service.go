@@ -1,6 +1,6 @@
-// Member is the service of the upgrade tests. The same source is compiled against each version of
-// the library, so it may use only what the oldest release in testdata has. It shuts down gracefully
-// when its standard input ends.
+// Service is what the upgrade tests run: this file, and the main function of one of the others. The
+// same source is compiled against each version of the library, so this file and member.go may use
+// only what the oldest release in testdata has. It shuts down gracefully when its input ends.
 package main
 
 import (
@@ -14,14 +14,12 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -34,6 +32,8 @@ type counters struct {
 	Index  raft.Index // of the last command
 	Digest [32]byte   // of all commands, with their indexes and times
 }
+
+func newCounters() *counters { return &counters{Counts: map[string]uint64{}} }
 
 func (c *counters) Apply(e raft.Entry) any {
 	c.mu.Lock()
@@ -61,43 +61,46 @@ func (c *counters) Restore(r fsm.SnapshotReader) error {
 	return json.NewDecoder(r).Decode(c)
 }
 
-func main() {
-	id := flag.String("id", "", "name of the member")
-	dir := flag.String("dir", "", "data directory")
-	addr := flag.String("addr", "", "address for members")
-	clients := flag.String("http", "", "address for clients")
-	peers := flag.String("peers", "", "the first voters")
-	store := flag.String("store", "segments", "segments or bbolt")
-	flag.Parse()
+var (
+	id      = flag.String("id", "", "name of the member")
+	dir     = flag.String("dir", "", "data directory")
+	addr    = flag.String("addr", "", "address for members")
+	clients = flag.String("http", "", "address for clients")
+	peers   = flag.String("peers", "", "the first voters")
 
-	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
-	network := must(grpctransport.Listen(*addr, grpctransport.WithLogger(logger)))
-	defer network.Close()
-	state := &counters{Counts: map[string]uint64{}}
-	o := node.Options{
-		ID: raft.PeerID(*id), Cluster: "compat", Dir: *dir, Peers: must(raft.ParsePeers(*peers)),
-		StateMachine: state, Transport: network, Logger: logger, ElectionTimeout: time.Second / 2,
-		Snapshot: node.SnapshotPolicy{Keep: 1, TrailingEntries: 16},
+	logger    = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	everybody = admin.WithAuthorize(func(*http.Request) error { return nil })
+	snapshots = node.SnapshotPolicy{Keep: 1, TrailingEntries: 16}
+)
+
+const (
+	cluster         = "compat"
+	electionTimeout = time.Second / 2
+)
+
+func memberOptions() node.Options {
+	return node.Options{
+		ID: raft.PeerID(*id), Cluster: cluster, Dir: *dir, StateMachine: newCounters(), Logger: logger,
+		Transport:       must(grpctransport.Listen(*addr, grpctransport.WithLogger(logger))),
+		ElectionTimeout: electionTimeout, Snapshot: snapshots,
 	}
-	if *store == "bbolt" {
-		s := must(boltlog.Open(filepath.Join(*dir, "log.db"),
-			boltlog.Options{Cluster: o.Cluster, Peer: o.ID}))
-		defer s.Close()
-		o.Store = s
-	}
-	n := must(node.Start(o))
-	go func() { log.Fatal(http.ListenAndServe(*clients, handler(n, state))) }()
+}
+
+// serve answers operators and clients until the standard input ends, and then calls stop.
+func serve(operators, service http.Handler, stop func(context.Context) error) {
+	mux := http.NewServeMux()
+	mux.Handle("/raft/", http.StripPrefix("/raft", operators))
+	mux.Handle("/", service)
+	go func() { log.Fatal(http.ListenAndServe(*clients, mux)) }()
 
 	_, _ = io.Copy(io.Discard, os.Stdin)
-	if err := n.Stop(context.Background()); err != nil {
+	if err := stop(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 }
 
 func handler(n *node.Node, state *counters) http.Handler {
 	mux := http.NewServeMux()
-	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
-	mux.Handle("/raft/", http.StripPrefix("/raft", admin.Handler(n, everybody)))
 	handle := func(pattern string, answer func(*http.Request) (string, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			switch text, err := answer(r); {

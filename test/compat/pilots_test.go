@@ -1,0 +1,33 @@
+package compat
+
+import (
+	"testing"
+)
+
+// TestLongUpgradeOfAutopilots has machines of both versions found a group, and join it under a
+// leader of the other version. Then each of them changes its version.
+func TestLongUpgradeOfAutopilots(t *testing.T) {
+	long(t)
+	eachReleaseWithHosts(t, func(t *testing.T, r release) {
+		old, current := buildVersions(t, r, "pilot")
+		u := &upgrade{t: t, old: old, new: current, members: membersOf("", newProcesses(t, 5)...)}
+		founders := u.members[:3]
+		for i, v := range []version{u.old, u.new, u.old} {
+			founders[i].start(v)
+		}
+		u.begin()
+		endLoad := u.load("load", founders)
+		for i, m := range u.members[3:] {
+			leader := founders[i]
+			t.Log(m.id, "joins under", leader)
+			u.lead(leader)
+			m.start(u.other(leader))
+			u.verify()
+		}
+		for _, m := range u.members {
+			u.restart(m, u.other(m))
+		}
+		endLoad()
+		operate(u.new, []*process{founders[0].process}, "members", "--check")
+	})
+}
