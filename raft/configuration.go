@@ -41,6 +41,9 @@ type Configuration struct {
 	Origin uint32
 	// Incarnations says with which data directory each voter has a vote, see [Incarnation].
 	Incarnations []Incarnation
+	// Moved lists the members whose address has changed, until their directories have new numbers.
+	// Till then a copy of such a directory at the old address counts, too.
+	Moved []PeerID
 	// Life is a random number that the group gets when it is founded. A group that is founded again,
 	// or imported from a backup, gets another one, and the members of the two refuse each other. 0:
 	// the group has had no leader, or not all of its members have been upgraded to understand it.
@@ -96,7 +99,7 @@ func (c *Configuration) Members() []Peer {
 func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
-		slices.Clone(c.Incarnations), c.Life,
+		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life,
 		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(),
 	}
 }
@@ -170,7 +173,7 @@ func (c *Configuration) Validate() error {
 		errs = append(errs, d.Validate())
 	}
 	v := &c.Verification
-	for _, id := range slices.Concat(v.Agreed, v.Diverged, v.Disputed) {
+	for _, id := range slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved) {
 		errs = append(errs, id.Validate())
 	}
 	return errors.Join(append(errs, c.validIncarnations()...)...)

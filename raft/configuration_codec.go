@@ -20,6 +20,7 @@ type wireConfiguration struct {
 	Origin   uint32     `codec:"origin,omitempty"`
 
 	Incarnations []wireIncarnation `codec:"incarnations,omitempty"`
+	Moved        []PeerID          `codec:"moved,omitempty"`
 	Life         uint64            `codec:"life,omitempty"`
 
 	Descriptions []wireDescription `codec:"descriptions,omitempty"`
@@ -62,7 +63,7 @@ func EncodeConfiguration(c Configuration) []byte {
 	v := &c.Verification
 	w := wireConfiguration{
 		Voters: toWire(c.Voters), Learners: toWire(c.Learners), Outgoing: toWire(c.Outgoing),
-		Origin: c.Origin, Life: c.Life, Version: c.Version,
+		Origin: c.Origin, Moved: c.Moved, Life: c.Life, Version: c.Version,
 		Verified: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
 		Verifying: v.Pending,
 	}
@@ -98,6 +99,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 	c := Configuration{
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
 		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life, Version: w.Version,
+		Moved: orNil(w.Moved),
 		Verification: Verification{
 			w.Verified, orNil(w.Agreed), orNil(w.Diverged), orNil(w.Disputed), w.Verifying,
 		},
@@ -133,6 +135,7 @@ func checkSize(data []byte) error {
 		Outgoing codec.Raw `codec:"outgoing"`
 
 		Incarnations codec.Raw `codec:"incarnations"`
+		Moved        codec.Raw `codec:"moved"`
 		Descriptions codec.Raw `codec:"descriptions"`
 		Agreed       codec.Raw `codec:"agreed"`
 		Diverged     codec.Raw `codec:"diverged"`
@@ -149,7 +152,9 @@ func checkSize(data []byte) error {
 	if n := listLength(lists.Incarnations); n > 2*MaxMembers { // of new and of outgoing voters
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
 	}
-	for _, list := range [][]byte{lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed} {
+	for _, list := range [][]byte{
+		lists.Moved, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed,
+	} {
 		if n := listLength(list); n > 2*MaxMembers {
 			return fmt.Errorf("it has notes about %d members, the limit is %d", n, 2*MaxMembers)
 		}

@@ -10,6 +10,10 @@ import "fmt"
 // and every vote and acknowledgement carries it. The configuration lists the numbers that count.
 // The leader replicates its log to a voter with a new directory, and then lists the new number.
 //
+// A voter whose address has changed takes a successor of its number, so that a copy of its
+// directory at the old address stops counting. The high half of a successor is the low half of its
+// predecessor. It counts wherever that is listed.
+//
 // The first configuration of a group lists none, because the voters don't know each other's numbers
 // yet. So the first election waits for all of them, because one may have data of an earlier group.
 // After four election timeouts a majority is enough, unless a voter has refused. The first leader
@@ -34,7 +38,9 @@ func (c *Configuration) Incarnation(id PeerID) uint64 {
 
 // Counts reports whether the voter has a vote with the directory of that number.
 func (c *Configuration) Counts(id PeerID, incarnation uint64) bool {
-	return !c.Founded() || incarnation != 0 && c.Incarnation(id) == incarnation
+	listed := c.Incarnation(id)
+	return !c.Founded() || listed != 0 && incarnation != 0 &&
+		(incarnation == listed || uint32(incarnation>>32) == uint32(listed))
 }
 
 // withoutVote returns the voters that have no vote, because their directory is not listed.

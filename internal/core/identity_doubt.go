@@ -66,7 +66,9 @@ func (c *Core) outwaited(id raft.PeerID) bool {
 // neverVoted reports whether no configuration that this member holds lists its directory. While it
 // replays the log, its configuration names the voters of long ago, which may all be gone.
 func (c *Core) neverVoted() bool {
-	listed := func(k *raft.Configuration) bool { return k.Incarnation(c.o.ID) == c.incarnation() }
+	listed := func(k *raft.Configuration) bool {
+		return sameDirectory(c.incarnation(), k.Incarnation(c.o.ID))
+	}
 	return c.newestConfiguration(listed) == nil
 }
 

@@ -43,14 +43,17 @@ func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
+	// Only a leader has a use for a directory without a vote. It may be a copy at a former address.
+	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
-		if r.id(0) == b.ID {
+		if wanted && r.id(0) == b.ID {
 			c.relocate(m.From, r.there)
 			c.relocate(c.o.ID, r.back)
 			c.remind(m.From)
 		}
 	}
-	if p := c.peer(m.From); p != nil && p.Incarnation != 0 && p.Incarnation != m.Envelope.Incarnation {
+	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
+		!sameDirectory(m.Envelope.Incarnation, p.Incarnation) {
 		return // another process with the member's id, and without its data
 	}
 	c.confirmMove(m.From, func(id uint64, _ route) bool { return id == b.ID })
@@ -114,18 +117,28 @@ func (c *Core) search() {
 		return
 	}
 	c.searchAt = c.now + c.times.search
-	lookFor := func(id raft.PeerID) {
-		for _, r := range c.searchRoutes(id) {
-			c.tryRoute(id, r, 0)
-		}
-	}
 	if c.leader == "" && !c.removed() {
-		c.eachVoter(lookFor)
+		c.eachVoter(c.lookFor)
 	}
 	for _, p := range c.peers() {
 		if c.now-p.LastReply >= c.times.search {
-			lookFor(p.ID)
+			c.lookFor(p.ID)
 		}
+	}
+}
+
+func (c *Core) lookFor(id raft.PeerID) {
+	for _, r := range c.searchRoutes(id) {
+		c.tryRoute(id, r, 0)
+	}
+}
+
+// noteLeaderAddr takes the address that a leader names when it gets no answers. If they go to
+// another one, a copy of the leader may have answered there, so it is looked for again.
+func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
+	c.rememberAddr(id, addr, true)
+	if slices.Contains(c.relocations, relocation{id, addr}) {
+		c.lookFor(id)
 	}
 }
 

@@ -54,7 +54,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	case *message.AppendEntries:
 		c.onAppendEntries(m.From, b)
 	case *message.Heartbeat:
-		c.rememberAddr(m.From, b.Addr, true)
+		c.noteLeaderAddr(m.From, b.Addr)
 		c.onHeartbeat(m.From, b)
 	case *message.InstallSnapshot:
 		c.onInstallSnapshot(m.From, b)

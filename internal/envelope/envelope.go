@@ -12,8 +12,9 @@ type Revision uint8
 const (
 	Revision0 Revision = iota // of members that don't say what they understand
 	Revision1
+	Revision2
 
-	Newest = Revision1
+	Newest = Revision2
 )
 
 // MaxBytes bounds what an Envelope adds to a message with entries.

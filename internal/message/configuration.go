@@ -52,6 +52,20 @@ func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	}
 }
 
+// Successor returns a number that a directory may take after a move, see [raft.Incarnation].
+func Successor(of uint64, random uint32) uint64 {
+	next := of<<32 | uint64(max(random, ForeignIncarnation+1))
+	if next == of {
+		next ^= 1 << 31
+	}
+	return next
+}
+
+// Succeeds reports whether a number is a [Successor] of another.
+func Succeeds(next, of uint64) bool {
+	return next != 0 && of != 0 && next != of && uint32(next>>32) == uint32(of)
+}
+
 // SameVoters reports whether the same peers vote in both configurations, with any address and
 // priority. Neither may be joint.
 func SameVoters(a, b *raft.Configuration) bool {

@@ -38,6 +38,10 @@ var identityScripted = []mutant{
 		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
 	{"a portable group replaces a voter in one step", "internal/core/portable.go", [][2]string{
 		{" + addedVoters(to, from)", ""}}},
+	{"a moved member keeps its number", "internal/core/heartbeat.go", [][2]string{
+		{"c.renewAfterMove()", ""}}},
+	{"a move is forgotten with the next configuration", "internal/core/moved.go", [][2]string{
+		{"p.Addr || pending {", "p.Addr || pending && false {"}}},
 	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{

@@ -78,7 +78,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 		c.endForgetting()
 		return false
 	}
-	if f.m.Durable.Hard.Incarnation != f.newest.content.Hard.Incarnation {
+	if !witness.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
 		c.forgetful = nil
 		return true
 	}
@@ -90,7 +90,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil
-	if f != nil && f.m.Durable.Hard.Incarnation == f.newest.content.Hard.Incarnation {
+	if f != nil && witness.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
 		c.putBack(f.m, f.newest)
 	}
 }

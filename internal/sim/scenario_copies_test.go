@@ -38,3 +38,7 @@ func TestScenarioDivergedStateStaysWhereItIs(t *testing.T) {
 	playSeeds(t, mistakes.RunDiverged, "the odd member restarts",
 		"the copies are compared among themselves")
 }
+
+func TestScenarioCopyOfAMovedMember(t *testing.T) {
+	playSeeds(t, mistakes.RunMoved, "a learner moves", "a member moves while it is down")
+}

@@ -76,6 +76,8 @@ func as(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
 		return raft.Incarnation{ID: id, Number: 1}
+	case Same(Listed(b, id), Listed(a, id)):
+		return raft.Incarnation{ID: id, Number: Listed(a, id)}
 	case len(c.Incarnations) > 0:
 		return raft.Incarnation{ID: id, Number: Listed(c, id)}
 	case c == a:

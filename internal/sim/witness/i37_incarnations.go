@@ -13,7 +13,8 @@ import (
 // Each configuration lists the directories that count. The first leader lists those that voted for
 // it. After that a voter gets another directory only by way of a configuration that lists none for
 // it, so that any two consecutive configurations share a quorum that remembers. A voter that still
-// has its log keeps its vote.
+// has its log keeps its vote. After a move a directory takes a successor of its number, and is
+// still the same one.
 func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	const name = "I37 incarnations"
 	for _, p := range next.Members() {
@@ -26,9 +27,9 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 		case !before.IsVoter(p.ID) || len(before.Incarnations) == 0:
 			h.Check(is != 0, name, "m%d does not list %s", m.Index, p.ID)
 		case was != is:
-			h.Check(was == 0 || is == 0, name, "m%d replaces the directory of %s in a single step", m.Index,
-				p.ID)
-			h.Check(is != 0 || was != now, name, "m%d takes its vote from %s, which has its log", m.Index,
+			h.Check(was == 0 || is == 0 || Same(is, was), name,
+				"m%d replaces the directory of %s in a single step", m.Index, p.ID)
+			h.Check(is != 0 || !Same(now, was), name, "m%d takes its vote from %s, which has its log", m.Index,
 				p.ID)
 		}
 	}
@@ -63,6 +64,11 @@ func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	return c.Incarnations[at].Number
 }
 
+// Same reports whether a directory has an earlier number, or has taken a successor of it.
+func Same(now, earlier uint64) bool {
+	return now == earlier || now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1)
+}
+
 // lives returns a member with its present directory and with all former ones.
 func (h *History) lives(id raft.PeerID) []*Member {
 	m := h.member(id)
@@ -75,6 +81,6 @@ func (h *History) lives(id raft.PeerID) []*Member {
 // counts reports whether the member, with the directory that c lists, has something.
 func (h *History) counts(c *raft.Configuration, id raft.PeerID, has func(*Member) bool) bool {
 	return slices.ContainsFunc(h.lives(id), func(m *Member) bool {
-		return (len(c.Incarnations) == 0 || Listed(c, id) == m.Durable.Hard.Incarnation) && has(m)
+		return (len(c.Incarnations) == 0 || Same(m.Durable.Hard.Incarnation, Listed(c, id))) && has(m)
 	})
 }

@@ -1,0 +1,75 @@
+package mistakes
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const countsOnce = "I74 a moved member counts once"
+
+// RunMoved plays an operator who moves a member to an image of its machine, and then starts the
+// original, too. The network splits so that each of the two would complete a majority.
+func RunMoved(env Env) map[string]int {
+	w, conf := newGroupOfMany(env)
+	w.peers = slices.Clone(conf.Voters) // so that the others look for it at its old address, too
+	all := w.shuffled(conf.Voters)
+	for _, m := range all {
+		m.restart()
+	}
+	w.awaitWhole(0)
+	image, left, right := all[0], all[1:len(all)/2+1], all[len(all)/2+1:]
+	asLearner := w.draw.Chance(0.25)
+	if asLearner {
+		w.count("a learner moves")
+		w.mustChange(message.Edit{Kind: message.EditDemote, Peers: []raft.Peer{image.Peer}})
+	}
+	image.stop()
+	original := &machine{w: w, Peer: image.Peer, disk: image.disk, answered: image.answered}
+	original.disk.entries = slices.Clone(image.disk.entries)
+	image.Addr = w.newAddr()
+
+	down := !asLearner && w.draw.Chance(0.5)
+	if !down {
+		image.start()
+	}
+	w.mustChange(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{image.Peer}})
+	if down {
+		w.count("a member moves while it is down")
+		w.pass(10 * election)
+		stopAll(left) // its vote is needed at once
+		image.start()
+		w.await(goesOn, "a majority with the moved member commits", func() bool {
+			command := w.awaitLeader(0).write()
+			w.RunUntil(w.Now() + heartbeat)
+			_, acked := w.acked[command]
+			return acked
+		})
+	}
+	w.storm(4)
+	if w.calm(); asLearner {
+		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
+	}
+	w.awaitWhole(0)
+	w.pass(2 * election)
+	w.awaitWhole(0)
+
+	original.index, original.side = len(w.machines), 1
+	w.machines = append(w.machines, original)
+	for _, m := range right {
+		m.side = 1
+	}
+	original.start()
+	w.pass(3 * election)
+	for range 12 {
+		w.pass(election)
+		l := w.leader(0)
+		w.check(l == nil || l.side == 0, countsOnce, "the copy at the old address elects a leader")
+	}
+	original.gone = true
+	original.stop()
+	w.calm()
+	w.awaitWhole(0)
+	return w.counts
+}
