@@ -9,7 +9,7 @@ var lostMutants = []mutant{
 	{"a voter's directory is replaced in a single step", "internal/core/incarnation.go",
 		[][2]string{
 			{"case listed == 0 && c.caughtUp(p):", "case c.caughtUp(p):"},
-			{"invariant.Check(was == 0 || was == n.Number,", "invariant.Check(true,"}}},
+			{"invariant.Check(was == 0 || sameDirectory(n.Number, was),", "invariant.Check(true,"}}},
 	{"a voter that lost its log never gets its vote back", "internal/core/incarnation.go", [][2]string{
 		{"case listed == 0 && c.caughtUp(p):", "case false:"}}},
 	{"a member that lost its log campaigns", "internal/core/fitness.go", [][2]string{
@@ -28,7 +28,7 @@ var lostScripted = []mutant{
 	{"a voter without a vote objects to the founding forever", "internal/core/standin.go",
 		[][2]string{{" && !c.blocksFounding()", ""}}},
 	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
-		[][2]string{{"if b.Renew && b.Acked", "if false && b.Acked"}}},
+		[][2]string{{"if b.Renew && same", "if false && same"}}},
 	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",
 		[][2]string{{"c.standing(from) == mustRenew {", "false {"},
 			{"c.standing(id) == counts {", "c.standing(id) != unlisted {"}}},

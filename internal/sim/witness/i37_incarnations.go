@@ -29,8 +29,8 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 		case was != is:
 			h.Check(was == 0 || is == 0 || Same(is, was), name,
 				"m%d replaces the directory of %s in a single step", m.Index, p.ID)
-			h.Check(is != 0 || !Same(now, was), name, "m%d takes its vote from %s, which has its log", m.Index,
-				p.ID)
+			h.Check(is != 0 || !Same(now, was), name, "m%d takes its vote from %s, which has its log",
+				m.Index, p.ID)
 		}
 	}
 }
