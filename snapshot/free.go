@@ -18,7 +18,7 @@ const (
 	maxFreeing = 64
 )
 
-// CollectPaced is [Files.Collect], but frees the space of large files in steps, on Linux. It calls
+// CollectPaced is [Files.Collect], but frees the space of large streams in steps, on Linux. It calls
 // freed after each step, which may wait. If that returns false, the rest is freed at once.
 func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) error {
 	var large []vfs.Orphanable
@@ -33,22 +33,19 @@ func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) erro
 	return err
 }
 
-// openLarge appends the large files of a snapshot to a list. While they are open, removing them
-// frees nothing.
+// openLarge appends the stream of a snapshot to a list, if it is large. While it is open, removing
+// it frees nothing. Files with a name are never shortened, because they may be the application's.
 func (f *Files) openLarge(list []vfs.Orphanable, snap *published) []vfs.Orphanable {
-	for i := 0; snap.manifest != nil && i < len(snap.manifest.files) && len(list) < maxFreeing; i++ {
-		if snap.manifest.files[i].Size <= largeBytes {
-			continue
-		}
-		file, err := f.files.Open(path.Join(f.dir, snap.name, contentName(i)))
-		if err != nil {
-			continue // it may be read-only
-		}
-		if o, ok := file.(vfs.Orphanable); ok {
-			list = append(list, o)
-		} else {
-			_ = file.Close() // nothing was written
-		}
+	if snap.manifest == nil || snap.manifest.files[0].Size <= largeBytes || len(list) >= maxFreeing {
+		return list
 	}
+	file, err := f.files.Open(path.Join(f.dir, snap.name, contentName(0)))
+	if err != nil {
+		return list // it may be read-only
+	}
+	if o, ok := file.(vfs.Orphanable); ok {
+		return append(list, o)
+	}
+	_ = file.Close() // nothing was written
 	return list
 }

@@ -109,9 +109,12 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 type contentID struct {
 	size   int64
 	sha256 string
+	stream bool // a stream is shortened in the end, so it must not be a link to an application's file
 }
 
-func (f *fileInfo) contentID() contentID { return contentID{f.Size, string(f.SHA256)} }
+func (f *fileInfo) contentID() contentID {
+	return contentID{f.Size, string(f.SHA256), f.Name == ""}
+}
 
 // sourcesOf lists the files of the donors by content, in the order of the donors.
 func sourcesOf(donors []donor) map[contentID][]source {

@@ -3,7 +3,12 @@ package vfs
 import "syscall"
 
 // Orphaned implements Orphanable. The kernel grants a write lease only to a file's sole user.
+// That proves nothing on a file system that is stacked on another one, such as an overlay: a
+// mapping holds the file below.
 func (o osFile) Orphaned() (sole bool) {
+	if kind := systemOf(o.f); kind != ext4 && kind != xfs && kind != btrfs && kind != tmpfs {
+		return false
+	}
 	err := call(o.f, "fstat", func(fd int) error {
 		var stat syscall.Stat_t
 		err := syscall.Fstat(fd, &stat)

@@ -1,0 +1,127 @@
+package vfs
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+	"unsafe"
+)
+
+// system is a kind of file system: its magic number in statfs(2).
+type system uint32
+
+const (
+	ext4     system = 0xef53
+	xfs      system = 0x58465342
+	btrfs    system = 0x9123683e
+	zfs      system = 0x2fc12fc1
+	bcachefs system = 0xca451a4e
+	nilfs    system = 0x3434
+	tmpfs    system = 0x01021994
+	overlay  system = 0x794c7630
+)
+
+// systemOf returns the file system of a file; 0 if that fails.
+func systemOf(f *os.File) system {
+	s := statFS(f)
+	return system(s.Type)
+}
+
+func statFS(f *os.File) (s syscall.Statfs_t) {
+	_ = call(f, "fstatfs", func(fd int) error { return syscall.Fstatfs(fd, &s) })
+	return s
+}
+
+// onBtrfs also looks through an overlay. That hides the kind of the file system below, but not its
+// number of inodes, and btrfs is the one with disks that reports none.
+func onBtrfs(f *os.File) bool {
+	s := statFS(f)
+	return system(s.Type) == btrfs || system(s.Type) == overlay && s.Files == 0
+}
+
+// noCopyFlag is FS_NOCOW_FL, which chattr +C sets.
+const noCopyFlag = 0x00800000
+
+// OverwriteInPlace asks btrfs not to copy the blocks of a file when they are written again. It has
+// an effect only while the file is empty; [WhyCopied] tells whether it had one.
+func OverwriteInPlace(f *os.File) {
+	if info, err := f.Stat(); err != nil || info.Size() > 0 || !onBtrfs(f) {
+		return
+	}
+	get, set := flagRequests()
+	var flags int32
+	if ioctl(f, get, unsafe.Pointer(&flags)) == nil && flags&noCopyFlag == 0 {
+		flags |= noCopyFlag
+		_ = ioctl(f, set, unsafe.Pointer(&flags))
+	}
+}
+
+// WhyCopied returns why writing a file's blocks again needs new space. It is empty if no reason is
+// known.
+func WhyCopied(f *os.File) string {
+	kind := systemOf(f)
+	if kind == zfs || kind == bcachefs || kind == nilfs {
+		return "the file system copies on write"
+	}
+	if onBtrfs(f) {
+		get, _ := flagRequests()
+		var flags int32
+		if ioctl(f, get, unsafe.Pointer(&flags)) != nil || flags&noCopyFlag == 0 {
+			return "btrfs copies this file on write: it was copied here, or made by an earlier release"
+		}
+	}
+	switch shared, err := sharesBlocks(f); {
+	case shared:
+		return "the file shares its blocks with a copy, or with a snapshot of the file system"
+	case err != nil && kind == overlay: // ext4, XFS and btrfs would have answered
+		return "the file system below this overlay may copy on write"
+	}
+	return ""
+}
+
+// sharesBlocks looks at all extents of a file (FS_IOC_FIEMAP).
+func sharesBlocks(f *os.File) (bool, error) {
+	const request, lastExtent, sharedExtent = 0xc020660b, 0x1, 0x2000
+	type extent struct {
+		offset, _, length, _, _ uint64
+		flags, _, _, _          uint32
+	}
+	var m struct {
+		start, length     uint64
+		_, found, room, _ uint32
+		extents           [64]extent
+	}
+	for {
+		m.length, m.room = ^m.start, uint32(len(m.extents))
+		if err := ioctl(f, request, unsafe.Pointer(&m)); err != nil || m.found == 0 {
+			return false, err
+		}
+		for _, e := range m.extents[:m.found] {
+			if e.flags&(sharedExtent|lastExtent) != 0 {
+				return e.flags&sharedExtent != 0, nil
+			}
+			m.start = e.offset + e.length
+		}
+	}
+}
+
+// flagRequests returns FS_IOC_GETFLAGS and FS_IOC_SETFLAGS, which depend on the architecture.
+func flagRequests() (get, set uintptr) {
+	read, write := uintptr(2<<30), uintptr(1<<30)
+	if strings.HasPrefix(runtime.GOARCH, "mips") || strings.HasPrefix(runtime.GOARCH, "ppc") {
+		read, write = write, read
+	}
+	const family = unsafe.Sizeof(uintptr(0))<<16 | 'f'<<8
+	return read | family | 1, write | family | 2
+}
+
+func ioctl(f *os.File, request uintptr, arg unsafe.Pointer) error {
+	return call(f, "ioctl", func(fd int) error {
+		_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(fd), request, uintptr(arg))
+		if errno != 0 {
+			return errno
+		}
+		return nil
+	})
+}
