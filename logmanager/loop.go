@@ -50,6 +50,7 @@ func (o *SegmentOptions) drawSalt() {
 }
 
 func (s *stream) startPreparer() {
+	vfs.WarnIfCopied(s.log, s.last().name, vfs.WhyCopiedIn(s.files, s.last().name))
 	p := &s.preparer
 	p.wake, p.stop = make(chan struct{}, 1), make(chan struct{})
 	p.freeing, s.spares.freeLater = make(chan vfs.File, maxFreeing), p.freeLater
@@ -64,7 +65,9 @@ type preparer struct {
 	stop    chan struct{} // closed to end them
 	freeing chan vfs.File // removed files that wait for freeLoop
 	running sync.WaitGroup
-	failing bool // the last attempt has failed, and that was logged
+	failing bool   // the last attempt has failed, and that was logged
+	seen    uint64 // stream.durable at the last probe
+	marked  uint64 // likewise, at the last attempt to raise the watermark
 }
 
 // notify wakes the goroutine, if there is one: a segment was begun, or segments can be removed.
@@ -89,25 +92,27 @@ func (s *stream) stopPreparer() {
 // gain little from a filled segment, and should not all be written twice.
 const fillPause = 500 * time.Millisecond
 
-// While the disk has less than lowRoom for the log, the free space is measured every probePause.
-const (
-	lowRoom    = 64 << 20
-	probePause = time.Second
-)
+// probePause is how often the free space is measured, which other programs use too, and how often
+// the watermark may follow a slow log.
+const probePause = time.Second
 
 func (s *stream) prepareLoop() {
+	probe := time.NewTicker(probePause)
+	defer probe.Stop()
 	for {
-		var probe <-chan time.Time
-		if s.preparer.failing || s.spares.room.Load() < lowRoom {
-			probe = time.After(probePause)
-		}
 		select {
 		case <-s.preparer.stop:
 			return
 		case <-s.preparer.wake:
-		case <-probe:
+		case <-probe.C:
+			s.followWithMark()
 		}
 		for s.prepareSome() {
+			select {
+			case <-probe.C:
+				s.followWithMark()
+			default:
+			}
 		}
 	}
 }

@@ -119,7 +119,7 @@ func (m *segmentMaker) createWith(size int64) (*segment, error) {
 	s := &segment{number: m.next, size: size, filled: segmentHead}
 	s.salt = segmentSalt(m.salt, s.number)
 	s.name = path.Join(m.dir, segmentName(m.next)+spareSuffix)
-	file, err := m.files.Create(s.name)
+	file, err := vfs.CreateInPlace(m.files, s.name)
 	if err != nil {
 		return nil, storageError("create "+s.name, err)
 	}
@@ -194,6 +194,11 @@ func (m *segmentMaker) rename(s *segment) error {
 	}
 	s.name = name
 	return nil
+}
+
+// current returns the path of the segment that is written to.
+func (m *segmentMaker) current() string {
+	return path.Join(m.dir, segmentName(m.next-1)+segmentSuffix)
 }
 
 // setNext sets number and size of the segment after s.

@@ -232,7 +232,8 @@ func (s *stream) frontRemoved() bool { return s.segments[0].number > 1 }
 func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err error) {
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
-		seg.stale = seg.stale && last // after a kill the zeros may not be durable
+		closed := s.clean && s.end > segmentHead
+		seg.stale = seg.stale && last && !closed // after a kill the zeros may not be durable
 		return torn, err
 	}
 	var h batch
@@ -283,9 +284,10 @@ func withoutZeros(b []byte) int {
 
 // rewriteEnd makes the end of the stream durable, before anybody relies on it.
 //
-// It writes the last append again, because that may be in the page cache only: after a kill, or
-// after a failed sync, which some kernels report only once. It overwrites an incomplete append with
-// zeros, because a part of it could later look like the continuation of the next append.
+// Unless the watermark covers the last append, it writes that again, because it may be in the page
+// cache only: after a kill, or after a failed sync, which some kernels report only once. It
+// overwrites an incomplete append with zeros, because a part of it could later look like the
+// continuation of the next append.
 //
 // A crash in between does no harm: it can only change bytes of the incomplete append.
 func (s *stream) rewriteEnd(last ending) error {
@@ -298,9 +300,11 @@ func (s *stream) rewriteEnd(last ending) error {
 	if last.tail == last.torn {
 		return nil
 	}
-	data := append(last.data, make([]byte, last.torn-s.end)...)
-	if _, err := seg.file.WriteAt(data, last.tail); err != nil {
-		return storageError("write "+seg.name, err)
+	if last.torn > s.end || s.sequence > s.mark.newest.sequence {
+		data := append(last.data, make([]byte, last.torn-s.end)...)
+		if _, err := seg.file.WriteAt(data, last.tail); err != nil {
+			return storageError("write "+seg.name, err)
+		}
 	}
 	return storageError("sync "+seg.name, seg.file.SyncData())
 }

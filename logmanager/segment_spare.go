@@ -19,8 +19,9 @@ type spares struct {
 	ready  *segment // the spare, under its temporary name; nil: none
 	closed bool
 
-	room    atomic.Int64 // bytes that can follow the current segment, see Segments.Room
-	reusing atomic.Bool  // see reuse
+	room     atomic.Int64 // bytes that can follow the current segment, see Segments.Room
+	copyRoom atomic.Int64 // bytes that can be written at all, if each write needs new space
+	reusing  atomic.Bool  // see reuse
 
 	// freeLater takes a removed file to shorten and close, or returns false. It is nil in a store
 	// without goroutines.
@@ -42,6 +43,11 @@ func (p *spares) measure(cause error) {
 	}
 	if errors.Is(cause, vfs.ErrNoSpace) {
 		room = 0
+	}
+	if m := &p.maker; room < m.most && vfs.WhyCopiedIn(m.files, m.current()) != "" {
+		p.copyRoom.Store(room)
+	} else {
+		p.copyRoom.Store(math.MaxInt64)
 	}
 	if p.ready != nil {
 		room = max(room, p.ready.size)

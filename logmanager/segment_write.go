@@ -203,7 +203,7 @@ func (s *stream) room() int64 {
 	if next == math.MaxInt64 {
 		return next
 	}
-	room := max(s.last().size-s.end, next-s.opening)
+	room := min(max(s.last().size-s.end, next-s.opening), s.spares.copyRoom.Load())
 	return max(room-batchHead-alignment-closeBytes, 0)
 }
 
@@ -367,6 +367,7 @@ func (s *stream) sync() error {
 	if err != nil {
 		return err
 	}
+	s.durable.Store(s.sequence)
 	s.end += int64(len(s.buf))
 	s.buf = s.buf[:0]
 	if cap(s.buf) > keepBytes {

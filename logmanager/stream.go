@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
+	"sync"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -24,6 +26,8 @@ type stream struct {
 	lock     vfs.Lock
 	names    vfs.Dir // dir, open
 	mark     markFile
+	marking  sync.Mutex    // guards mark, once there is a preparer
+	durable  atomic.Uint64 // sequence of the last batch that this process has made durable
 	preparer preparer
 	spares   spares
 	retired  retired
@@ -120,11 +124,11 @@ func (s *stream) close() error {
 		return nil
 	}
 	var err error
-	if s.failed == nil && !s.clean && s.sequence > 0 {
-		err = s.writeClose()
+	if s.failed == nil {
+		err = s.clearStale() // first, so that the close proves that the zeros are durable
 	}
-	if s.failed == nil && err == nil {
-		err = s.clearStale()
+	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {
+		err = errors.Join(err, s.writeClose())
 	}
 	s.failed = fmt.Errorf("log store: %w", raft.ErrStopped)
 	return errors.Join(err, s.release())

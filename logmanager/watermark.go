@@ -46,7 +46,7 @@ func openMark(files vfs.FS, dir string) (m markFile, err error) {
 	m.name = path.Join(dir, markName)
 	m.file, err = files.Open(m.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		m.file, err = files.Create(m.name)
+		m.file, err = vfs.CreateInPlace(files, m.name)
 	}
 	if err != nil {
 		return m, storageError("open "+m.name, err)
@@ -138,5 +138,29 @@ func (s *stream) checkMark() error {
 
 // raiseMark records that everything written so far is durable.
 func (s *stream) raiseMark() error {
+	s.marking.Lock()
+	defer s.marking.Unlock()
 	return s.mark.raise(watermark{s.last().number, s.sequence})
+}
+
+// batchesPerBlock is more batches than fit into a block of 4 KiB.
+const batchesPerBlock = 4096 / batchHead
+
+// followWithMark raises the watermark of a log that has written little or nothing since the last
+// call. Small appends share their block with the later ones that prove them, so damage to that
+// block would pass for an interrupted append. A faster log is spared the sync: it has only recent
+// appends in its last block.
+func (s *stream) followWithMark() {
+	p, durable := &s.preparer, s.durable.Load()
+	written := durable - p.seen
+	if p.seen = durable; written > batchesPerBlock || durable == p.marked {
+		return
+	}
+	p.marked = durable
+	s.marking.Lock()
+	defer s.marking.Unlock()
+	if err := s.mark.raise(watermark{s.mark.newest.segment, durable}); err != nil {
+		s.log.Warn("log store: raising the watermark failed; the log is intact, but check the disk",
+			"error", err)
+	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// lowRoom is the room below which the writer keeps asking the store, even if nothing is written.
+// lowRoom is the room below which the writer asks the store more often, and reports changes.
 const lowRoom = 64 << 20
 
 // room is the space that the log has left. A core allows for its own writes in flight, but knows
@@ -64,7 +64,7 @@ func (w *writer) measure() {
 }
 
 func (w *writer) setRoom(bytes int64) {
-	if w.room.measured.Swap(bytes) != bytes && bytes < lowRoom {
+	if was := w.room.measured.Swap(bytes); was != bytes && min(was, bytes) < lowRoom {
 		w.engine.o.RoomChanged()
 	}
 }

@@ -122,6 +122,7 @@ func (w *writer) run() {
 		case <-w.probe.C:
 			w.measure()
 		case <-check.C:
+			w.measure() // other programs use the disk, too
 			err = w.check()
 		}
 		if err == nil {

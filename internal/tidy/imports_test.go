@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 	"transport":                {"raft"},
 	"transport/transporttest":  {"raft", "transport"},
 	"logmanager":               {"raft", "internal/vfs", "internal/invariant"},
-	"logmanager/boltlog":       {"raft", "logmanager", "internal/vfs"},
+	"logmanager/boltlog":       {"raft", "logmanager", "internal/vfs", "internal/logs"},
 	"internal/format":          {"raft"},
 	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},

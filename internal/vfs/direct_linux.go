@@ -17,19 +17,16 @@ const directBlock = 4096
 // OpenDirect accepts ext4 and XFS, also below a container's overlay. File systems that copy on
 // write gain nothing from overwrites, and those on a network have their own rules for the cache.
 func (osFS) OpenDirect(name string) (DirectFile, error) {
-	const ext4, xfs, overlay = 0xef53, 0x58465342, 0x794c7630
-	var system syscall.Statfs_t
-	if err := syscall.Statfs(name, &system); err != nil {
-		return nil, pathError("statfs", name, err)
-	}
-	if system.Type != ext4 && system.Type != xfs && system.Type != overlay {
-		return nil, errors.ErrUnsupported
-	}
 	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
 	if err != nil {
 		return nil, wrapDirectError(err)
 	}
-	return osDirect{f}, nil
+	kind := systemOf(f)
+	if kind == ext4 || kind == xfs || kind == overlay && !onBtrfs(f) && WhyCopied(f) == "" {
+		return osDirect{f}, nil
+	}
+	_ = f.Close() // nothing was written
+	return nil, errors.ErrUnsupported
 }
 
 // usedElsewhere asks for a write lease, which the kernel refuses with EAGAIN while the file is open
@@ -92,7 +89,12 @@ func (o osFile) prefetch(offset, size int64) {
 	})
 }
 
+// zeroRange trusts only ext4. XFS frees the range and then allocates it anew, so on a full disk
+// another program can take the space in between.
 func (o osFile) zeroRange(offset, size int64) error {
+	if systemOf(o.f) != ext4 {
+		return errors.ErrUnsupported
+	}
 	const mode = 0x10 // FALLOC_FL_ZERO_RANGE
 	return wrapFileError(call(o.f, "fallocate", func(fd int) error {
 		return syscall.Fallocate(fd, mode, offset, size)

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,7 +106,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	if err != nil {
 		if errors.Is(err, ErrLocked) {
 			by, _ := os.ReadFile(name) // best effort: it only improves the message
-			err = fmt.Errorf("%w by %s", ErrLocked, by)
+			err = fmt.Errorf("%w by %s", ErrLocked, cmp.Or(string(by), "another process"))
 		}
 		if isLink(name) {
 			err = errLink
@@ -120,7 +121,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	if err == nil {
 		_, err = f.WriteAt(text, 0)
 	}
-	if err != nil {
+	if err != nil && !IsFull(err) { // the text only improves a message
 		return nil, errors.Join(wrapShortage(err), f.Close())
 	}
 	return osLock{f}, nil

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -47,6 +48,7 @@ var (
 type Options struct {
 	Cluster string // the cluster id; may be empty
 	Peer    raft.PeerID
+	Logger  *slog.Logger // default: warnings go to [slog.Default]
 }
 
 // Store is a [logmanager.Store] in a bbolt file.

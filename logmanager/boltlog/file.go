@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -28,7 +29,9 @@ func (s *file) open(path string, readOnly bool) error {
 	err := s.guard(func() (err error) {
 		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
 			OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-				s.f, err = os.OpenFile(name, flag, mode)
+				if s.f, err = os.OpenFile(name, flag, mode); err == nil && !readOnly {
+					vfs.OverwriteInPlace(s.f)
+				}
 				return s.f, err
 			}})
 		return err

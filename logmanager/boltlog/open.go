@@ -2,6 +2,7 @@ package boltlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -49,6 +51,7 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(failure("open", err), s.close())
 	}
+	vfs.WarnIfCopied(cmp.Or(o.Logger, logs.Default()), path, vfs.WhyCopied(s.f))
 	return s, nil
 }
 

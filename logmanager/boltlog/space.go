@@ -38,6 +38,9 @@ func (s *Store) Room() int64 {
 		return free
 	}
 	inFile := int64(s.db.Stats().FreeAlloc) + s.reserved - s.used - s.wantedReserve()
+	if inFile > 0 && free/2 < lowRoom && vfs.WhyCopied(s.f) != "" {
+		inFile = 0 // to write there takes new space, too
+	}
 	return max(free/2+inFile/2, 0)
 }
 
