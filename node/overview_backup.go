@@ -47,8 +47,11 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 }
 
 // Restore replaces the state of each group in an archive of [Host.Backup], as [Node.Restore] does.
-// The archive may be compressed with gzip. Other groups stay as they are. If a group of the archive
-// does not run on this Host, nothing is changed, and the error wraps [raft.ErrStopped].
+// Other groups stay as they are. If a group of the archive does not run on this Host, nothing is
+// changed, and the error wraps [raft.ErrStopped].
+//
+// The archive may be compressed with gzip or bzip2, and may have been unpacked and packed again.
+// Backups that come before its groups.json are kept in a temporary file meanwhile.
 //
 // Groups are verified and restored one by one. After an error some may have the state of the
 // backup, see [raft.OutcomeOf]: keep the writers stopped, and call Restore again.
@@ -60,6 +63,7 @@ func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 	if err != nil {
 		return hostError("restore", raft.NotAppended, err)
 	}
+	defer a.Close()
 	members, err := h.membersOf(a.Groups)
 	if err != nil {
 		return hostError("restore", raft.NotAppended, err)

@@ -113,12 +113,21 @@ func (t *tool) wrote(file, subject string, bytes int64) error {
 type backupInput struct {
 	*backupfile.Backup                     // of one group, or nil
 	archive            *backupfile.Archive // of many, or nil
-	io.Closer
-	name string
-	file os.FileInfo // nil: a stream that can't be opened again
+	source             io.Closer
+	name               string
+	file               os.FileInfo // nil: a stream that can't be opened again
 }
 
-// openBackup opens a file or the standard input, and checks that it begins like a backup.
+// Close implements io.Closer.
+func (b *backupInput) Close() error {
+	if b.archive != nil {
+		b.archive.Close()
+	}
+	return b.source.Close()
+}
+
+// openBackup opens a file, an unpacked archive or the standard input, and checks that it begins
+// like a backup.
 func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	f := os.Stdin
 	if name != standardStream {
@@ -131,15 +140,24 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	b := &backupInput{name: name}
 	// On some systems, /dev/stdin and /dev/fd/N keep their offset when they are opened again.
 	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
-	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && !shared {
+	info, err := f.Stat()
+	isDir := err == nil && info.IsDir()
+	if isDir || err == nil && info.Mode().IsRegular() && !shared {
 		b.file = info
 	}
-	r := interruptible(ctx, f)
+	r := interruptible(ctx, func(w io.Writer) error {
+		defer f.Close()
+		if isDir {
+			return backupfile.PackDir(w, name)
+		}
+		_, err := io.Copy(w, f)
+		return err
+	})
 	if b.Backup, b.archive, err = backupfile.OpenEither(r); err != nil {
 		r.Close()
 		return nil, badBackup(name, err)
 	}
-	b.Closer = r
+	b.source = r
 	return b, nil
 }
 
@@ -153,16 +171,14 @@ func (b *backupInput) reopen(ctx context.Context) (*backupInput, error) {
 	return again, err
 }
 
-// interruptible returns a reader of f that fails when ctx ends, even if f is a stalled pipe. It
-// closes f.
-func interruptible(ctx context.Context, f *os.File) io.ReadCloser {
+// interruptible returns a reader of what source writes. It fails when ctx ends, even if source
+// waits for a stalled pipe.
+func interruptible(ctx context.Context, source func(io.Writer) error) io.ReadCloser {
 	r, w := io.Pipe()
 	stop := context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })
 	go func() {
 		defer stop()
-		_, err := io.Copy(w, f)
-		f.Close()
-		w.CloseWithError(err)
+		w.CloseWithError(source(w))
 	}()
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -84,6 +85,8 @@ func TestStalledInputCanBeInterrupted(t *testing.T) {
 	defer w.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	go cancel()
-	_, err = interruptible(ctx, r).Read(make([]byte, 1))
+	defer r.Close()
+	stalled := func(to io.Writer) error { _, err := io.Copy(to, r); return err }
+	_, err = interruptible(ctx, stalled).Read(make([]byte, 1))
 	require.ErrorIs(t, err, context.Canceled)
 }

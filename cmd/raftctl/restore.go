@@ -22,10 +22,11 @@ func (t *tool) restoreCommand() *cobra.Command {
 		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
 state. To be able to go back, take a backup before.
 
-FILE may be compressed with gzip. - is the standard input.
+FILE may be compressed with gzip or bzip2. - is the standard input.
 
 If FILE is the backup of many groups, each of them is restored, or only that of --group. They must
-run already: after the loss of all disks, let the program found them again.`,
+run already: after the loss of all disks, let the program found them again. FILE may also be
+the directory into which that backup was unpacked.`,
 		Args: cobra.ExactArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
 			b, err := openBackup(ctx, args[0])

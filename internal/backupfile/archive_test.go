@@ -40,6 +40,7 @@ func verified(file []byte) (groups []raft.GroupID, err error) {
 	if err != nil {
 		return nil, err
 	}
+	defer a.Close()
 	var mu sync.Mutex
 	err = a.Each(func(b *Backup) error {
 		mu.Lock()
@@ -81,7 +82,7 @@ func TestGoldenArchive(t *testing.T) {
 	_, err = verified(bytes.Replace(file, []byte(`"version": 1`), []byte(`"version": 2`), 1))
 	require.ErrorIs(t, err, raft.ErrFormat)
 	_, err = verified(bytes.Replace(file, []byte(`"A"`), []byte(`"B"`), 1))
-	require.ErrorContains(t, err, "in its place is the backup of group A")
+	require.ErrorContains(t, err, `group A of cluster "shop", which groups.json does not list`)
 	_, err = verified(bytes.Replace(file, []byte(`"groups"`), []byte(`"grouqs"`), 1))
 	require.ErrorContains(t, err, "does not list")
 	_, err = verified(golden(t))
@@ -118,9 +119,11 @@ func TestOneBadSourceEndsTheArchive(t *testing.T) {
 
 func FuzzOpenArchive(f *testing.F) {
 	f.Add(goldenArchive(f))
+	f.Add(repacked(f, "1 2 0 3"))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if got, err := verified(file); err == nil {
 			a, _ := OpenArchive(bytes.NewReader(file))
+			a.Close()
 			require.True(t, slices.Equal(a.Groups, got))
 		}
 	})

@@ -3,8 +3,10 @@
 package backupfile
 
 import (
+	"archive/tar"
 	"bufio"
 	"bytes"
+	"compress/bzip2"
 	"compress/flate"
 	"compress/gzip"
 	"errors"
@@ -23,7 +25,12 @@ type Backup struct {
 	Size    int64 // as its head says
 }
 
-const gzipMagic = "\x1f\x8b"
+const (
+	backupMagic = "JRAFTEXP"
+	gzipMagic   = "\x1f\x8b"
+	bzip2Magic  = "BZh"
+	tarBlock    = 512
+)
 
 // lookalikes are files that are mistaken for backups.
 var lookalikes = []struct {
@@ -33,33 +40,43 @@ var lookalikes = []struct {
 	{0, gzipMagic, "compressed twice: unpack it with gunzip"},
 	{0, "\x28\xb5\x2f\xfd", "compressed with zstd: unpack it"},
 	{0, "\xfd7zXZ", "compressed with xz: unpack it"},
-	{0, "BZh", "compressed with bzip2: unpack it"},
+	{0, bzip2Magic, "compressed twice: unpack it with bunzip2"},
 	{0, "PK\x03\x04", "a zip archive: unpack it"},
 	{257, "ustar", "a tar archive: unpack it"},
 	{0, "<", "a web page"},
 	{0, "{", "JSON, perhaps the error of a request for a backup"},
 }
 
-// Open reads and checks the head of a backup, which may be compressed with gzip.
+// Open reads and checks the head of a backup, which may be compressed with gzip or bzip2.
 func Open(r io.Reader) (*Backup, error) {
-	b, a, err := OpenEither(r)
-	if a != nil {
-		err = fmt.Errorf("%w: this is the backup of a Host, and not of one group: unpack it with tar",
-			raft.ErrCorrupt)
+	buffered, err := uncompressed(r)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	head, err := buffered.Peek(len(archiveMagic))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if string(head) == archiveMagic {
+		return nil, fmt.Errorf("%w: this is the backup of a Host, and not of one group: unpack it with "+
+			"tar", raft.ErrCorrupt)
+	}
+	return openBackup(buffered)
 }
 
-// OpenEither opens the backup of one group, or an archive.
+// OpenEither opens the backup of one group, or an archive, which the caller closes.
 func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
 	buffered, err := uncompressed(r)
 	if err != nil {
 		return nil, nil, err
 	}
-	head, err := buffered.Peek(len(archiveMagic))
+	head, err := buffered.Peek(len(backupMagic))
+	if err == nil && string(head) != backupMagic {
+		head, err = buffered.Peek(tarBlock)
+	}
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-	case string(head) == archiveMagic:
+	case isTar(head):
 		a, err = openArchive(buffered)
 	default:
 		b, err = openBackup(buffered)
@@ -67,18 +84,27 @@ func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
 	return b, a, err
 }
 
+// isTar reports whether head is a sound header. The oldest format has no magic, only a checksum.
+func isTar(head []byte) bool {
+	_, err := tar.NewReader(bytes.NewReader(head)).Next()
+	return bytes.HasPrefix(head, []byte(archiveMagic)) ||
+		len(head) == tarBlock && head[0] != 0 && !errors.Is(err, tar.ErrHeader)
+}
+
 func uncompressed(r io.Reader) (*bufio.Reader, error) {
 	buffered := bufio.NewReader(r)
-	magic, err := buffered.Peek(len(gzipMagic))
-	if err != nil && !errors.Is(err, io.EOF) {
+	magic, err := buffered.Peek(len(bzip2Magic))
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
 		return nil, err
-	}
-	if string(magic) == gzipMagic {
+	case bytes.HasPrefix(magic, []byte(gzipMagic)):
 		z, err := gzip.NewReader(buffered)
 		if err != nil {
-			return nil, damaged(err)
+			return nil, damaged("gzip", err)
 		}
-		buffered = bufio.NewReader(unzipped{z})
+		return bufio.NewReader(unzipped{z, "gzip"}), nil
+	case string(magic) == bzip2Magic:
+		return bufio.NewReader(unzipped{bzip2.NewReader(buffered), "bzip2"}), nil
 	}
 	return buffered, nil
 }
@@ -115,20 +141,24 @@ func describe(head []byte) string {
 }
 
 // unzipped reports damage of the compressed form as damage of the backup.
-type unzipped struct{ z *gzip.Reader }
+type unzipped struct {
+	z      io.Reader
+	format string
+}
 
 // Read implements io.Reader.
 func (u unzipped) Read(p []byte) (int, error) {
 	n, err := u.z.Read(p)
-	return n, damaged(err)
+	return n, damaged(u.format, err)
 }
 
-// damaged marks the errors of gzip itself, and leaves those of its source as they are.
-func damaged(err error) error {
-	_, corrupt := errors.AsType[flate.CorruptInputError](err)
-	if corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) ||
+// damaged marks the errors of the format itself, and leaves those of its source as they are.
+func damaged(format string, err error) error {
+	_, badFlate := errors.AsType[flate.CorruptInputError](err)
+	_, badBzip2 := errors.AsType[bzip2.StructuralError](err)
+	if badFlate || badBzip2 || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) ||
 		errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the gzip stream is damaged: %w", raft.ErrCorrupt, err)
+		return fmt.Errorf("%w: the %s stream is damaged: %w", raft.ErrCorrupt, format, err)
 	}
 	return err
 }

@@ -51,8 +51,9 @@ func TestWrongFilesAreNamed(t *testing.T) {
 	for what, file := range map[string][]byte{
 		"empty": nil, "web page": []byte("<html>"), "JSON": []byte(`{"error": "no leader"}`),
 		"zstd": []byte("\x28\xb5\x2f\xfd"), "twice": packed(packed(golden(t))),
-		"tar archive": packed(append(make([]byte, 257), "ustar"...)),
-		"gzip stream": append(packed(nil)[:10], 0xff, 0xff),
+		"tar archive":  packed(append(make([]byte, 257), "ustar"...)),
+		"bzip2 stream": []byte("BZh9 and nothing of the kind"),
+		"gzip stream":  append(packed(nil)[:10], 0xff, 0xff),
 	} {
 		require.ErrorIs(t, verify(file), raft.ErrCorrupt, what)
 		require.ErrorContains(t, verify(file), what)
@@ -74,7 +75,8 @@ func FuzzOpen(f *testing.F) {
 	f.Add(golden(f))
 	f.Add(packed(golden(f)))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if err := verify(file); !bytes.HasPrefix(file, []byte(gzipMagic)) {
+		err := verify(file)
+		if !bytes.HasPrefix(file, []byte(gzipMagic)) && !bytes.HasPrefix(file, []byte(bzip2Magic)) {
 			require.Equal(t, snapshot.VerifyExport(bytes.NewReader(file)) == nil, err == nil)
 		}
 	})

@@ -1,0 +1,217 @@
+package backupfile
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Archive is the backup of several groups, with a sound table of contents.
+type Archive struct {
+	Contents
+	rest  *tar.Reader // what follows the table
+	early spool       // the backups that came before it
+}
+
+// OpenArchive reads the table of contents of an archive, which may be compressed. The caller closes
+// the archive.
+func OpenArchive(r io.Reader) (*Archive, error) {
+	_, a, err := OpenEither(r)
+	if err == nil && a == nil {
+		err = fmt.Errorf("%w: this is the backup of one group, and not of a Host: restore it into "+
+			"that group", raft.ErrCorrupt)
+	}
+	return a, err
+}
+
+// Close frees the temporary file that the archive may have needed. It leaves the source open.
+func (a *Archive) Close() { a.early.close() }
+
+func openArchive(r io.Reader) (_ *Archive, err error) {
+	a := &Archive{rest: tar.NewReader(r)}
+	defer func() {
+		if err != nil {
+			a.Close()
+		}
+	}()
+	for {
+		f, err := nextFile(a.rest)
+		switch {
+		case err != nil:
+			return nil, err
+		case f == nil:
+			return nil, fmt.Errorf("%w: this is a tar archive without %s. If it holds the backup of "+
+				"one group, unpack it", raft.ErrCorrupt, contentsName)
+		case f.name == contentsName:
+			if err := a.readContents(f); err != nil {
+				return nil, err
+			}
+			return a, a.early.rewind()
+		}
+		if err := a.early.add(f); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (a *Archive) readContents(r io.Reader) error {
+	text, err := io.ReadAll(io.LimitReader(r, maxContentsBytes))
+	if err != nil {
+		return err
+	}
+	err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &a.Contents)
+	if a.Version > archiveVersion {
+		return fmt.Errorf("%w: the archive has version %d, and this release reads version %d",
+			raft.ErrFormat, a.Version, archiveVersion)
+	}
+	for i := 0; err == nil && i < len(a.Groups); i++ {
+		if err = a.Groups[i].Validate(); i > 0 && a.Groups[i-1] >= a.Groups[i] {
+			err = errors.New("the groups are not sorted")
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s in the archive: %w", raft.ErrCorrupt, contentsName, err)
+	}
+	return nil
+}
+
+// file is a file in an archive.
+type file struct {
+	*bufio.Reader
+	name string // without its directory
+	size int64
+}
+
+// nextFile returns the next table of contents or backup, or nil at the end. It skips what tar and
+// people add: directories, the "._" files of macOS, notes.
+func nextFile(r *tar.Reader) (*file, error) {
+	for {
+		h, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return nil, nil
+		}
+		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // no name is used as a path
+			return nil, cutShort(err)
+		}
+		if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse {
+			continue
+		}
+		f := &file{bufio.NewReader(archived{r}), path.Base(h.Name), h.Size}
+		head, err := f.Peek(len(backupMagic))
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		named := strings.HasSuffix(f.name, ".backup") && !strings.HasPrefix(f.name, "._")
+		if named || f.name == contentsName || string(head) == backupMagic {
+			return f, nil
+		}
+	}
+}
+
+// cutShort marks the errors of tar itself, and leaves those of its source as they are.
+func cutShort(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) {
+		return fmt.Errorf("%w: the archive is damaged or incomplete: %w", raft.ErrCorrupt, err)
+	}
+	return err
+}
+
+// Each reads the rest of the archive, and calls use with the backup of each group: concurrently, if
+// they are small. After the first error it begins no further call.
+func (a *Archive) Each(use func(*Backup) error) error {
+	failed, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
+	var users sync.WaitGroup
+	slots := make(chan struct{}, concurrency)
+	run := func(b *Backup) {
+		if err := use(b); err != nil {
+			fail(fmt.Errorf("group %s: %w", b.Group, err))
+		}
+		<-slots
+	}
+	seen := make([]bool, len(a.Groups))
+	for slots <- struct{}{}; failed.Err() == nil; slots <- struct{}{} {
+		b, err := a.next(seen)
+		if err != nil {
+			fail(err)
+		}
+		if b == nil {
+			break
+		}
+		if b.Size <= smallBytes {
+			users.Go(func() { run(b) })
+		} else {
+			run(b)
+		}
+	}
+	users.Wait()
+	if i := slices.Index(seen, false); i >= 0 {
+		fail(fmt.Errorf("group %s: %w: the archive is incomplete: it lacks the backup of this group",
+			a.Groups[i], raft.ErrCorrupt))
+	}
+	return context.Cause(failed)
+}
+
+// next returns the next backup, or nil at the end, and notes its group in seen. A small one is in
+// memory.
+func (a *Archive) next(seen []bool) (*Backup, error) {
+	f, err := a.early.next()
+	if f == nil && err == nil {
+		f, err = nextFile(a.rest)
+	}
+	if f == nil {
+		return nil, err
+	}
+	b, err := a.open(f, seen)
+	if err != nil {
+		return nil, fmt.Errorf("file %q: %w", f.name, err)
+	}
+	return b, nil
+}
+
+func (a *Archive) open(f *file, seen []bool) (*Backup, error) {
+	if f.name == contentsName {
+		return nil, fmt.Errorf("%w: the archive has it twice: pack only one backup", raft.ErrCorrupt)
+	}
+	b, err := openBackup(f.Reader)
+	if err != nil {
+		return nil, err
+	}
+	switch i, listed := slices.BinarySearch(a.Groups, b.Group); {
+	case !listed || b.Cluster != a.Cluster:
+		return nil, fmt.Errorf("%w: it is the backup of group %s of cluster %q, which %s does not list",
+			raft.ErrCorrupt, b.Group, b.Cluster, contentsName)
+	case seen[i]:
+		return nil, fmt.Errorf("%w: it is a second backup of group %s", raft.ErrCorrupt, b.Group)
+	case b.Size != f.size:
+		return nil, cutShort(tar.ErrHeader)
+	default:
+		seen[i] = true
+	}
+	if b.Size <= smallBytes {
+		data, err := io.ReadAll(b)
+		b.Reader = bytes.NewReader(data)
+		return b, err
+	}
+	return b, nil
+}
+
+// archived reads a file in an archive.
+type archived struct{ tar *tar.Reader }
+
+// Read implements io.Reader.
+func (a archived) Read(p []byte) (int, error) {
+	n, err := a.tar.Read(p)
+	return n, cutShort(err)
+}

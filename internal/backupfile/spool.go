@@ -1,0 +1,73 @@
+package backupfile
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// spool keeps files of an archive for later, in a temporary file that is a tar archive itself. It
+// never holds more than was read. The zero value is empty, and has no file.
+type spool struct {
+	f     *os.File
+	named bool // Windows does not remove a file that is open
+	w     *tar.Writer
+	r     *tar.Reader
+}
+
+func (s *spool) add(f *file) (err error) {
+	if s.f == nil {
+		if s.f, err = os.CreateTemp("", "jraft-backup-"); err != nil {
+			return noRoom(err)
+		}
+		s.named, s.w = os.Remove(s.f.Name()) != nil, tar.NewWriter(s.f)
+	}
+	if err = s.w.WriteHeader(&tar.Header{Name: f.name, Size: f.size}); err == nil {
+		_, err = io.Copy(s.w, f)
+	}
+	if own, ok := errors.AsType[*fs.PathError](err); ok && own.Path == s.f.Name() {
+		return noRoom(err)
+	}
+	return err
+}
+
+// rewind ends the writing.
+func (s *spool) rewind() error {
+	if s.f == nil {
+		return nil
+	}
+	err := s.w.Close()
+	if err == nil {
+		_, err = s.f.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return noRoom(err)
+	}
+	s.r = tar.NewReader(s.f)
+	return nil
+}
+
+// next returns the next file, or nil at the end.
+func (s *spool) next() (*file, error) {
+	if s.r == nil {
+		return nil, nil
+	}
+	return nextFile(s.r)
+}
+
+func (s *spool) close() {
+	if s.f != nil {
+		_ = s.f.Close() // nobody needs the content
+	}
+	if s.named {
+		_ = os.Remove(s.f.Name())
+	}
+}
+
+func noRoom(err error) error {
+	return fmt.Errorf("the backups before %[1]s in the archive need a temporary file: %[2]w. Set "+
+		"TMPDIR, or pack it with tar -cf FILE %[1]s *.backup", contentsName, err)
+}
