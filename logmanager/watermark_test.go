@@ -99,7 +99,7 @@ func TestWatermarkCostsABusyLogNoSync(t *testing.T) {
 		r.appendEvery(5*time.Millisecond, 1000)
 		require.EqualValues(r, 1000, r.files.Count(vfs.OpSyncData)-before)
 		time.Sleep(time.Minute)
-		require.EqualValues(r, 1001, r.files.Count(vfs.OpSyncData)-before, "and an idle one a single sync")
+		require.EqualValues(r, 1001, r.files.Count(vfs.OpSyncData)-before, "and an idle one just one")
 	})
 }
 

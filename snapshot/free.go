@@ -18,8 +18,8 @@ const (
 	maxFreeing = 64
 )
 
-// CollectPaced is [Files.Collect], but frees the space of large streams in steps, on Linux. It calls
-// freed after each step, which may wait. If that returns false, the rest is freed at once.
+// CollectPaced is [Files.Collect], but frees the space of large streams in steps, on Linux. It
+// calls freed after each step, which may wait. If that returns false, the rest is freed at once.
 func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) error {
 	var large []vfs.Orphanable
 	err := f.collect(now, func(snap *published) { large = f.openLarge(large, snap) })

@@ -30,5 +30,5 @@ func main() {
 		e, _ := raft.MakeEntry(nil, 0, stored.Last.Index+i+1, raft.EntryCommand, []byte("x"))
 		check(s.Write([]logmanager.Write{{Group: "g", Entries: []raft.Entry{e}}}))
 	}
-	time.Sleep(wait)
+	<-time.After(wait)
 }
