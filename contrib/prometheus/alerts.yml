@@ -35,7 +35,7 @@ groups:
       - alert: RaftMemberDown
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, follower) (label_replace(
-            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state"},
+            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener"},
             "follower", "$1", "member", "(.*)"
           ))
           or
