@@ -2,16 +2,19 @@
 
 SEEDS ?= 2000
 
-.PHONY: help verify nightly fmt vet staticcheck tidy test race sim fix bench
+.PHONY: help quick verify nightly fmt vet staticcheck tidy test race sim fix bench
 
 help: ## show this
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
+
+quick: ## the checks for use while working
+	.ci/run quick
 
 verify: ## what CI runs, with fewer seeds
 	go mod tidy -diff
 	SEEDS=200 .ci/run
 
-nightly: ## fresh seeds, and every fuzzer
+nightly: ## fresh seeds, every fuzzer, and builds for other platforms
 	.ci/run nightly
 
 fmt: ## list files that are not formatted

@@ -2,8 +2,8 @@
 # repository. $WORK is a directory for the whole run.
 . .ci/modules.sh
 
-# gotest is go test, and notes which tests were skipped.
-gotest() { go test -json -count=1 "$@" | "$WORK/testlog" "$WORK/results"; }
+# gotest is go test, and notes which tests were skipped. It leaves go vet to the step of that name.
+gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results"; }
 
 # skip REASON ends a step that can't run here.
 skip() { echo "$*"; exit 77; }
@@ -29,6 +29,14 @@ need_history() {
         git cat-file -e dc34b9a 2>/dev/null || skip 'this is not a git clone with the whole history'
 }
 
+# changed_files prints the files that differ from the commit where this branch has left $BASE, committed or not.
+changed_files() {
+    local base
+    base=$(git merge-base HEAD "${BASE:-main}") || { echo 'set BASE to the branch that this one began at' >&2; return 1; }
+    git diff --name-only "$base"
+    git ls-files --others --exclude-standard
+}
+
 # The command that the README gives its readers.
 step_test() {
     local args
@@ -44,8 +52,16 @@ step_race() {
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
-    gotest -race -vet=off -parallel 4 -timeout 20m $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)')
+    local race=(gotest -race -parallel 4 -timeout 20m) code=0
+    "${race[@]}" $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)') || code=1
+    JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
+        $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u) || code=1
+    return $code
 }
+
+# The long tests that also run under the race detector. The others would take too long there.
+raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate TenResetsOfTheLeader
+    ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow)
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
 
@@ -56,7 +72,7 @@ step_386() {
     export GOARCH=386
     go -C tools build -o "$WORK/probe386" ./testlog
     "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
-    gotest -short -vet=off ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
+    gotest -short ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
         ./internal/{vfs,core,apply,member,message} ./node
 }
 
@@ -101,9 +117,17 @@ step_staticcheck() {
     in_every_module "$WORK/staticcheck" ./...
 }
 
+platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
+
+# Type checks find what fails to compile on another platform, without compiling its standard library and all dependencies.
 step_cross() {
+    go -C tools build -o "$WORK/typecheck" ./typecheck
+    "$WORK/typecheck" "${platforms[@]}"
+}
+
+step_crossbuild() {
     local target
-    for target in darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64; do
+    for target in "${platforms[@]}"; do
         echo "$target"
         GOOS=${target%/*} GOARCH=${target#*/} go build ./...
         GOOS=${target%/*} GOARCH=${target#*/} go vet ./...
@@ -119,6 +143,28 @@ step_seeds() {
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
+
+# The steps of .ci/run quick are parts of those above.
+
+step_surface() { JRAFT_LONG=1 gotest -run '^TestLong(API|Surface|Stored)$' -timeout 20m ./test/compat; }
+
+step_someseeds() { gotest ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" -timeout 0; }
+
+step_somemutants() {
+    local files
+    files=$(changed_files)
+    files=$(grep '\.go$' <<<"$files" | paste -s -d , -) || skip 'no Go file has changed'
+    gotest ./internal/sim -run 'TestMutants$' -mutants "$files" -timeout 0
+}
+
+step_somemodules() {
+    local files m code=0
+    files=$(changed_files)
+    for m in $(nested_modules); do
+        if grep -q "^$m/" <<<"$files"; then (cd "$m" && gotest ./...) || code=1; fi
+    done
+    return $code
+}
 
 step_fuzz() { in_every_module fuzz_module; }
 
