@@ -127,7 +127,10 @@ func (f failsWith) Apply(e raft.Entry) any {
 	return f.store.Apply(e)
 }
 
-func TestSimulateNamesTheMistake(t *testing.T) {
+func TestLongSimulateNamesTheMistake(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("simulates many groups: set JRAFT_LONG=1")
+	}
 	for name, x := range map[string]struct {
 		machine func() fsm.StateMachine
 		says    []string
@@ -185,7 +188,10 @@ func TestSimulateNamesTheMistake(t *testing.T) {
 
 // Only the members show some mistakes, since they take snapshots at many more places. The checks
 // must find the same then, and say why.
-func TestSimulateExplainsWhatMembersShow(t *testing.T) {
+func TestLongSimulateExplainsWhatMembersShow(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("simulates many groups: set JRAFT_LONG=1")
+	}
 	failures, seeds := 0, 12
 	if rafttest.RaceDetector {
 		seeds = 3

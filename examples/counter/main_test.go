@@ -21,41 +21,25 @@ import (
 	"github.com/jraft-go/jraft/examples/counter/service"
 )
 
-// TestProgram runs the program as its users do: real processes, one of them killed.
-func TestProgram(t *testing.T) {
+func build(t *testing.T) string {
 	program := filepath.Join(t.TempDir(), "counter")
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
 	out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput()
 	require.NoError(t, err, string(out))
+	return program
+}
 
+// TestProgram runs the program as its users do: real processes, one of them killed.
+func TestProgram(t *testing.T) {
+	program := build(t)
 	t.Run("demonstration", func(t *testing.T) {
 		s, text := runDemonstration(t, program, "--duration", "2s")
 		require.Len(t, s.Pauses, 1)
 		require.Contains(t, text, "the leader, is dead")
 		require.Contains(t, text, "has caught up")
 	})
-	t.Run("demonstration of membership changes", func(t *testing.T) {
-		s, text := runDemonstration(t, program, "--reconfigure", "--tls", "--duration", "3s")
-		require.Len(t, s.Pauses, 4, "one for each step")
-		require.Contains(t, text, "the new leader has completed the change")
-	})
-	t.Run("demonstration of a snapshot", func(t *testing.T) {
-		temporary := t.TempDir()
-		t.Setenv("TMPDIR", temporary)
-		t.Setenv("TMP", temporary)
-		_, text := runDemonstration(t, program, "demo", "--duration", "300ms", "--snapshot-every", "50",
-			"--election-timeout", "600ms", "--keep")
-		require.Contains(t, text, "has caught up by a snapshot")
-		kept, err := filepath.Glob(filepath.Join(temporary, "counter-*", "n?", "snapshot"))
-		require.NoError(t, err)
-		require.Len(t, kept, 3)
-	})
-	t.Run("page", func(t *testing.T) { usePage(t, program) })
-	t.Run("by hand", func(t *testing.T) { byHand(t, program) })
-	t.Run("by hand, with TLS", func(t *testing.T) { byHand(t, program, "--tls") })
-
 	t.Run("wrong command lines", func(t *testing.T) {
 		for line, want := range map[string]string{
 			"--fast":                 "flag provided but not defined: -fast",
@@ -76,6 +60,33 @@ func TestProgram(t *testing.T) {
 			require.Contains(t, string(out), want, line)
 		}
 	})
+}
+
+// TestLongProgram has the other demonstrations, and the commands.
+func TestLongProgram(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("runs six groups of processes: set JRAFT_LONG=1")
+	}
+	program := build(t)
+	t.Run("demonstration of membership changes", func(t *testing.T) {
+		s, text := runDemonstration(t, program, "--reconfigure", "--tls", "--duration", "3s")
+		require.Len(t, s.Pauses, 4, "one for each step")
+		require.Contains(t, text, "the new leader has completed the change")
+	})
+	t.Run("demonstration of a snapshot", func(t *testing.T) {
+		temporary := t.TempDir()
+		t.Setenv("TMPDIR", temporary)
+		t.Setenv("TMP", temporary)
+		_, text := runDemonstration(t, program, "demo", "--duration", "300ms", "--snapshot-every", "50",
+			"--election-timeout", "600ms", "--keep")
+		require.Contains(t, text, "has caught up by a snapshot")
+		kept, err := filepath.Glob(filepath.Join(temporary, "counter-*", "n?", "snapshot"))
+		require.NoError(t, err)
+		require.Len(t, kept, 3)
+	})
+	t.Run("page", func(t *testing.T) { usePage(t, program) })
+	t.Run("by hand", func(t *testing.T) { byHand(t, program) })
+	t.Run("by hand, with TLS", func(t *testing.T) { byHand(t, program, "--tls") })
 }
 
 func runDemonstration(t *testing.T, program string, args ...string) (s demo.Summary, text string) {

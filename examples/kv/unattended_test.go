@@ -103,9 +103,12 @@ func load(t *testing.T, b balancer) (finish func() []string) {
 	}
 }
 
-// TestUnattended takes real processes under load through the life of a group. Nobody gives an
+// TestLongUnattended takes real processes under load through the life of a group. Nobody gives an
 // administrative command.
-func TestUnattended(t *testing.T) {
+func TestLongUnattended(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("runs five processes for some ten seconds: set JRAFT_LONG=1")
+	}
 	t.Parallel()
 	addrs, members, order := freeAddrs(t, 10), fleet{}, rand.Perm(5)
 	var all balancer

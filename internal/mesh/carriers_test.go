@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -21,6 +22,13 @@ import (
 // The tests of this package run on both public transports.
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func long(t *testing.T) {
+	t.Helper()
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("takes seconds: set JRAFT_LONG=1")
+	}
+}
 
 const local = "127.0.0.1:0"
 

@@ -27,8 +27,9 @@ func cameRound(in *meshtest.Inbox, round uint64) bool {
 	})
 }
 
-// TestStreamsEndWithTheCertificate, whichever side's it is, and so do fetches.
-func TestStreamsEndWithTheCertificate(t *testing.T) {
+// TestLongStreamsEndWithTheCertificate, whichever side's it is, and so do fetches.
+func TestLongStreamsEndWithTheCertificate(t *testing.T) {
+	long(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		ca, err := meshtest.Authority()
 		require.NoError(t, err)
@@ -64,9 +65,10 @@ func TestStreamsEndWithTheCertificate(t *testing.T) {
 	})
 }
 
-// TestCertificatesRotate has both sides present a new certificate of two seconds each time, and
+// TestLongCertificatesRotate has both sides present a new certificate of two seconds each time, and
 // nobody notices.
-func TestCertificatesRotate(t *testing.T) {
+func TestLongCertificatesRotate(t *testing.T) {
+	long(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		ca, err := meshtest.Authority()
 		require.NoError(t, err)

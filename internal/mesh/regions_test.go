@@ -72,7 +72,8 @@ func forbidElections(t *testing.T, v voter) func() {
 	}
 }
 
-func TestTenResetsOfTheLeader(t *testing.T) {
+func TestLongTenResetsOfTheLeader(t *testing.T) {
+	long(t)
 	betweenRegions(t, func(t *testing.T, w *wan) {
 		leader, followers := w.group("ABC")
 		defer forbidElections(t, leader)()

@@ -39,7 +39,8 @@ func TestKeepsTheContract(t *testing.T) {
 	})
 }
 
-func TestReconnectsSoonAfterThePeerIsBack(t *testing.T) {
+func TestLongReconnectsSoonAfterThePeerIsBack(t *testing.T) {
+	long(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		meshtest.Arrives(t, a, b.Addr(), meshtest.Member(t, b, "c", "B"))

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -34,9 +35,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes 20 seconds")
+func TestLongChaos(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("it takes 20 seconds: set JRAFT_LONG=1")
 	}
 	for i, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

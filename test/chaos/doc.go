@@ -2,8 +2,8 @@
 // the other TCP, as the seed decides. They have mutual TLS and real disks, and reach each other
 // through a proxy on loopback.
 //
-//	go test ./test/chaos                                         # some 20 seconds
-//	go test ./test/chaos -v -timeout 0 -run Chaos -duration 20m  # any length
+//	JRAFT_LONG=1 go test ./test/chaos -run Chaos                              # some 20 seconds
+//	JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run Chaos -duration 20m  # any length
 //
 // Clients write and read on every member. Each round combines a fault of the network with one of a
 // process or an operator's change, and then heals both. The test fails if:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -143,11 +144,14 @@ func attacks(t testing.TB) []attack {
 	}
 }
 
-// TestAttacks: unknown clients and members attack a member, which must continue to answer another
-// one. It logs what the attacks cost:
+// TestLongAttacks: unknown clients and members attack a member, which must continue to answer
+// another one. It logs what the attacks cost:
 //
-//	go test ./transport/grpctransport -run TestAttacks -v
-func TestAttacks(t *testing.T) {
+//	JRAFT_LONG=1 go test ./transport/grpctransport -run TestLongAttacks -v
+func TestLongAttacks(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("keeps a processor busy for seconds: set JRAFT_LONG=1")
+	}
 	none := meshtest.TLS(t, "c", "E").Client
 	none.Certificates = nil
 	for _, by := range []struct {
