@@ -29,6 +29,13 @@ need_history() {
         git cat-file -e dc34b9a 2>/dev/null || skip 'this is not a git clone with the whole history'
 }
 
+# install_in_ci PACKAGE... installs Debian packages, only as root in CI. Without them, the tests that need them are skipped.
+install_in_ci() {
+    [[ -n ${CI:-} && $(id -u) == 0 ]] && command -v apt-get >/dev/null || return 0
+    timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' - "$@" >/dev/null 2>&1 ||
+        echo "could not install $*"
+}
+
 # changed_files prints the files that differ from the commit where this branch has left $BASE, committed or not.
 changed_files() {
     local base
@@ -60,12 +67,15 @@ step_race() {
 }
 
 # The long tests that also run under the race detector. The others would take too long there.
-raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate TenResetsOfTheLeader
+raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
     ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow)
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
 
-step_long() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat); }
+step_long() {
+    { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
+    JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat)
+}
 
 step_386() {
     [[ $(go env GOHOSTOS)/$(go env GOHOSTARCH) == linux/amd64 ]] || skip 'programs for 386 are only run on linux/amd64'
@@ -78,11 +88,7 @@ step_386() {
 
 # The commands at the root don't see the nested modules.
 step_modules() {
-    if [[ -n ${CI:-} && $(id -u) == 0 ]] && command -v apt-get >/dev/null &&
-        ! command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null; then
-        timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends chromium' >/dev/null 2>&1 ||
-            echo 'Chromium could not be installed'
-    fi
+    command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
     local m code=0
     for m in $(nested_modules); do
         (cd "$m" && JRAFT_LONG=1 gotest ./...) || code=1

@@ -72,8 +72,7 @@ func forbidElections(t *testing.T, v voter) func() {
 	}
 }
 
-func TestLongTenResetsOfTheLeader(t *testing.T) {
-	long(t)
+func TestTenResetsOfTheLeader(t *testing.T) {
 	betweenRegions(t, func(t *testing.T, w *wan) {
 		leader, followers := w.group("ABC")
 		defer forbidElections(t, leader)()
