@@ -59,10 +59,10 @@ step_race() {
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) code=0
-    "${race[@]}" $(go list ./... | grep -Ev '/internal/(tidy|sim|invariant|core|enumerate)') || code=1
+    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(tidy|sim|invariant|core|enumerate)' code=0
+    "${race[@]}" $(go list ./... | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
-        $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u) || code=1
+        $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u | grep -Ev "$pure") || code=1
     return $code
 }
 
