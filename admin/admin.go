@@ -74,13 +74,16 @@ func WithReady(f func() error) Option {
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
-	h := newHandler(n, opts)
+	return sameOrigin(newHandler(n, opts).mux())
+}
+
+func (h *handler) mux() *http.ServeMux {
 	mux := http.NewServeMux()
 	for pattern, serve := range h.routes() {
 		mux.Handle(pattern, serve)
 	}
 	h.serveFiles(mux, "page.css", "page.js", "icon.svg")
-	return sameOrigin(mux)
+	return mux
 }
 
 func newHandler(n *node.Node, opts []Option) *handler {
@@ -133,6 +136,7 @@ type handler struct {
 	hosts     map[string]bool // nil: any
 	ready     func() error    // nil: nothing else must be ready
 	replicas  Replicas
+	autopilot func() string // what it is doing; nil: there is none
 }
 
 func readOnly(r *http.Request) error {

@@ -103,6 +103,11 @@ type status struct {
 	ReadTime string    `json:"read_time,omitempty"`
 	group
 	Health health `json:"health"`
+
+	// See [PilotHandler].
+	Autopilot string `json:"autopilot,omitempty"` // what it does, or waits for
+	Starting  bool   `json:"starting,omitempty"`  // the member does not run yet
+	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
 }
 
 // snapshot is the newest snapshot of a member.
@@ -145,6 +150,9 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	s := h.node.Status()
 	out := statusOf(&s, h.node.Health())
 	out.ReadTime = readTime
+	if h.autopilot != nil {
+		out.Autopilot = h.autopilot()
+	}
 	reply(w, http.StatusOK, out)
 }
 

@@ -3,14 +3,15 @@
 // over zones, and replaces the dead. It makes no change after which the group would tolerate fewer
 // failures, according to [node.Node.Health].
 //
-// Call [Start] instead of [node.Start], on every member. docs/AUTOPILOT.md has the rules and their
-// limits.
+// Call [Start] or [Launch] instead of [node.Start], on every member. docs/AUTOPILOT.md has the
+// rules and their limits.
 package autopilot
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/jraft-go/jraft/internal/policy"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // changeTimeouts is how many election timeouts a change may take. Only learners that are up to date
@@ -33,14 +35,19 @@ const unfitTimeouts = 10
 
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
 type Pilot struct {
-	node    *node.Node
+	member  node.Options
 	joiner  *joiner // nil without seeds
 	policy  policy.Policy
 	watch   policy.Watch
 	timeout time.Duration // of elections
 	log     *slog.Logger
-	doing   atomic.Pointer[string]
+	doing   atomic.Pointer[string] // as the leader
 
+	started chan struct{} // closed when node or err is set
+	node    *node.Node
+	err     error
+
+	life    context.Context // ends with Stop
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -54,6 +61,35 @@ type Pilot struct {
 //
 // The autopilot logs what it does, and why, to member.Logger, or else to [slog.Default].
 func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
+	p, err := newPilot(ctx, member, o)
+	if err != nil {
+		return nil, err
+	}
+	if p.start(ctx); p.err != nil {
+		p.cancel()
+		return nil, p.err
+	}
+	return p, nil
+}
+
+// Launch is [Start] in the background: it returns once it has checked the options, and [Pilot.Wait]
+// has the result. So a service can answer probes, show what it waits for and take the order to
+// bootstrap before there is a group; see admin.PilotHandler.
+func Launch(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
+	p, err := newPilot(ctx, member, o)
+	if err != nil {
+		return nil, err
+	}
+	p.running.Go(func() {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(p.life, cancel)()
+		p.start(ctx)
+	})
+	return p, nil
+}
+
+func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
 	err := member.Validate()
 	if o = o.withDefaults(&member); err == nil {
 		err = o.validate(&member)
@@ -63,8 +99,8 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 	}
 	member.Group = cmp.Or(member.Group, "default")
 	p := &Pilot{
-		policy:  policy.Policy{Voters: o.Voters, StableAfter: o.StableAfter, DeadAfter: o.DeadAfter},
-		timeout: electionTimeout(&member),
+		member: member, timeout: electionTimeout(&member), started: make(chan struct{}),
+		policy: policy.Policy{Voters: o.Voters, StableAfter: o.StableAfter, DeadAfter: o.DeadAfter},
 		log: cmp.Or(member.Logger, slog.Default()).
 			With("group", string(member.Group), "peer", string(member.ID)),
 	}
@@ -73,36 +109,109 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 	p.doing.Store(new(string))
 	if o.joins() {
 		p.joiner = &joiner{o: o, member: member, log: p.log, pause: p.watch.Interval}
-		p.node, err = p.joiner.start(ctx)
-	} else {
-		p.node, err = node.Start(member)
 	}
-	if err != nil {
-		return nil, err
-	}
-	ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	p.running.Go(func() { p.repeat(ctx, p.steer) })
-	if p.joiner != nil {
-		p.running.Go(func() {
-			defer p.joiner.unregister()
-			p.repeat(ctx, p.joiner.keepInTouch)
-		})
-	}
+	p.life, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return p, nil
 }
 
-// Node returns the member.
-func (p *Pilot) Node() *node.Node { return p.node }
+// start starts the member, and then the autopilot's loops.
+func (p *Pilot) start(ctx context.Context) {
+	defer close(p.started)
+	if p.joiner != nil {
+		p.node, p.err = p.joiner.start(ctx)
+	} else {
+		p.node, p.err = node.Start(p.member)
+	}
+	if p.err != nil {
+		return
+	}
+	p.running.Go(func() { p.repeat(p.life, p.steer) })
+	if p.joiner != nil {
+		p.running.Go(func() {
+			defer p.joiner.unregister()
+			p.repeat(p.life, p.joiner.keepInTouch)
+		})
+	}
+}
 
-// Doing says, for people, which change the autopilot is making or what it waits for, and why. It is
-// empty if there is nothing to do, or this member does not lead.
-func (p *Pilot) Doing() string { return *p.doing.Load() }
+// Wait returns the member once it runs, or the error that [Start] would have returned. The context
+// of [Launch] and [Pilot.Stop] end the wait for a group.
+func (p *Pilot) Wait() (*node.Node, error) {
+	<-p.started
+	return p.node, p.err
+}
+
+func (p *Pilot) starting() bool {
+	select {
+	case <-p.started:
+		return false
+	default:
+		return true
+	}
+}
+
+// Node returns the member. After [Launch] it is nil until the member runs.
+func (p *Pilot) Node() *node.Node {
+	if p.starting() {
+		return nil
+	}
+	return p.node
+}
+
+// Member names the member, also before it runs. It reports whether the machine is still seeking a
+// group: it has no data, and neither knows of a group nor has helped to found one.
+func (p *Pilot) Member() (m transport.Member, seeking bool) {
+	m = transport.Member{Cluster: p.member.Cluster, Group: p.member.Group, ID: p.member.ID}
+	return m, p.joiner != nil && p.joiner.seeking.Load()
+}
+
+// Bootstrap has the seeds found the group although their members have [node.BootstrapNever]. Call
+// it once, on any one machine, after [Launch]. It returns when that machine's member runs. If the
+// group exists and the machine hears of it, nothing is founded, and that is no error.
+//
+// The order lasts until ctx ends. The error then says what was missing. If the seeds had agreed
+// already, the group may still come to exist; repeating the call does no harm.
+func (p *Pilot) Bootstrap(ctx context.Context) error {
+	if _, seeking := p.Member(); seeking && p.joiner.o.Expect == 0 {
+		return fmt.Errorf("autopilot: %w: Expect is 0, so this machine only joins", errors.ErrUnsupported)
+	}
+	if p.joiner != nil {
+		p.joiner.orders.Add(1)
+		defer p.joiner.orders.Add(-1)
+	}
+	select {
+	case <-p.started:
+		return p.err
+	case <-ctx.Done():
+		return fmt.Errorf("autopilot: there is no group yet: %w: %s", ctx.Err(), p.Doing())
+	}
+}
+
+// Doing says, for people, what the autopilot is doing or waits for, and why: on the leader, the next
+// change of the members; on a machine outside the group, what keeps it out. It is empty if there is
+// nothing to do.
+func (p *Pilot) Doing() string {
+	outside := ""
+	if p.joiner != nil {
+		outside = p.joiner.whyOutside()
+	}
+	switch {
+	case p.starting():
+		return cmp.Or(outside, "the member is starting")
+	case p.err != nil:
+		return p.err.Error()
+	}
+	return cmp.Or(*p.doing.Load(), outside)
+}
 
 // Stop ends the autopilot, and then stops the member with [node.Node.Stop]. The member stays in the
 // group. The autopilot also ends soon after its member does.
 func (p *Pilot) Stop(ctx context.Context) error {
 	p.cancel()
 	p.running.Wait()
+	if p.node == nil {
+		return nil
+	}
 	return p.node.Stop(ctx)
 }
 
@@ -124,7 +233,7 @@ func (p *Pilot) steer(ctx context.Context) {
 	look := p.look()
 	g, ok := p.watch.See(&look)
 	if !ok {
-		p.doing.Store(new(string))
+		p.doing.Store(new(look.Hindrance()))
 		return
 	}
 	if p.joiner != nil {
@@ -168,7 +277,7 @@ func (p *Pilot) look() policy.Look {
 	l := policy.Look{ID: s.ID, Term: s.Term, Configuration: s.Configuration}
 	if s.Role == node.Leader {
 		h := p.node.Health()
-		l.Verdict = health.Verdict{CanCommit: h.CanCommit, Unconfirmed: h.Unconfirmed}
+		l.Verdict = health.Verdict{Leads: true, CanCommit: h.CanCommit, Unconfirmed: h.Unconfirmed}
 		for _, f := range h.Problems {
 			l.Verdict.Problems = append(l.Verdict.Problems, health.Finding(f))
 		}

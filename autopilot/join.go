@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ const (
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
 	warnPauses  = 15 * discovery.RoundsPerTimeout
 	warnBackoff = 4 // each warning of a machine that is left out waits so many times longer
+	maxReasons  = 4 // that Pilot.Doing names
 )
 
 // joiner runs a [discovery.Agent] on a real transport and disk.
@@ -36,6 +38,10 @@ type joiner struct {
 	log    *slog.Logger
 	pause  time.Duration // between rounds
 	node   atomic.Pointer[node.Node]
+
+	seeking atomic.Bool            // the founding is not settled
+	orders  atomic.Int32           // calls of Pilot.Bootstrap that wait
+	outside atomic.Pointer[string] // why this machine is not in its group; nil: it is
 
 	outSince  time.Time     // since when this machine has known no leader
 	warnAfter time.Duration // from outSince
@@ -94,7 +100,7 @@ func (j *joiner) listen(r discovery.Record) (err error) {
 	j.agent, err = discovery.New(discovery.Options{
 		Self: raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}, Expect: j.o.Expect,
 		Terms:     raft.Checksum(fmt.Appendf(nil, "%s%s", j.o.Seeds, j.o.SeedName)),
-		Unanimous: j.o.SeedName != "", Random: rand.Uint64(),
+		Unanimous: j.o.SeedName != "", Manual: m.Bootstrap == node.BootstrapNever, Random: rand.Uint64(),
 		Save: func(r discovery.Record) error { return saveRecord(m.Dir, r) },
 	}, r)
 	if err == nil {
@@ -118,12 +124,17 @@ func (j *joiner) unregister() { j.member.Transport.Unregister(j.group()) }
 
 // settle runs rounds until the founding is settled, and returns the member's first peers.
 func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
-	why := errors.New("no seed has answered yet")
+	why, logged := errors.New("no seed has answered yet"), ""
+	j.leftOut(why)
+	j.seeking.Store(true)
+	defer j.seeking.Store(false)
 	for {
 		j.mu.Lock()
+		j.agent.Order(j.orders.Load() > 0)
 		peers, ok := j.agent.Settled()
 		j.mu.Unlock()
 		if ok {
+			j.outside.Store(nil)
 			j.log.Info("autopilot: the seeds have settled on a group", "founder", len(peers) > 0)
 			return peers, nil
 		}
@@ -134,7 +145,14 @@ func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 		if hurry || ctx.Err() != nil {
 			continue
 		}
-		why = errors.Join(j.waiting(), err)
+		waiting := j.waiting()
+		if waiting != nil && waiting.Error() != logged {
+			logged = waiting.Error()
+			j.log.Info("autopilot: " + logged)
+		}
+		if waiting != nil || err != nil {
+			why = errors.Join(waiting, err)
+		}
 		j.leftOut(why)
 		select {
 		case <-time.After(j.pause):
@@ -147,11 +165,23 @@ func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 func (j *joiner) keepInTouch(ctx context.Context) {
 	idle, err := j.observe()
 	_, failed := j.round(ctx, idle)
-	if s := j.node.Load().Status(); s.Leader.ID != "" && !s.Removed && err == nil {
+	if s := j.node.Load().Status(); s.Leader.ID == "" || s.Removed {
+		err = errors.Join(j.waiting(), err, failed)
+	}
+	if err == nil {
 		j.outSince = time.Time{}
-	} else if err = errors.Join(j.waiting(), err, failed); err != nil && ctx.Err() == nil {
+		j.outside.Store(nil)
+	} else if ctx.Err() == nil {
 		j.leftOut(err)
 	}
+}
+
+// whyOutside returns the reason that leftOut was given last; empty: it no longer holds.
+func (j *joiner) whyOutside() string {
+	if why := j.outside.Load(); why != nil {
+		return *why
+	}
+	return ""
 }
 
 // waiting returns what the agent waits for, or nil.
@@ -164,8 +194,13 @@ func (j *joiner) waiting() error {
 	return nil
 }
 
-// leftOut logs, less and less often, why this machine is not in its group.
+// leftOut notes why this machine is not in its group, and logs it less and less often.
 func (j *joiner) leftOut(why error) {
+	reasons := strings.Split(why.Error(), "\n")
+	if len(reasons) > maxReasons {
+		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", len(reasons)-maxReasons))
+	}
+	j.outside.Store(new(strings.Join(reasons, "; ")))
 	if j.outSince.IsZero() {
 		j.outSince, j.warnAfter = time.Now(), warnPauses*j.pause
 	}

@@ -39,9 +39,10 @@ type Options struct {
 	SeedName string
 	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// Expect is how many machines found the group as its first voters. With 0, or with
-	// [node.BootstrapNever], this machine only joins. Use either once the group exists: seeds that
-	// have lost their disks, and hear nobody who knows better, found another one.
+	// Expect is how many machines found the group as its first voters. With 0, this machine only
+	// joins. With [node.BootstrapNever], it founds the group only at the order of [Pilot.Bootstrap]. In
+	// production use that: otherwise seeds that have lost their disks, and hear nobody who knows
+	// better, found a second group.
 	Expect int
 	// Admit decides who may found or join the group, or change its own address; an error refuses. It
 	// is required with seeds. It is called often and concurrently, on any machine, for callers that
@@ -84,8 +85,8 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Seeds = slices.Compact(slices.Sorted(slices.Values(o.Seeds)))
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
-	if member.Bootstrap == node.BootstrapNever {
-		o.Expect = 0
+	if member.Bootstrap == node.BootstrapNever && (!o.joins() || o.Expect < 0 || o.Expect > o.Voters) {
+		o.Expect = 0 // it could found nothing, and this member does not have to
 	}
 	return o
 }

@@ -57,6 +57,7 @@ func TestRemovalByAnOperatorLasts(t *testing.T) {
 				s.start("0123")
 				time.Sleep(10 * time.Second)
 				s.await(rest, "")
+				require.Contains(s, s.pilots[c.id[0]-'0'].Doing(), "does not rejoin by itself")
 
 				if c.id == "2" {
 					s.wipe("2")

@@ -80,7 +80,7 @@ function understand(body) {
     committed: Math.max(0, ...reports.map(r => r.log.committed)),
     newest: Math.max(1, ...members.map(m => m.durable ?? 0)),
     delay: (body.load ? body.load.median_ms : millis(best.read_time)) || NaN, // NaN: no answer
-    slowest: body.load?.slowest_ms, sleeping: best.sleeping,
+    slowest: body.load?.slowest_ms, sleeping: best.sleeping, autopilot: best.autopilot,
   };
 }
 
@@ -266,7 +266,7 @@ const composition = view => view.members.filter(m => m.kind !== "not a member")
   .map(m => (m.kind === "voter" ? m.id : `${m.id} (${m.kind})`)).join(", ");
 
 function noteChanges(view) {
-  if (!before || composition(before) !== composition(view)) note(`Members: ${composition(view)}`);
+  if (composition(view) !== (before ? composition(before) : "")) note(`Members: ${composition(view)}`);
   for (const m of view.members) {
     const old = before?.members.find(o => o.id === m.id);
     if (m.state && m.state !== old?.state) {
@@ -384,6 +384,8 @@ function update(view) {
   document.title = `${view.leader || "no leader"} · ${title}`;
   show($("summary"), summary(view));
   show($("findings"), sentences(about(undefined, view.health)));
+  $("autopilot").hidden = !view.autopilot;
+  show($("autopilot"), view.autopilot ? `Autopilot: ${view.autopilot}.` : "");
   const lag = Math.max(0, ...view.members.map(m => (m.durable ? view.newest - m.durable : 0)));
   window = Math.max(100, view.rate, lag * 1.3);
   for (const m of view.members) showMember(m, view, window);

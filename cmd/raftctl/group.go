@@ -41,6 +41,10 @@ type status struct {
 	Version      uint32        `json:"version"`
 	Descriptions []description `json:"descriptions"`
 
+	Autopilot string `json:"autopilot"`
+	Starting  bool   `json:"starting"` // only the autopilot answers: the member does not run yet
+	Seeking   bool   `json:"seeking"`
+
 	raw json.RawMessage
 }
 
@@ -179,7 +183,7 @@ func (s *status) rank() int {
 // of returns what a member says about itself, or nil.
 func (v *view) of(id string) *status {
 	for _, s := range v.largestGroup() {
-		if s.ID == id {
+		if s.ID == id && !s.Starting {
 			return s
 		}
 	}

@@ -189,6 +189,10 @@ func (s *status) groupProblems() (list []finding) {
 
 // whyLeaderless counts the voters that answer: without a majority nobody can lead.
 func (v *view) whyLeaderless(best *status, add func(string, ...any)) {
+	if len(best.Members) == 0 {
+		add("nobody leads: no machine that answers is a member of a group")
+		return
+	}
 	var voters int
 	var silent, mayLead []string
 	for _, m := range best.Members {
@@ -229,6 +233,11 @@ func (v *view) conclusion() (lines []string) {
 			if f.Kind != "unreported" || v.of(f.Member) == nil { // else it was asked directly
 				lines = append(lines, "warning: "+f.String())
 			}
+		}
+	}
+	for _, s := range v.Answers {
+		if s.Autopilot != "" {
+			lines = append(lines, fmt.Sprintf("autopilot of %s: %s", s.ID, s.Autopilot))
 		}
 	}
 	switch {

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -28,11 +29,15 @@ var (
 	errNoKey   = errors.New("no such key")
 	errVersion = errors.New("the key has another version")
 	errTooLong = errors.New("the value would be longer than 1 MiB")
+
+	errStarting = errors.New("the member does not run yet: see /raft/")
 )
 
 // service serves clients over HTTP. They may use any member for any request.
 type service struct {
-	node     *node.Node
+	node     *node.Node       // set before starting ends
+	pilot    *autopilot.Pilot // nil without seeds
+	starting atomic.Bool
 	store    *store
 	running  context.Context              // ends when the member is told to stop
 	session  atomic.Pointer[node.Session] // for clients that have none
@@ -46,6 +51,10 @@ func (s *service) handler() http.Handler {
 		"PATCH /kv/{key}": s.write, "POST /session": s.begin,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if s.starting.Load() {
+				http.Error(w, errStarting.Error(), http.StatusServiceUnavailable)
+				return
+			}
 			ctx, cancel := context.WithTimeout(r.Context(), requestTime)
 			defer cancel()
 			if err := serve(w, r.WithContext(ctx)); err != nil {
@@ -53,8 +62,7 @@ func (s *service) handler() http.Handler {
 			}
 		})
 	}
-	mux.Handle("/raft/", http.StripPrefix("/raft", admin.Handler(s.node,
-		admin.WithAuthorize(s.authorize), admin.WithReady(s.running.Err))))
+	mux.Handle("/raft/", http.StripPrefix("/raft", s.admin()))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.running.Err() != nil { // the client has to connect to another member
 			w.Header().Set("Connection", "close")

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -29,7 +30,7 @@ func member(ctx context.Context, store *store, args []string) error {
 	dir := flags.String("dir", "data", "`directory` for its log and snapshots")
 	list := flags.String("peers", "", "the group's first members, `id=host:port,...`")
 	founds := flags.Bool("bootstrap", true, "found the group if --dir is empty; in production, "+
-		"set it to false after the first start")
+		"set it to false after the first start, or with seeds always, and run raftctl bootstrap once")
 	addr := flags.String("addr", "", "`host:port` for other members (default as in --peers)")
 	listen := flags.String("listen", "", "`host:port` to listen on for them (default --addr)")
 	clients := flags.String("http", "127.0.0.1:8201", "`host:port` to listen on for clients")
@@ -63,25 +64,39 @@ func member(ctx context.Context, store *store, args []string) error {
 	if *founds {
 		o.Bootstrap = node.BootstrapIfEmpty
 	}
-	n, err := start(ctx, *o, pilot)
-	if err != nil {
+	s := &service{store: store, running: ctx, password: os.Getenv("KV_PASSWORD")}
+	return s.run(o, pilot, *clients, *drain)
+}
+
+// run starts the member, and serves at an address until the member has stopped.
+func (s *service) run(
+	o *node.Options, pilot *autopilot.Options, addr string, drain time.Duration,
+) error {
+	serving, ended := context.WithCancelCause(s.running)
+	defer ended(nil)
+	if err := s.launch(serving, *o, pilot); err != nil {
 		return err
 	}
-	s := &service{node: n, store: store, running: ctx, password: os.Getenv("KV_PASSWORD")}
-	server := &http.Server{Addr: *clients, Handler: s.handler(), ReadHeaderTimeout: requestTime}
-	served := make(chan error, 1)
-	go func() { served <- server.ListenAndServe() }()
+	server := &http.Server{Addr: addr, Handler: s.handler(), ReadHeaderTimeout: requestTime}
+	go func() { ended(server.ListenAndServe()) }()
+	err := s.awaitMember()
+	if err != nil {
+		return errors.Join(err, context.Cause(serving), server.Close())
+	}
 	go s.expire()
 	select {
-	case err = <-served:
-	case <-n.Done():
-		err = n.Err()
-	case <-ctx.Done():
-		<-time.After(*drain)
+	case <-s.node.Done():
+		err = s.node.Err()
+	case <-serving.Done():
+		if s.running.Err() == nil {
+			err = context.Cause(serving)
+		} else {
+			<-time.After(drain)
+		}
 	}
 	end, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
-	return errors.Join(err, server.Shutdown(end), n.Stop(end))
+	return errors.Join(err, server.Shutdown(end), s.node.Stop(end))
 }
 
 // nodeFlags adds the flags that go straight into the member's options.

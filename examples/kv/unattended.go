@@ -4,11 +4,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net/http"
 	"path"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/node"
 )
@@ -42,14 +44,39 @@ func pilotFlags(flags *flag.FlagSet) *autopilot.Options {
 	return o
 }
 
-// start starts the member, with an autopilot if there are seeds. That ends with the member.
-func start(ctx context.Context, member node.Options, o *autopilot.Options) (*node.Node, error) {
+// launch starts the member. If there are seeds, an autopilot does that in the background, and ends
+// with the member.
+func (s *service) launch(ctx context.Context, m node.Options, o *autopilot.Options) (err error) {
 	if o.Seeds == nil && o.SeedName == "" {
-		return node.Start(member)
+		s.node, err = node.Start(m)
+		return err
 	}
-	pilot, err := autopilot.Start(ctx, member, *o)
-	if err != nil {
-		return nil, err
+	s.starting.Store(true)
+	s.pilot, err = autopilot.Launch(ctx, m, *o)
+	return err
+}
+
+// awaitMember returns when the member runs. On its first start, it has to find its group first.
+func (s *service) awaitMember() (err error) {
+	if s.pilot != nil {
+		s.node, err = s.pilot.Wait()
+		s.starting.Store(err != nil)
 	}
-	return pilot.Node(), nil
+	return err
+}
+
+// admin returns the probes, the page and the routes for raftctl.
+func (s *service) admin() http.Handler {
+	options := []admin.Option{admin.WithAuthorize(s.authorize), admin.WithReady(s.ready)}
+	if s.pilot != nil {
+		return admin.PilotHandler(s.pilot, options...)
+	}
+	return admin.Handler(s.node, options...)
+}
+
+func (s *service) ready() error {
+	if s.starting.Load() {
+		return errStarting
+	}
+	return s.running.Err()
 }

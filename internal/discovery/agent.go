@@ -41,6 +41,7 @@ type Options struct {
 	// Unanimous: the seeds come from a name, so machines may see different ones. Majorities of two
 	// such lists need not overlap.
 	Unanimous bool
+	Manual    bool // this machine takes part only in a founding that an operator has ordered
 	Random    uint64
 	Save      func(Record) error // returns when the record is durable
 }
@@ -65,6 +66,7 @@ type Agent struct {
 	callers []caller
 	named   []string // whom to call in the next round, besides the seeds
 	attempt attempt
+	ordered bool
 	waiting string
 	keptOut bool // says the leader that has answered last
 	// added has the directories that this leader has added, and that may not know it yet.
@@ -122,6 +124,11 @@ func (a *Agent) Waiting() string {
 	case a.keptOut && !a.Idle() && !a.leads():
 		return "this member was removed, and does not rejoin by itself: stop it, add it again, or " +
 			"start it with an empty directory"
+	case a.member == nil:
+	case a.member.Configuration.Index == 0:
+		return "this machine asks to join, and waits for a leader to add it"
+	case a.member.Leader.ID == "":
+		return "this machine asks the seeds for the leader"
 	}
 	return ""
 }
@@ -175,6 +182,9 @@ func (a *Agent) learn(told *Record) error {
 
 func (a *Agent) card() Card {
 	c := Card{Record: a.identified(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
+	if c.Ordered = a.ordered && !c.settled(); a.o.Manual && !c.Ordered {
+		c.Expect, c.Awaits = 0, a.o.Expect
+	}
 	if m := a.member; m != nil {
 		conf := &m.Configuration
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
@@ -271,6 +281,9 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 
 func (a *Agent) hear(c *Card) error {
 	a.name(c.Leader)
+	for _, addr := range c.Call {
+		a.name(addr)
+	}
 	if c.Leader == c.Addr || c.StaysOut {
 		a.keptOut = c.StaysOut
 	}
@@ -323,7 +336,18 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	}
 	reply := a.card()
 	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
+	for i := range a.callers {
+		if other := &a.callers[i].Card; a.shouldMeet(&c, other) {
+			reply.Call = append(reply.Call, other.Addr)
+		}
+	}
 	return reply, err
+}
+
+// shouldMeet reports whether a caller should call another one. A machine that has the order to found
+// the group need not be a seed, and chooses the founders among those that call it.
+func (a *Agent) shouldMeet(c, other *Card) bool {
+	return other.Ordered && !a.record.settled() && a.matches(c) && a.matches(other)
 }
 
 // Applicants returns the machines that ask to be in the group at their address, the oldest first.

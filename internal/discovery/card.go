@@ -70,12 +70,18 @@ type Card struct {
 	Record
 	Addr   string `json:"addr"`
 	Expect int    `json:"expect,omitempty"`
-	Terms  uint32 `json:"terms,omitempty"`
-	To     string `json:"to,omitempty"` // of a request: the address that was dialed
+	// A machine that founds a group only on an order says Awaits instead of Expect, until it has one.
+	Awaits  int  `json:"awaits,omitempty"`
+	Ordered bool `json:"ordered,omitempty"`
+
+	Terms uint32 `json:"terms,omitempty"`
+	To    string `json:"to,omitempty"` // of a request: the address that was dialed
 
 	Running bool   `json:"running,omitempty"` // its member has started, and may be added
 	HasLog  bool   `json:"has_log,omitempty"`
 	Leader  string `json:"leader,omitempty"` // an address
+
+	Call []string `json:"call,omitempty"` // of a reply: callers that this caller should meet
 
 	// A leader's reply says what has become of the caller.
 	Lists    raft.Index `json:"lists,omitempty"` // this committed configuration has it

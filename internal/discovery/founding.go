@@ -15,9 +15,22 @@ type attempt struct {
 	proposal []Founder
 }
 
-// agrees reports whether both machines take part in a founding, under the same rules.
+// Order says whether an operator wants the group founded now. The order is never stored, so it can't
+// found a second group later.
+func (a *Agent) Order(given bool) { a.ordered = given }
+
+// awaitsOrder reports whether this machine may not propose founders for now.
+func (a *Agent) awaitsOrder() bool { return a.o.Manual && !a.ordered }
+
+// matches reports whether both machines would found the same kind of group.
+func (a *Agent) matches(c *Card) bool {
+	return a.o.Expect > 0 && cmp.Or(c.Expect, c.Awaits) == a.o.Expect && c.Terms == a.o.Terms
+}
+
+// agrees reports whether both machines take part in a founding, under the same rules. An order to
+// one of them holds for both.
 func (a *Agent) agrees(c *Card) bool {
-	return a.o.Expect > 0 && c.Expect == a.o.Expect && c.Terms == a.o.Terms
+	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
 }
 
 // vote is the acceptor's part. Its card shows the result.
@@ -41,6 +54,12 @@ func (a *Agent) quorum() int {
 
 // advance is the proposer's part. It reports whether the attempt has entered its next phase.
 func (a *Agent) advance(replies map[string]Card) (bool, error) {
+	if a.awaitsOrder() && a.o.Expect > 0 {
+		a.attempt = attempt{wait: patience}
+		a.waiting = "no seed knows of a group, and this machine may not found one by itself: check its " +
+			"volume, or run raftctl bootstrap once if the group is new"
+		return false, nil
+	}
 	var votes []Card
 	for _, addr := range a.seeds {
 		if c, ok := replies[addr]; ok && a.agrees(&c) && a.attempt.grantedBy(&c) {
@@ -109,7 +128,7 @@ func (a *Agent) founders() []Founder {
 func (a *Agent) explain(replies map[string]Card, votes, machines int) string {
 	if a.o.Expect == 0 {
 		return "no seed knows of a group, and this machine may not found one: check its volume, or " +
-			"set Expect and allow Bootstrap if the group is new"
+			"set Expect if the group is new"
 	}
 	if votes >= a.quorum() {
 		return fmt.Sprintf("a founding needs %d machines, and this one knows of %d", a.o.Expect, machines)

@@ -24,6 +24,18 @@ type Look struct {
 	Verdict       health.Verdict
 }
 
+// Hindrance says why a leader makes no change when [Watch.See] allows none; empty: the member does
+// not lead.
+func (l *Look) Hindrance() string {
+	switch {
+	case !l.Verdict.Leads:
+		return ""
+	case !l.Verdict.CanCommit:
+		return "no change is made until the group can commit"
+	}
+	return "no change is made until the one in progress has ended"
+}
+
 // Watch measures for how long members have been healthy or silent. It counts looks instead of
 // reading a clock, so time in which the leader was frozen counts against nobody. It starts over in
 // each term, and whenever the leader can't commit: then the leader may be the one that is cut off.

@@ -10,6 +10,8 @@ var autopilotScripted = []mutant{
 		{"if len(latest.Value) > 0 {", "if false {"}}},
 	{"a seed forgets the founders that it accepted", "internal/discovery/founding.go", [][2]string{
 		{"return a.save(r)", "a.record = r\nreturn nil"}}},
+	{"the seeds found a group without an order", "internal/discovery/founding.go", [][2]string{
+		{"a.ordered = given", "a.ordered = true"}}},
 	{"an empty machine believes any caller", "internal/discovery/agent.go", [][2]string{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
 	{"groups of different origins exchange cards", "internal/discovery/card.go", [][2]string{

@@ -17,12 +17,14 @@ type fleet struct {
 	*world
 	seeds  []string // nil: they come from a name
 	expect int
+	manual bool // a founding needs an order
 	policy policy.Policy
 	zones  int
 
 	stranger *discovery.Agent // nil: there is none
 	removed  *machine         // by the operator
 
+	ordered bool // there has been an order
 	chosen  []discovery.Founder
 	life    uint64
 	quietAt time.Duration // from when on verdicts know of all faults, unless it is stormy
@@ -113,6 +115,10 @@ func (f *fleet) found() {
 		f.count("another group has used an address")
 		f.reuseAddress()
 	}
+	if f.manual = f.draw.Chance(0.3); f.manual {
+		f.count("needs an order")
+		f.pass(12 * election)
+	}
 	f.stormy = true
 	unsettled := func(m *machine) bool { return m.core == nil }
 	split := f.draw.Chance(0.6)
@@ -120,13 +126,24 @@ func (f *fleet) found() {
 		if split {
 			f.partition()
 		}
+		f.order(f.draw.Between(election, 12*election))
+		f.order(f.draw.Between(election, 12*election))
 		f.pass(f.draw.Between(6*election, 24*election))
 	}
 	f.calm()
+	f.order(patience)
 	f.await(takesShape, "every member starts", func() bool {
 		return !slices.ContainsFunc(f.machines, unsettled)
 	})
-	f.stranger = nil
+	f.stranger, f.ordered = nil, false
+}
+
+// order has the operator tell any machine to bootstrap, and wait for some time. A restart of the
+// machine ends the order.
+func (f *fleet) order(d time.Duration) {
+	if p := f.machines[f.draw.Pick(len(f.machines))].pilot; f.manual && p != nil {
+		f.ordered, p.orderedUntil = true, f.Now()+d
+	}
 }
 
 // resolve returns the seeds as a machine sees them. Answers for a name overlap, and no more than
@@ -217,7 +234,7 @@ var fleetFaults = []struct {
 		apart := f.draw.Chance(0.5)
 		for _, m := range wiped {
 			if m.wipe(false); apart { // then only BootstrapNever helps
-				m.side, f.expect = 1, 0
+				m.side, f.manual = 1, true
 			}
 			m.start()
 		}

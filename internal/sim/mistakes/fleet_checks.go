@@ -27,6 +27,7 @@ func (f *fleet) checkChosen(m *machine, chosen []discovery.Founder) {
 		f.Note(m.index, "knows the founders")
 		f.check(f.chosen == nil || slices.Equal(chosen, f.chosen), oneGroup,
 			"m%d takes %v for the founders, another machine %v", m.index, chosen, f.chosen)
+		f.check(f.chosen != nil || f.ordered || !f.manual, oneGroup, "nobody has ordered a founding")
 		f.chosen = chosen
 	}
 }

@@ -21,12 +21,15 @@ type pilot struct {
 	fleet *fleet
 	agent *discovery.Agent
 	watch policy.Watch
+
+	orderedUntil time.Duration // an operator waits for the group to be founded
 }
 
 func (f *fleet) boot(m *machine) {
 	p := &pilot{machine: m, fleet: f, watch: policy.Watch{Interval: pause}}
 	o := discovery.Options{
-		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Random: f.draw.Pcg.Uint64(),
+		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Manual: f.manual,
+		Random: f.draw.Pcg.Uint64(),
 		Save: func(r discovery.Record) error {
 			m.disk.record = r
 			f.checkChosen(m, r.Chosen)
@@ -68,6 +71,7 @@ func (p *pilot) observe() {
 }
 
 func (p *pilot) round() {
+	p.agent.Order(p.w.Now() < p.orderedUntil)
 	if peers, ok := p.agent.Settled(); ok && p.core == nil {
 		p.startCore(peers)
 	}

@@ -1,0 +1,117 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/autopilot"
+	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/node"
+)
+
+// bootstrapTime ends an order to bootstrap that names no timeout. One that lingered could found a
+// group when nobody expects it any longer.
+const bootstrapTime = time.Minute
+
+var errStarting = errors.New("the member does not run yet")
+
+// PilotHandler is [Handler] for a member with an autopilot. It adds to /status, and to the page,
+// what the autopilot does or waits for, and it has one more route:
+//
+//	POST /bootstrap  founds the group, see [autopilot.Pilot.Bootstrap]; the response is the status.
+//	                 It takes a minute at most, or as long as timeout=30s says
+//
+// After [autopilot.Launch] it serves before the member runs. Until then /healthz answers 200,
+// /status has "starting", and "seeking" while the machine knows of no group; /readyz and all
+// operations answer 503.
+func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
+	h := pilotHandler{newHandler(nil, opts), p}
+	starting := http.NewServeMux()
+	for pattern := range h.routes() {
+		switch pattern {
+		case "GET /healthz":
+			starting.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { h.judge(w, nil) })
+		case "GET /readyz":
+			starting.HandleFunc(pattern, h.unready)
+		case "GET /{$}":
+			starting.Handle(pattern, h.get(Page().ServeHTTP))
+		case "GET /status":
+			starting.Handle(pattern, h.get(func(w http.ResponseWriter, _ *http.Request) {
+				reply(w, http.StatusOK, h.report())
+			}))
+		default:
+			starting.Handle(pattern, h.get(h.refuse))
+		}
+	}
+	h.serveFiles(starting, "page.css", "page.js", "icon.svg")
+	running := sync.OnceValue(func() http.Handler {
+		running := *h.handler
+		running.node, running.autopilot = p.Node(), p.Doing
+		return running.mux()
+	})
+
+	mux := http.NewServeMux()
+	mux.Handle("POST /bootstrap", h.post(&operation{do: h.bootstrap}))
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if p.Node() == nil {
+			starting.ServeHTTP(w, r)
+		} else {
+			running().ServeHTTP(w, r)
+		}
+	})
+	return sameOrigin(mux)
+}
+
+// pilotHandler serves what needs no member. Its handler has no node.
+type pilotHandler struct {
+	*handler
+	pilot *autopilot.Pilot
+}
+
+// report returns the status, whether the member runs or not.
+func (h pilotHandler) report() (out status) {
+	if n := h.pilot.Node(); n != nil {
+		s := n.Status()
+		out = statusOf(&s, n.Health())
+	} else {
+		m, seeking := h.pilot.Member()
+		problem := node.Finding{Member: m.ID, Kind: verdicts.NoLeader, Text: errStarting.Error()}
+		out = statusOf(&node.Status{ID: m.ID, Group: m.Group, Role: node.Learner},
+			node.Health{Problems: []node.Finding{problem}})
+		out.Starting, out.Seeking = true, seeking
+	}
+	out.Autopilot = h.pilot.Doing()
+	return out
+}
+
+// unready does not say what the autopilot waits for: probes need no authorization.
+func (h pilotHandler) unready(w http.ResponseWriter, _ *http.Request) {
+	reply(w, http.StatusServiceUnavailable, verdict{Error: errStarting.Error()})
+}
+
+func (h pilotHandler) refuse(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Retry-After", "1")
+	reply(w, http.StatusServiceUnavailable, failure{
+		Error: errStarting.Error() + ": " + h.pilot.Doing(), Changed: "no", Next: "use another member",
+	})
+}
+
+func (h pilotHandler) bootstrap(
+	ctx context.Context, _ http.ResponseWriter, r *http.Request,
+) (any, error) {
+	if r.Form.Get("timeout") == "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, bootstrapTime)
+		defer cancel()
+	}
+	switch err := h.pilot.Bootstrap(ctx); {
+	case errors.Is(err, errors.ErrUnsupported):
+		return nil, badRequest(errors.New(err.Error() + ": set Expect on all machines"))
+	case err != nil:
+		return nil, err
+	}
+	return h.report(), nil
+}

@@ -1,0 +1,63 @@
+package admin_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/transport"
+)
+
+func TestPilotHandlerServesBeforeThereIsAGroup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		port := transport.NewNetwork(1).Transport("n1:1")
+		defer port.Close()
+		p, err := autopilot.Launch(t.Context(), node.Options{
+			ID: "n1", Dir: t.TempDir(), StateMachine: stateless{}, Transport: port,
+			Bootstrap: node.BootstrapNever, Logger: slog.New(slog.DiscardHandler),
+		}, autopilot.Options{Seeds: []string{"n1:1"}, Expect: 1, Admit: autopilot.AdmitAll})
+		require.NoError(t, err)
+		defer p.Stop(context.Background())
+		var refusal error
+		h := admin.PilotHandler(p, admin.WithAuthorize(func(*http.Request) error { return refusal }))
+		want := func(method, path string, code int, text string) {
+			t.Helper()
+			w := httptest.NewRecorder()
+			h.ServeHTTP(w, httptest.NewRequest(method, path, nil))
+			require.Equal(t, code, w.Code, "%s %s: %s", method, path, w.Body)
+			require.Contains(t, w.Body.String(), text)
+		}
+
+		time.Sleep(time.Second)
+		want("GET", "/status", 200, `"autopilot": "no seed knows of a group`)
+		want("GET", "/status", 200, `"seeking": true`)
+		want("GET", "/", 200, `id="autopilot"`)
+		want("GET", "/page.js", 200, "autopilot")
+		want("POST", "/snapshot", 503, `"changed": "no"`)
+		want("POST", "/bootstrap?timeout=1s", 504, "there is no group yet")
+		refusal = errors.New("who are you")
+		want("GET", "/healthz", 200, "true")
+		want("GET", "/readyz", 503, "does not run yet")
+		for _, route := range [][2]string{{"GET", "/status"}, {"GET", "/members"}, {"POST", "/bootstrap"}} {
+			want(route[0], route[1], 403, "who are you")
+		}
+
+		refusal = nil
+		want("POST", "/bootstrap", 200, `"addr": "n1:1"`)
+		time.Sleep(5 * time.Second)
+		want("GET", "/readyz", 200, "true")
+		want("GET", "/status", 200, `"autopilot": "the group has 1 voters and should have 3`)
+		want("POST", "/bootstrap", 200, `"role": "leader"`)
+		want("POST", "/snapshot", 200, "index")
+	})
+}
