@@ -275,6 +275,9 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 func (p *Pilot) look() policy.Look {
 	s := p.node.Status()
 	l := policy.Look{ID: s.ID, Term: s.Term, Configuration: s.Configuration}
+	if p.joiner != nil {
+		l.Moved = p.joiner.locate()
+	}
 	if s.Role == node.Leader {
 		h := p.node.Health()
 		l.Verdict = health.Verdict{Leads: true, CanCommit: h.CanCommit, Unconfirmed: h.Unconfirmed}

@@ -324,6 +324,14 @@ func (j *joiner) admit(a Applicant) (err error) {
 	return j.o.Admit(a)
 }
 
+// locate has the member try the addresses from which other members have called, and returns those
+// that answer at other addresses than the configuration has.
+func (j *joiner) locate() []raft.Peer {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.node.Load().Locate(j.agent.Hints())
+}
+
 func (j *joiner) noteDead(dead []raft.Peer, index raft.Index) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

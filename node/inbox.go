@@ -27,6 +27,7 @@ type work struct {
 	bulkBytes int // see bulkBytes, of all messages
 	resets    []*resetCall
 	tunes     []*tuneCall
+	hints     *[]raft.Peer // nil: they stay
 }
 
 // spareWork has emptied work, so that only members with inputs hold buffers.

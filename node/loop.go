@@ -109,6 +109,7 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.reportDiskFull()
 	l.feedResets(now)
 	l.feedTunes(now)
+	l.feedHints(now)
 	if l.member.Tick(now) || saved || l.node.links != nil {
 		l.stale = true // a stall, a snapshot or a link shows in the status, even without output
 	}

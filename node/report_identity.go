@@ -38,8 +38,8 @@ func (l *loop) reportIdentity(c *core.Status) {
 		for _, p := range c.Relocated {
 			list = append(list, string(p.ID)+"="+p.Addr)
 		}
-		log.Warn("raft: members answer at the addresses in Options.Peers, not at those in the group's "+
-			"configuration; store the new ones with SetAddr or raftctl move",
+		log.Warn("raft: members answer at other addresses than those in the group's configuration; "+
+			"store the new ones with SetAddr or raftctl move, unless an autopilot does",
 			"members", strings.Join(list, " "))
 	}
 }

@@ -22,8 +22,8 @@ const maxLearnedAddrs = 16
 
 // Address returns where a peer is reached.
 func (c *Core) Address(id raft.PeerID) (string, bool) {
-	addr, known := c.knownAddress(id)
-	if known && !slices.Contains(c.relocations, relocation{id, addr}) {
+	if addr, known := c.knownAddress(id); known {
+		addr, _ = c.relocated(id, addr)
 		return addr, true
 	}
 	given, ok := c.o.Peers.Peer(id)

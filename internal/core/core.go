@@ -184,6 +184,7 @@ type Core struct {
 	speakers     []speaker
 	learnedAddrs []learnedAddr
 	relocations  []relocation
+	hints        []raft.Peer
 	searchAt     time.Duration // when to look for silent peers next, see locate.go
 	mismatches   []mismatch
 	coveredLives []lifeAt  // see recallLives

@@ -16,8 +16,8 @@ import (
 // never cost the quorum. An address is believed when the member with that id has answered there:
 //
 //   - A leader changes the addresses of voters only if a majority answers at the new ones.
-//   - A member that does not reach a peer also tries the address that it was given at its start.
-//     That list may be older than the log or newer, so only an answer decides.
+//   - A member that does not reach a peer also tries the address that it was given at its start,
+//     and any hint. These may be older than the log or newer, so only an answer decides.
 //
 // The transport still decides who may speak for an id.
 
@@ -59,10 +59,26 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 	c.confirmMove(m.From, func(id uint64, _ route) bool { return id == b.ID })
 }
 
-// relocation says that a member answers at the address in Options.Peers, and not at another one.
+// SetHints replaces the addresses at which members, this one included, have said that they are.
+func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
+	c.advance(now)
+	c.hints = hints
+}
+
+// relocation says that a member answers at one address instead of another.
 type relocation struct {
-	id      raft.PeerID
-	instead string
+	id          raft.PeerID
+	at, instead string
+}
+
+// relocated returns where a member answers instead of at an address.
+func (c *Core) relocated(id raft.PeerID, addr string) (string, bool) {
+	for _, r := range c.relocations {
+		if r.id == id && r.instead == addr {
+			return r.at, true
+		}
+	}
+	return addr, false
 }
 
 // relocate notes where a member has answered.
@@ -70,7 +86,8 @@ func (c *Core) relocate(id raft.PeerID, addr string) {
 	c.relocations = slices.DeleteFunc(c.relocations, func(r relocation) bool { return r.id == id })
 	if known, _ := c.knownAddress(id); known != addr {
 		listed, _ := c.configuration().Peer(id)
-		c.relocations = append(c.relocations, relocation{id, known}, relocation{id, listed.Addr})
+		c.relocations = append(c.relocations,
+			relocation{id, addr, known}, relocation{id, addr, listed.Addr})
 	}
 }
 
@@ -80,9 +97,9 @@ func (c *Core) relocatedPeers() (list []raft.Peer) {
 		return nil
 	}
 	for _, p := range c.configuration().Members() {
-		if given, _ := c.o.Peers.Peer(p.ID); given.Addr != p.Addr &&
-			slices.Contains(c.relocations, relocation{p.ID, p.Addr}) {
-			list = append(list, given)
+		if at, _ := c.relocated(p.ID, p.Addr); at != p.Addr {
+			p.Addr = at
+			list = append(list, p)
 		}
 	}
 	return list
@@ -91,13 +108,16 @@ func (c *Core) relocatedPeers() (list []raft.Peer) {
 // searchRoutes returns the routes on which a peer may answer, if there is a choice.
 func (c *Core) searchRoutes(id raft.PeerID) (list []route) {
 	choices := func(id raft.PeerID) (addrs []string) {
-		if given, ok := c.o.Peers.Peer(id); ok {
-			addrs = append(addrs, given.Addr)
+		hint, _ := peerOf(c.hints, id)
+		given, _ := c.o.Peers.Peer(id)
+		inUse, _ := c.Address(id)
+		known, _ := c.knownAddress(id)
+		for _, addr := range [...]string{hint.Addr, given.Addr, inUse, known} {
+			if addr != "" { // the last answer wins, so the known address comes last
+				addrs = append(slices.DeleteFunc(addrs, func(a string) bool { return a == addr }), addr)
+			}
 		}
-		if known, ok := c.knownAddress(id); ok {
-			addrs = append(addrs, known)
-		}
-		return slices.Compact(addrs)
+		return addrs
 	}
 	for _, there := range choices(id) {
 		for _, back := range choices(c.o.ID) {
@@ -137,7 +157,7 @@ func (c *Core) lookFor(id raft.PeerID) {
 // another one, a copy of the leader may have answered there, so it is looked for again.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
-	if slices.Contains(c.relocations, relocation{id, addr}) {
+	if _, elsewhere := c.relocated(id, addr); elsewhere {
 		c.lookFor(id)
 	}
 }

@@ -125,6 +125,9 @@ func (a *Agent) Waiting() string {
 		return "this member was removed, and does not rejoin by itself: stop it, add it again, or " +
 			"start it with an empty directory"
 	case a.member == nil:
+	case a.identified().Copy:
+		return "this directory is a copy: the original has answered at the member's address. Stop this " +
+			"machine, or start it with another id and an empty directory"
 	case a.member.Configuration.Index == 0:
 		return "this machine asks to join, and waits for a leader to add it"
 	case a.member.Leader.ID == "":
@@ -138,7 +141,8 @@ func (a *Agent) Observe(m Member) error {
 	a.member = &m
 	// A member that runs without the agent's word had a log before it had an agent.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
-	if r := a.identified(); r.Origin != a.record.Origin || r.Life != a.record.Life {
+	if r := a.identified(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
+		r.Copy != a.record.Copy {
 		err = cmp.Or(err, a.save(r))
 	}
 	if i := a.listing(a.o.Self.ID); i > a.record.Joined {
@@ -152,7 +156,7 @@ func (a *Agent) Observe(m Member) error {
 func (a *Agent) identified() Record {
 	r := a.record
 	if m := a.member; m != nil {
-		r.Origin = cmp.Or(m.Configuration.Origin, r.Origin)
+		r.Origin, r.Copy = cmp.Or(m.Configuration.Origin, r.Origin), r.Copy && !a.listed(a.o.Self)
 		if m.Commit > 0 {
 			r.Life = m.Configuration.Life
 		} else if r.Life != m.Configuration.Life {
@@ -190,7 +194,7 @@ func (a *Agent) card() Card {
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
 		// A member that was imported has no life until it has led, and not every leader reads origins.
 		imported := conf.Index > 1 && !conf.Founded()
-		c.Running = !imported && !a.leads()
+		c.Running = !imported && !a.leads() && !c.Copy
 	}
 	return c
 }
@@ -242,6 +246,9 @@ func (a *Agent) audience() []string {
 		for _, p := range slices.Concat(m.Configuration.Voters, m.Configuration.Outgoing) {
 			to = append(to, p.Addr)
 		}
+		if own, member := m.Configuration.Peer(a.o.Self.ID); member {
+			to = append(to, own.Addr) // see moves.go
+		}
 	}
 	return to
 }
@@ -269,7 +276,7 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 	slices.SortStableFunc(addrs, func(x, y string) int { return rank(x) - rank(y) })
 	for _, addr := range addrs {
 		if c := replies[addr]; !a.record.otherGroup(&c.Record) {
-			err = errors.Join(err, a.hear(&c))
+			err = errors.Join(err, a.hear(&c), a.noteOriginal(addr, &c))
 		}
 	}
 	if err != nil || a.record.settled() {
@@ -345,9 +352,14 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 }
 
 // shouldMeet reports whether a caller should call another one. A machine that has the order to found
-// the group need not be a seed, and chooses the founders among those that call it.
+// the group need not be a seed, and chooses the founders among those that call it. Members without a
+// leader may know only each other's former addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
-	return other.Ordered && !a.record.settled() && a.matches(c) && a.matches(other)
+	if !a.record.settled() {
+		return other.Ordered && a.matches(c) && a.matches(other)
+	}
+	lost := func(c *Card) bool { return c.HasLog && c.Leader == "" && !c.Copy }
+	return lost(c) && lost(other) && c.ID != other.ID && !c.otherGroup(&other.Record)
 }
 
 // Applicants returns the machines that ask to be in the group at their address, the oldest first.

@@ -46,6 +46,8 @@ type Record struct {
 	Origin uint32 `json:"origin,omitempty"`
 	Life   uint64 `json:"life,omitempty"` // once this machine's member knows that it is committed
 
+	Copy bool `json:"copy,omitempty"` // see moves.go
+
 	// See removal.go.
 	Joined raft.Index  `json:"joined,omitempty"` // a committed configuration that lists this machine
 	Dead   []Departure `json:"dead,omitempty"`   // the newest first

@@ -30,6 +30,7 @@ type Group struct {
 // Member is one member of a [Group].
 type Member struct {
 	raft.Peer
+	FoundAt    string // where it answers, if not at Addr
 	Voter      bool
 	Zone       string
 	Rank       int
@@ -84,7 +85,8 @@ func (p Policy) Plan(g *Group) Step {
 		return !m.Voter && !m.Ineligible && pl.stable(m)
 	})
 	for _, rule := range []func() []Step{
-		pl.replace, pl.relieve, pl.grow, pl.prune, pl.admit, pl.retreat, pl.shrink, pl.swap,
+		pl.replace, pl.relieve, pl.grow, pl.prune, pl.follow, pl.admit, pl.retreat, pl.shrink,
+		pl.swap,
 	} {
 		safe := filter(rule(), func(s Step) bool { return spare(pl.after(s)) >= spare(pl.voters) })
 		if len(safe) > 0 {
@@ -159,7 +161,36 @@ func (p *planner) grow() []Step {
 	return []Step{best}
 }
 
-// admit adds applicants. None takes the id or the address of a member that answers.
+// follow stores the addresses at which members have been found. It takes all in one change, because
+// they may have each other's. An address that another member still has in the log must wait.
+func (p *planner) follow() []Step {
+	movers := filter(p.Members, func(m Member) bool {
+		return m.FoundAt != "" && m.FoundAt != m.Addr && m.SilentFor == 0
+	})
+	free := func(m Member) bool {
+		return !slices.ContainsFunc(p.Members, func(other Member) bool {
+			if slices.Contains(movers, other) {
+				return other.ID != m.ID && other.FoundAt == m.FoundAt
+			}
+			return other.Addr == m.FoundAt
+		})
+	}
+	for len(filter(movers, free)) < len(movers) {
+		movers = filter(movers, free)
+	}
+	if len(movers) == 0 {
+		return nil
+	}
+	var s Step
+	for _, m := range movers {
+		s.Move = append(s.Move, raft.Peer{ID: m.ID, Addr: m.FoundAt})
+		s.Why += fmt.Sprintf(", %s answers at %s", m.ID, m.FoundAt)
+	}
+	s.Why = s.Why[2:]
+	return []Step{s}
+}
+
+// admit adds applicants. None takes the id of a member, or the address of one that is not dead.
 func (p *planner) admit() (steps []Step) {
 	for _, a := range p.Applicants {
 		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
@@ -172,9 +203,6 @@ func (p *planner) admit() (steps []Step) {
 			}
 		case len(namesake) == 0:
 			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
-		case namesake[0].SilentFor > 0:
-			why := fmt.Sprintf("it is silent at %s, and calls from %s", namesake[0].Addr, a.Addr)
-			steps = append(steps, Step{Move: []raft.Peer{a}, Why: why})
 		}
 	}
 	return steps
@@ -242,6 +270,14 @@ func (p *planner) waiting() string {
 				"start another member", m.ID, condition(m))
 		case m.SilentFor > 0:
 			return fmt.Sprintf("voter %s is silent, and may lose its vote after %v", m.ID, p.UnfitAfter)
+		}
+	}
+	for _, mover := range p.Members {
+		for _, m := range p.Members {
+			if m.Addr == mover.FoundAt && m.ID != mover.ID {
+				return fmt.Sprintf("%s answers at %s, which can't be stored while it is the address of %s",
+					mover.ID, m.Addr, m.ID)
+			}
 		}
 	}
 	for _, a := range p.Applicants {

@@ -40,7 +40,11 @@ func group(text string) *Group {
 			case "last":
 				m.Rank = 9
 			default:
-				m.Zone = trait
+				if addr, found := strings.CutPrefix(trait, "at:"); found {
+					m.FoundAt = addr
+				} else {
+					m.Zone = trait
+				}
 			}
 		}
 		g.Members = append(g.Members, m)
@@ -57,7 +61,13 @@ func TestPlan(t *testing.T) {
 		{3, "A B C +d@d", "^add learner d:"},
 		{3, "A B C +C@x", "^C at x can't join"},
 		{3, "A B C +d@C +e@e", "^add learner e:"},
-		{3, "A B C,silent +C@x", "^move C:"},
+		{3, "A B C,silent +C@x", "^voter C is silent"}, // a claim is not enough
+		{3, "A B C,at:x +C@x", "^move C: C answers at x$"},
+		{3, "A,at:B B,at:C C,at:A", "^move A, move B, move C:"},
+		{3, "A,at:B B,at:C C d,at:x", "^move d:"},
+		{3, "A B,at:d C d,gone", "^B answers at d, which can't be stored"},
+		{3, "A B,at:x C,at:x", "^$"},
+		{3, "A B C d,silent,at:x", "^learner d is silent"},
 		{3, "A B C,dead +d@C", "^remove C:"},
 		{3, "A b", "needs 2 stable learners"},
 		{3, "A b c", "^promote b, promote c:"},

@@ -22,6 +22,7 @@ type Look struct {
 	Term          raft.Term
 	Configuration raft.Configuration
 	Verdict       health.Verdict
+	Moved         []raft.Peer // the members that answer at other addresses, with those
 }
 
 // Hindrance says why a leader makes no change when [Watch.See] allows none; empty: the member does
@@ -63,6 +64,9 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 			Peer: p, Voter: l.Configuration.IsVoter(p.ID),
 			Zone: labels[ZoneLabel], Rank: int(rank), Ineligible: labels[LearnerLabel] == "true",
 		}
+		if at := slices.IndexFunc(l.Moved, func(q raft.Peer) bool { return q.ID == p.ID }); at >= 0 {
+			m.FoundAt = l.Moved[at].Addr
+		}
 		if v.Healthy(p.ID) {
 			m.HealthyFor = before[p.ID].HealthyFor + w.Interval
 		} else {
@@ -77,9 +81,9 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 }
 
 // Tried is told of each step that was tried. A learner whose promotion has failed must prove stable
-// again, so that others get their turn, and a member that was moved gets time at its new address.
+// again, so that others get their turn.
 func (w *Watch) Tried(s Step) {
-	for _, p := range slices.Concat(s.Promote, s.Move) {
+	for _, p := range s.Promote {
 		delete(w.members, p.ID)
 	}
 }

@@ -50,7 +50,8 @@ func TestLongUnattended(t *testing.T) {
 		"uses a name", "partitions", "one long partition", "a voter dies, and then learners fail",
 		"a voter and all learners lose their disks", "fewer voters are wanted",
 		"a voter is switched off while a learner waits", "another group has used an address",
-		"needs an order", "a backup is tried", "the operator removes a member",
+		"many members move", "needs an order",
+		"a backup is tried", "the operator removes a member",
 		"adds", "moves", "promotes", "demotes", "removes", "steps held against the truth",
 	} {
 		require.Positive(t, seen[what], what)

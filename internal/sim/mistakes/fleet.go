@@ -68,6 +68,27 @@ func (f *fleet) succeed(old *machine) {
 	}
 }
 
+// moveMany restarts any number of members at new addresses, or at each other's. Some come back
+// late. Listed seeds stay where they are.
+func (f *fleet) moveMany(conf *raft.Configuration) {
+	movers := slices.DeleteFunc(f.shuffled(conf.Members()), func(m *machine) bool {
+		return slices.Contains(f.seeds, m.Addr) || f.draw.Chance(0.2)
+	})
+	var free []string
+	for _, m := range movers {
+		m.stop()
+		free = slices.Insert(free, f.draw.Pick(len(free)+1), m.Addr)
+	}
+	f.quietAt = f.Now() + 6*election + verdictDelay
+	for i, m := range movers {
+		if m.Addr = free[i]; f.draw.Chance(0.5) {
+			m.Addr = f.newAddr()
+		}
+		f.After(f.draw.Between(time.Millisecond, 6*election), m.start)
+	}
+	f.pass(6 * election)
+}
+
 // removeMember has the operator remove any member. It may have returned from the dead before, and
 // may be cut off now. It stays out through a storm, until its directory is emptied.
 func (f *fleet) removeMember(conf *raft.Configuration) {
@@ -229,6 +250,7 @@ var fleetFaults = []struct {
 			m.Addr = f.newAddr()
 		}
 	}},
+	{"many members move", (*fleet).moveMany},
 	{"a voter and all learners lose their disks", func(f *fleet, conf *raft.Configuration) {
 		wiped := append(f.shuffled(conf.Learners), f.shuffled(conf.Voters)[0])
 		apart := f.draw.Chance(0.5)

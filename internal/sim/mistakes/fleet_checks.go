@@ -56,7 +56,13 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	if f.stormy || f.Now() < f.quietAt {
 		return
 	}
-	works := func(p raft.Peer) bool { return f.reach(l, p.Addr) == f.machine(p.ID) }
+	works := func(p raft.Peer) bool {
+		addr, _ := l.core.Address(p.ID)
+		return f.reach(l, addr) == f.machine(p.ID)
+	}
+	for _, p := range s.Move {
+		f.check(f.machine(p.ID).Addr == p.Addr, doesNoHarm, "%v, but it is not there", s)
+	}
 	spare := func(voters []raft.Peer) int {
 		return (len(voters)-1)/2 - len(slices.DeleteFunc(slices.Clone(voters), works))
 	}

@@ -54,7 +54,9 @@ func (p *pilot) after(d time.Duration, f func()) {
 func (m *machine) look() policy.Look {
 	s, seen := m.core.Status(), m.core.Observations()
 	v := health.Judge(&health.Facts{ID: m.ID, ElectionTimeout: election, Status: &s, Seen: &seen})
-	return policy.Look{ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v}
+	return policy.Look{
+		ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v, Moved: s.Relocated,
+	}
 }
 
 func (p *pilot) observe() {
@@ -123,6 +125,7 @@ func (p *pilot) steer() {
 	if p.core == nil {
 		return
 	}
+	p.input(func(now time.Duration) { p.core.SetHints(now, p.agent.Hints()) })
 	look := p.look()
 	g, ok := p.watch.See(&look)
 	if !ok {
