@@ -153,6 +153,6 @@ func TestLargestCardFitsIntoARequest(t *testing.T) {
 		require.NoError(t, a.NoteDead([]raft.Peer{{ID: id}}, 1<<62+i))
 	}
 	require.Len(t, a.record.Dead, maxDepartures)
-	require.EqualValues(t, 1<<62+maxDepartures, a.record.Dead[maxDepartures-1].Index)
+	require.Equal(t, raft.Index(1<<62+maxDepartures), a.record.Dead[maxDepartures-1].Index)
 	require.Less(t, len(Encode(a.card())), 32<<10, "half of transport.MaxRequestBytes")
 }

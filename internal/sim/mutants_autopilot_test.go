@@ -14,6 +14,10 @@ var autopilotScripted = []mutant{
 		{"a.ordered = given", "a.ordered = true"}}},
 	{"an empty machine believes any caller", "internal/discovery/agent.go", [][2]string{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
+	{"an empty member follows any leader", "internal/core/identity.go", [][2]string{
+		{"cmp.Or(c.configuration().Origin, c.o.Origin)", "cmp.Or(c.configuration().Origin)"}}},
+	{"a founder drops its first peers for any leader", "internal/core/identity_founding.go",
+		[][2]string{{"c.o.Origin != 0 && c.o.Origin != originOf(m.Body)", "false"}}},
 	{"groups of different origins exchange cards", "internal/discovery/card.go", [][2]string{
 		{"r.Origin != than.Origin", "false"}}},
 	{"a removed member rejoins", "internal/discovery/agent.go", [][2]string{

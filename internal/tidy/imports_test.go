@@ -74,7 +74,7 @@ var mayImport = map[string][]string{
 	// fsm, rafttest and transport: only in tests
 	"admin": {
 		"internal/backupfile", "internal/balance", "internal/health", "internal/hosttest",
-		"raft", "node", "fsm", "rafttest", "transport",
+		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// for users, who can't open these stores on a disk that loses power

@@ -2,13 +2,16 @@ package mistakes
 
 import (
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // A stranger is the agent of a machine that belongs to another group of the same name. It has no
-// core, and its cards are never lost.
+// core, and nothing that it sends is lost.
 
 var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
@@ -57,10 +60,26 @@ func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
 			if reply, err := m.pilot.answer(card); err == nil {
 				replies[m.Addr] = reply
 			}
+			f.command(m)
 		}
 	}
 	_, _ = stranger.End(replies)
 	f.After(pause, func() { f.greet(stranger, seeds) })
+}
+
+// command has the stranger claim to lead a machine, as if its group had a member with the same id.
+func (f *fleet) command(m *machine) {
+	if m.core == nil {
+		return
+	}
+	m.input(func(now time.Duration) {
+		m.core.Receive(now, raft.Message{
+			Group: "g", From: strangerPeer.ID, To: m.ID, Term: m.situation.Term + 1,
+			Body:     &message.Heartbeat{Round: 1, Addr: strangerPeer.Addr, Origin: strangerOrigin},
+			Envelope: envelope.Envelope{Understands: envelope.Revision1, Revision: envelope.Revision1},
+		})
+	})
+	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)
 }
 
 // callStranger adds the stranger's reply, if the card is for it.

@@ -71,6 +71,7 @@ func (m *machine) startCore(peers []raft.Peer) {
 	}
 	c, err := core.New(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
+		Origin:          m.disk.record.Origin,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
