@@ -48,9 +48,9 @@ func TestPilotHandlerServesBeforeThereIsAGroup(t *testing.T) {
 		refusal = errors.New("who are you")
 		want("GET", "/healthz", 200, "true")
 		want("GET", "/readyz", 503, "does not run yet")
-		for _, route := range [][2]string{{"GET", "/status"}, {"GET", "/members"}, {"POST", "/bootstrap"}} {
-			want(route[0], route[1], 403, "who are you")
-		}
+		want("GET", "/status", 403, "who are you")
+		want("GET", "/members", 403, "who are you")
+		want("POST", "/bootstrap", 403, "who are you")
 
 		refusal = nil
 		want("POST", "/bootstrap", 200, `"addr": "n1:1"`)

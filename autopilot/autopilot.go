@@ -187,9 +187,9 @@ func (p *Pilot) Bootstrap(ctx context.Context) error {
 	}
 }
 
-// Doing says, for people, what the autopilot is doing or waits for, and why: on the leader, the next
-// change of the members; on a machine outside the group, what keeps it out. It is empty if there is
-// nothing to do.
+// Doing says, for people, what the autopilot is doing or waits for, and why: on the leader, the
+// next change of the members; on a machine outside the group, what keeps it out. It is empty if
+// there is nothing to do.
 func (p *Pilot) Doing() string {
 	outside := ""
 	if p.joiner != nil {

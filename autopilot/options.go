@@ -40,8 +40,8 @@ type Options struct {
 	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Expect is how many machines found the group as its first voters. With 0, this machine only
-	// joins. With [node.BootstrapNever], it founds the group only at the order of [Pilot.Bootstrap]. In
-	// production use that: otherwise seeds that have lost their disks, and hear nobody who knows
+	// joins. With [node.BootstrapNever], it founds the group only at the order of [Pilot.Bootstrap].
+	// In production use that: otherwise seeds that have lost their disks, and hear nobody who knows
 	// better, found a second group.
 	Expect int
 	// Admit decides who may found or join the group, or change its own address; an error refuses. It

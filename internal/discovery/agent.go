@@ -351,9 +351,9 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	return reply, err
 }
 
-// shouldMeet reports whether a caller should call another one. A machine that has the order to found
-// the group need not be a seed, and chooses the founders among those that call it. Members without a
-// leader may know only each other's former addresses.
+// shouldMeet reports whether a caller should call another one. A machine that has the order to
+// found the group need not be a seed, and chooses the founders among those that call it. Members
+// without a leader may know only each other's former addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
 	if !a.record.settled() {
 		return other.Ordered && a.matches(c) && a.matches(other)

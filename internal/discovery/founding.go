@@ -15,8 +15,8 @@ type attempt struct {
 	proposal []Founder
 }
 
-// Order says whether an operator wants the group founded now. The order is never stored, so it can't
-// found a second group later.
+// Order says whether an operator wants the group founded now. The order is never stored, so it
+// can't found a second group later.
 func (a *Agent) Order(given bool) { a.ordered = given }
 
 // awaitsOrder reports whether this machine may not propose founders for now.

@@ -2,13 +2,13 @@ package discovery
 
 import "github.com/jraft-go/jraft/raft"
 
-// A member that calls from another address than the configuration has may have moved. The agent only
-// passes the address on: the core tries it while it misses that member, and the leader stores it
-// once the member has answered there.
+// A member that calls from another address than the configuration has may have moved. The agent
+// only passes the address on: the core tries it while it misses that member, and the leader stores
+// it once the member has answered there.
 //
 // The caller may also be a copy of the member's directory, and in a partition each of the two could
-// complete a majority. So such a machine calls its listed address, too. If it is answered in its own
-// name, it is a copy, and offers itself no more.
+// complete a majority. So such a machine calls its listed address, too. If it is answered in its
+// own name, it is a copy, and offers itself no more.
 
 // Hints returns the members that say they are at other addresses than the configuration has.
 func (a *Agent) Hints() (list []raft.Peer) {
@@ -34,7 +34,8 @@ func (a *Agent) Hints() (list []raft.Peer) {
 // another name of this machine.
 func (a *Agent) noteOriginal(addr string, c *Card) error {
 	r := a.record
-	if c.ID != r.ID || r.Copy || c.Addr == a.o.Self.Addr || !a.listed(raft.Peer{ID: r.ID, Addr: addr}) {
+	twin := c.ID == r.ID && c.Addr != a.o.Self.Addr
+	if !twin || r.Copy || !a.listed(raft.Peer{ID: r.ID, Addr: addr}) {
 		return nil
 	}
 	r.Copy = true
