@@ -1,0 +1,184 @@
+// Package notice holds what operators have decided about a cluster of Hosts: which processes are
+// drained, and which groups are deleted.
+//
+// Such a decision can't be stored only where it takes effect. That process may be down, and that
+// group is about to end. So every Host keeps a [Board] of all notices, and boards are merged.
+// Merging gives the same result in any order, so a late or repeated copy does no harm.
+package notice
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// State says whether a process takes replicas.
+type State string
+
+// The states of a process. They are stored.
+const (
+	Active  State = "active"
+	Drained State = "drained" // it takes no replicas until a later notice makes it active
+	Retired State = "retired" // it never takes replicas again
+)
+
+// states is sorted by which one wins if two notices have the same Seq.
+var states = []State{Active, Drained, Retired}
+
+// Process is the notice about a process.
+type Process struct {
+	ID    raft.PeerID `json:"id"`
+	State State       `json:"state"`
+	Seq   uint64      `json:"seq"` // see [Board.Next]
+}
+
+// Deletion says that one life of a group has ended. A new group of that name has another life.
+type Deletion struct {
+	Group raft.GroupID `json:"group"`
+	Life  uint64       `json:"life,string"`
+	Seq   uint64       `json:"seq"`
+}
+
+// NoLife stands for the life of a group that has none, or whose life nobody knows any more. No
+// group draws it.
+const NoLife = 1
+
+// Board is a set of notices. The methods that look for one need the result of [Board.Merge], which
+// is sorted. None changes its receiver.
+type Board struct {
+	Processes []Process  `json:"processes,omitempty"`
+	Deletions []Deletion `json:"deletions,omitempty"`
+}
+
+// A board keeps the newest notices of each kind. The limits are part of the format: Hosts that
+// forget differently would never agree.
+const (
+	MaxProcesses = 4096
+	MaxDeletions = 10_000
+
+	maxSeq = 1 << 53 // every reader of JSON can tell such numbers apart
+)
+
+// Empty reports whether there is no notice.
+func (b Board) Empty() bool { return len(b.Processes)+len(b.Deletions) == 0 }
+
+// Next returns the Seq for a notice that is newer than all on the board.
+func (b Board) Next() (seq uint64) {
+	for _, p := range b.Processes {
+		seq = max(seq, p.Seq)
+	}
+	for _, d := range b.Deletions {
+		seq = max(seq, d.Seq)
+	}
+	return min(seq+1, maxSeq)
+}
+
+// State returns the state of a process.
+func (b Board) State(id raft.PeerID) State {
+	if at, found := slices.BinarySearchFunc(b.Processes, Process{ID: id}, byID); found {
+		return b.Processes[at].State
+	}
+	return Active
+}
+
+// Deletion returns the notice that has deleted a life of a group.
+func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
+	at, found := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g, Life: life}, byLife)
+	if !found {
+		return Deletion{}, false
+	}
+	return b.Deletions[at], true
+}
+
+// Deleted reports whether a life of a group is deleted.
+func (b Board) Deleted(g raft.GroupID, life uint64) bool {
+	_, found := b.Deletion(g, life)
+	return found
+}
+
+// Names reports whether any group of that name was deleted.
+func (b Board) Names(g raft.GroupID) bool {
+	at, _ := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g}, byLife)
+	return at < len(b.Deletions) && b.Deletions[at].Group == g
+}
+
+// Merge returns the notices of both boards. Of two about the same thing the newer one counts,
+// except that nothing ends a retirement.
+func (b Board) Merge(other Board) Board {
+	return Board{
+		Processes: merge(b.Processes, other.Processes, byID, weigh, MaxProcesses),
+		Deletions: merge(b.Deletions, other.Deletions, byLife, bySeq, MaxDeletions),
+	}
+}
+
+// Without returns the notices that the other board lacks.
+func (b Board) Without(other Board) Board {
+	return Board{
+		Processes: without(b.Processes, other.Processes, byID),
+		Deletions: without(b.Deletions, other.Deletions, byLife),
+	}
+}
+
+// Validate returns an error if a notice is malformed.
+func (b Board) Validate() error {
+	check := func(about string, id error, ok bool, seq uint64) error {
+		if id == nil && (!ok || seq > maxSeq) {
+			return errors.New("the notice about " + about + " is malformed")
+		}
+		return id
+	}
+	for _, p := range b.Processes {
+		err := check(string(p.ID), p.ID.Validate(), slices.Contains(states, p.State), p.Seq)
+		if err != nil {
+			return fmt.Errorf("processes: %w", err)
+		}
+	}
+	for _, d := range b.Deletions {
+		if err := check(string(d.Group), d.Group.Validate(), d.Life != 0, d.Seq); err != nil {
+			return fmt.Errorf("deletions: %w", err)
+		}
+	}
+	return nil
+}
+
+func byID(a, b Process) int { return cmp.Compare(a.ID, b.ID) }
+
+func byLife(a, b Deletion) int {
+	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Life, b.Life))
+}
+
+func bySeq(a, b Deletion) int { return cmp.Compare(a.Seq, b.Seq) }
+
+// weigh sorts the notice that counts more last.
+func weigh(a, b Process) int {
+	strictness := slices.Index(states, a.State) - slices.Index(states, b.State)
+	if strictness != 0 && (a.State == Retired || b.State == Retired) {
+		return strictness
+	}
+	return cmp.Or(cmp.Compare(a.Seq, b.Seq), strictness)
+}
+
+// merge keeps the weightiest notice of each key, and of those the weightiest up to a limit.
+func merge[T any](a, b []T, key, weight func(a, b T) int, limit int) []T {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(a, b T) int { return cmp.Or(key(a, b), weight(b, a)) })
+	all = slices.CompactFunc(all, func(a, b T) bool { return key(a, b) == 0 })
+	if len(all) > limit {
+		slices.SortFunc(all, func(a, b T) int { return cmp.Or(weight(b, a), key(a, b)) })
+		all = all[:limit]
+		slices.SortFunc(all, key)
+	}
+	return all
+}
+
+func without[T comparable](all, known []T, key func(a, b T) int) (rest []T) {
+	for _, n := range all {
+		if at, found := slices.BinarySearchFunc(known, n, key); !found || known[at] != n {
+			rest = append(rest, n)
+		}
+	}
+	return rest
+}

@@ -1,0 +1,36 @@
+package notice
+
+import (
+	"context"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Keeper is what package admin needs of a node.Host, beyond what applications may call.
+type Keeper interface {
+	// Board returns the notices that the Host has stored.
+	Board() Board
+	// Post merges notices into the Host's board, durably, and deletes the replicas that they end. It
+	// does not wait long for those.
+	Post(ctx context.Context, b Board) error
+	// MaxGroups returns HostOptions.MaxGroups.
+	MaxGroups() int
+	// Life returns the life of a stored replica, if that is known without reading a snapshot; else 0.
+	Life(g raft.GroupID) uint64
+	// Trace returns the life of a stored replica, or else of one that has moved away; 0: it has none.
+	// Meanwhile a replica that does not run can't be started.
+	Trace(g raft.GroupID) (life uint64, found bool)
+	// Expect says which life a new replica is started for. It counts until the replica has one.
+	Expect(g raft.GroupID, life uint64)
+	// OnDeletion sets what is called after a notice has deleted a replica, before the name is free.
+	OnDeletion(f func(raft.GroupID) error)
+}
+
+// Handle carries a Keeper through the public API, where it has no methods that could be relied on.
+type Handle struct{ keeper Keeper }
+
+// Wrap returns the Handle of a Keeper.
+func Wrap(k Keeper) Handle { return Handle{k} }
+
+// Unwrap undoes [Wrap].
+func Unwrap(h Handle) Keeper { return h.keeper }
