@@ -19,6 +19,7 @@ const (
 	ActionChangePeers  Action = "change-peers"        // ChangePeers was called on the other member
 	ActionTransfer     Action = "transfer-leadership" // TransferLeadership was called there
 	ActionReadSnapshot Action = "read-snapshot"       // the other member installs this one's snapshot
+	ActionDeleteGroup  Action = "delete-group"        // the group was deleted there
 )
 
 // Standing is what a peer is in the group, according to the member that it asks.

@@ -47,6 +47,8 @@ type Host struct {
 	beater           *beater
 	pending, inboxes *engine.Budget // bytes of commands, and of messages
 
+	notices   notices
+	janitor   sync.WaitGroup
 	shedding  shedding
 	closeLog  func() error // nil: the log is the user's
 	publishAt atomic.Int64 // a time, see bookPublication
@@ -96,7 +98,12 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		lines.Close()
 		return nil, fmt.Errorf("raft: %w", err)
 	}
-	if h.beater, err = h.newBeater(); err != nil {
+	if err = h.loadNotices(); err != nil {
+		err = fmt.Errorf("raft: %w", err)
+	} else {
+		h.beater, err = h.newBeater()
+	}
+	if err != nil {
 		lines.Close()
 		return nil, errors.Join(err, store.Close())
 	}
@@ -109,6 +116,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	// Half of the processors are left to the transport and the state machines.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders)
 	go h.beater.run()
+	h.startJanitor()
 	h.log.Info("raft: host has started", "stored", len(store.Groups()))
 	return h, nil
 }
@@ -227,6 +235,7 @@ func (h *Host) shutdown() {
 	}
 	close(h.done)
 	h.engine.Stop()
+	h.janitor.Wait()
 	h.claims.Wait()
 	for _, n := range members {
 		<-n.closed

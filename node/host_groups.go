@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -21,11 +22,12 @@ var (
 
 // hosted is what a Host has of one group. Host.mu guards it.
 type hosted struct {
-	node     *Node // that runs or has failed; nil: none
-	stored   bool  // in the log, or on its way there
-	synced   bool  // see datadir.Dir.Synced
-	claimed  bool  // by a call of Start or Remove
-	takenOut bool  // the last member had Status.Removed when it ended
+	node     *Node  // that runs or has failed; nil: none
+	stored   bool   // in the log, or on its way there
+	synced   bool   // see datadir.Dir.Synced
+	claimed  bool   // by a call of Start or Remove
+	takenOut bool   // the last member had Status.Removed when it ended
+	life     uint64 // of the last member's group; 0: unknown
 }
 
 // Start runs this process's member of o.Group, as the function [Start] does. What belongs to the
@@ -40,7 +42,8 @@ type hosted struct {
 //
 // Besides the errors of the function, there are [ErrGroupInUse], [ErrTooManyGroups],
 // [raft.ErrRemoved] (see [Host.Remove]), and [raft.ErrStopped] or [raft.ErrFailed] if the Host has
-// ended. A group with damaged data can be removed, and then started again.
+// ended. A Host that is [HostStatus].Retired starts only the groups that it has stored. A group
+// with damaged data can be removed, and then started again.
 func (h *Host) Start(o Options) (*Node, error) {
 	if err := h.opts.validateMember(o); err != nil {
 		return nil, err
@@ -103,6 +106,8 @@ func (h *Host) checkVacant(g hosted) error {
 	groups := len(h.groups)
 	h.mu.RUnlock()
 	switch {
+	case !g.stored && h.board().State(h.opts.ID) == notice.Retired:
+		return errRetired
 	case !g.stored && groups > h.opts.MaxGroups:
 		return fmt.Errorf("%w: HostOptions.MaxGroups is %d; remove a group, raise the limit, or use "+
 			"another process", ErrTooManyGroups, h.opts.MaxGroups)
@@ -142,7 +147,7 @@ func (h *Host) release(n *Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	g := h.groups[n.opts.Group]
-	g.takenOut = n.status.Load().Removed
+	g.takenOut, g.life = n.status.Load().Removed, n.groupLife()
 	if n.fault == nil {
 		g.node = nil
 	}

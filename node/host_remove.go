@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -15,7 +17,8 @@ import (
 // machine keeps itself is yours to delete.
 //
 // Remove does not change who the members are. To move a replica, first take it out of the group
-// with [Node.ChangePeers]. To delete a group, call Remove in all its processes.
+// with [Node.ChangePeers]. To delete a group, use [Node.DeleteGroup]: Remove does so only if it is
+// called in all its processes, while nothing copies the group back.
 //
 // The group may be started here again, and then has no data. If its member had learned that it was
 // taken out, the group lives on elsewhere, so [Host.Start] refuses to found it a second time.
@@ -33,18 +36,25 @@ func (h *Host) remove(ctx context.Context, id raft.GroupID) error {
 	if err := errors.Join(id.Validate(), ctx.Err()); err != nil {
 		return err
 	}
+	return h.withClaim(ctx, id, func(g hosted) error {
+		if n := g.node; n != nil {
+			n.handOver(ctx)
+			n.end(nil)
+			<-n.closed
+		}
+		return h.erase(id)
+	})
+}
+
+// withClaim claims a group for a function, which goes on in the background if ctx ends.
+func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) error) error {
 	g, err := h.claim(id)
 	if err != nil {
 		return err
 	}
 	result := make(chan error, 1)
 	go func() {
-		if n := g.node; n != nil {
-			n.handOver(ctx)
-			n.end(nil)
-			<-n.closed
-		}
-		err := h.erase(id)
+		err := f(g)
 		h.unclaim(id)
 		result <- err
 	}()
@@ -65,7 +75,7 @@ func (h *Host) erase(id raft.GroupID) error {
 	if g.stored {
 		var note []byte
 		if g.takenOut || h.loggedAsTakenOut(id) {
-			note = []byte{noteTakenOut}
+			note = binary.LittleEndian.AppendUint64([]byte{noteTakenOut}, h.storedLife(id))
 		}
 		if err := h.writeTombstone(id, note); err != nil {
 			return err
@@ -79,8 +89,64 @@ func (h *Host) erase(id raft.GroupID) error {
 }
 
 // noteTakenOut is a flag in the first byte of a tombstone's note: the group has continued without
-// this member.
+// this member. The group's life may follow.
 const noteTakenOut = 1
+
+// movedAway reports whether a tombstone is that of a group that lives on elsewhere, and returns its
+// life; 0: unknown.
+func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool) {
+	if len(note) == 0 || note[0]&noteTakenOut == 0 {
+		return 0, false
+	}
+	if len(note) > 8 {
+		life = binary.LittleEndian.Uint64(note[1:])
+	}
+	b := h.board()
+	return life, !b.Deleted(id, life) && (life != 0 || !b.Names(id))
+}
+
+// groupLife returns the life of the group that this member belongs to; 0: none yet.
+func (n *Node) groupLife() uint64 {
+	return cmp.Or(n.status.Load().Configuration.Life, n.expectedLife.Load())
+}
+
+// knownLife returns the life of a stored group, if its member or its log says it; else 0.
+func (h *Host) knownLife(id raft.GroupID) uint64 {
+	var g hosted
+	h.mu.RLock()
+	if found := h.groups[id]; found != nil {
+		g = *found
+	}
+	h.mu.RUnlock()
+	if g.node != nil {
+		return g.node.groupLife()
+	}
+	if g.life != 0 {
+		return g.life
+	}
+	s, _ := h.store.Load(id) // what is left of a damaged log will do
+	if len(s.Configurations) == 0 {
+		return 0
+	}
+	last := &s.Configurations[len(s.Configurations)-1]
+	c, _ := raft.DecodeConfiguration(last.Index, last.Data)
+	return c.Life
+}
+
+// storedLife returns the life of a claimed group; 0: it has none, or it can't be read.
+func (h *Host) storedLife(id raft.GroupID) uint64 {
+	life := h.knownLife(id)
+	if _, started := h.Group(id); life != 0 || started {
+		return life
+	}
+	return h.dataDir().LifeInSnapshots(id)
+}
+
+func (h *Host) stores(id raft.GroupID) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.groups[id] != nil && h.groups[id].stored
+}
 
 // loggedAsTakenOut reports whether the last configuration in a group's log lacks this member.
 func (h *Host) loggedAsTakenOut(id raft.GroupID) bool {
@@ -118,9 +184,10 @@ func (h *Host) checkTombstone(o *Options) error {
 	if !removed {
 		return nil
 	}
-	if len(note) > 0 && note[0]&noteTakenOut != 0 && o.bootstraps() {
+	if _, moved := h.movedAway(o.Group, note); moved && o.bootstraps() {
 		return fmt.Errorf("%w; the group lives on in other processes, so it is not founded again here. "+
-			"To join it, start without BootstrapIfEmpty", raft.ErrRemoved)
+			"To join it, start without BootstrapIfEmpty. If it is gone, say so with raftctl delete-group",
+			raft.ErrRemoved)
 	}
 	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old one's snapshots
 }

@@ -65,6 +65,8 @@ type Node struct {
 	tenure      tenure
 	metrics     metrics
 
+	expectedLife atomic.Uint64 // see notice.Keeper.Expect
+
 	firstVersionBy atomic.Int64 // a time, see awaitFirstVersion
 
 	endOnce sync.Once
@@ -82,7 +84,7 @@ type handler struct{ node *Node }
 
 // Receive implements transport.Handler.
 func (h handler) Receive(msgs []raft.Message) {
-	if dropped := h.node.inbox.receive(msgs); dropped > 0 {
+	if dropped := h.node.inbox.receive(h.node.dropDeleted(msgs)); dropped > 0 {
 		h.node.dropped.Add(uint64(dropped))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,6 +15,10 @@ type HostStatus struct {
 	ID      raft.PeerID
 	Cluster string
 	Addr    string // of the transport
+
+	// Drained: an operator has drained this process, so package placement gives it no replicas. Start
+	// no new group on it. Retired: it is drained for good.
+	Drained, Retired bool
 
 	// Each group of the Host counts in one of these three.
 	Running   int
@@ -54,6 +59,8 @@ func (h *Host) Status() HostStatus {
 		ID: h.opts.ID, Cluster: h.opts.Cluster, Addr: h.opts.Transport.Addr(), Fault: h.Err(),
 		Lag: h.engine.Lag(), LogBytes: usage.Bytes, LiveLogBytes: usage.LiveBytes,
 	}
+	state := h.board().State(h.opts.ID)
+	out.Drained, out.Retired = state != notice.Active, state == notice.Retired
 	for _, n := range h.everyGroup() {
 		switch {
 		case n != nil && n.Err() != nil:
