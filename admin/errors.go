@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,6 +34,7 @@ var advice = []struct {
 	{raft.ErrChangeInProgress, http.StatusConflict,
 		"repeat the request when the other change is complete: /members of the leader shows it"},
 	{raft.ErrTransferring, http.StatusConflict, "repeat the request after a moment"},
+	{node.ErrGroupInUse, http.StatusConflict, "repeat the request after a moment"},
 	{raft.ErrConfigurationStale, http.StatusConflict, "look at /members, and decide anew"},
 	{raft.ErrNotElectable, http.StatusConflict, "choose another voter, or see why none responds"},
 

@@ -41,6 +41,8 @@ type hostStatus struct {
 	ID      raft.PeerID `json:"id"`
 	Cluster string      `json:"cluster,omitempty"`
 	Addr    string      `json:"addr"`
+	Drained bool        `json:"drained,omitempty"`
+	Retired bool        `json:"retired,omitempty"`
 	Groups  groupCounts `json:"groups"`
 	Fault   string      `json:"fault,omitempty"`
 	Health  hostHealth  `json:"health"`
@@ -74,7 +76,7 @@ type hostFinding struct {
 func (h *hostHandler) hostStatus(w http.ResponseWriter, _ *http.Request) {
 	s, v := h.host.Status(), h.host.Health()
 	out := hostStatus{
-		ID: s.ID, Cluster: s.Cluster, Addr: s.Addr,
+		ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Drained: s.Drained, Retired: s.Retired,
 		Groups: groupCounts{s.Running, s.Failed, s.Unstarted, s.Leading, s.Leaderless, s.Sleeping},
 		Health: hostHealth{
 			OK: v.OK(), CanCommit: v.CanCommit, Ready: v.Ready, Spare: v.Spare, Groups: v.Groups,

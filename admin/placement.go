@@ -9,13 +9,18 @@ import (
 
 	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // placementRoutes adds the routes that package placement uses.
 func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
-	k := &keeper{Replicas: h.replicas, host: h.host, busy: map[raft.GroupID]chan struct{}{}}
+	k := &keeper{Replicas: h.replicas, host: h.host, notices: notice.Unwrap(h.host.AdminHandle()),
+		busy: map[raft.GroupID]chan struct{}{}}
+	if k.Deleted != nil {
+		k.notices.OnDeletion(k.freeDeleted)
+	}
 	mux.Handle("GET /placement", h.get(k.report))
 	mux.Handle("POST /placement/inspect",
 		h.post(&operation{do: k.inspect, parameters: []string{"group"}}))
@@ -25,19 +30,30 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 		parameters: []string{"group", "id", "life", "term", "index", "voter"}}))
 	mux.Handle("POST /placement/delete", h.post(&operation{do: k.delete,
 		parameters: []string{"group", "id", "life", "term", "index"}}))
+	mux.Handle("POST /placement/notices",
+		h.post(&operation{do: k.post, parameters: []string{"id", "notices"}}))
 }
 
 // report lists the replicas of this process. It wakes no group.
-func (k *keeper) report(w http.ResponseWriter, _ *http.Request) {
+func (k *keeper) report(w http.ResponseWriter, r *http.Request) {
 	s := k.host.Status()
 	p := balance.Process{ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Zone: k.Zone,
-		Managed: k.Start != nil, Groups: []balance.Group{}}
+		Managed: k.Start != nil, Groups: []balance.Group{}, MaxGroups: k.notices.MaxGroups(),
+		Notices: new(k.notices.Board())}
 	for g := range k.host.Stored() {
 		view := balance.Group{ID: g}
 		if n, ok := k.host.Group(g); ok {
 			view = viewOf(n)
 		}
+		if view.Life == 0 {
+			view.Life = k.notices.Life(g)
+		}
 		p.Groups = append(p.Groups, view)
+	}
+	if g := raft.GroupID(r.URL.Query().Get("deleting")); g.Validate() == nil {
+		if life, found := k.notices.Trace(g); found {
+			p.Trace = &balance.Group{ID: g, Life: life}
+		}
 	}
 	reply(w, http.StatusOK, p)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -23,12 +24,13 @@ type Replicas struct {
 	// a new state machine and the group's other options, and call [node.Host.Start]. An error refuses
 	// the replica.
 	Start func(node.Options) (*node.Node, error)
-	// Deleted, if set, is called after [node.Host.Remove]. It frees the state machine. A crash can
-	// prevent the call: if state machines have files, delete those of groups that are not in
-	// [node.Host.Stored] when the process starts.
+	// Deleted, if set, is called after a replica has moved away, or its group was deleted. It frees
+	// the state machine. A crash can prevent the call: if state machines have files, delete those of
+	// groups that are not in [node.Host.Stored] when the process starts.
 	Deleted func(raft.GroupID) error
-	// Zone names what this process fails together with, such as a rack. No move of a working voter
-	// puts more of its group's voters into one zone. Default: a zone of its own.
+	// Zone names what this process fails together with, such as a rack. A rebalance spreads the
+	// voters of each group over the zones, and no move of a working voter puts more of them into one.
+	// Default: a zone of its own.
 	Zone string
 }
 
@@ -41,9 +43,10 @@ func WithReplicas(r Replicas) Option {
 // keeper starts and deletes the replicas of a Host.
 type keeper struct {
 	Replicas
-	host *node.Host
-	mu   sync.Mutex
-	busy map[raft.GroupID]chan struct{} // closed when the group's request has ended
+	host    *node.Host
+	notices notice.Keeper
+	mu      sync.Mutex
+	busy    map[raft.GroupID]chan struct{} // closed when the group's request has ended
 }
 
 // basis is the committed configuration on which a request was decided.
@@ -54,9 +57,19 @@ type basis struct {
 	index raft.Index
 }
 
+var errUnmanaged = forbidden(errors.New("the service does not use admin.WithReplicas"))
+
+// checkAddressee refuses a request for another process, which may have had this address.
+func (k *keeper) checkAddressee(form url.Values) error {
+	if id := raft.PeerID(form.Get("id")); id != k.host.ID() {
+		return fmt.Errorf("the request is for %q, and this is %s", id, k.host.ID())
+	}
+	return nil
+}
+
 func (k *keeper) parseBasis(form url.Values) (basis, error) {
 	if k.Start == nil {
-		return basis{}, forbidden(errors.New("the service does not use admin.WithReplicas"))
+		return basis{}, errUnmanaged
 	}
 	var errs []error
 	number := func(name string, least uint64) uint64 {
@@ -68,10 +81,7 @@ func (k *keeper) parseBasis(form url.Values) (basis, error) {
 	}
 	b := basis{raft.GroupID(form.Get("group")), number("life", 0), raft.Term(number("term", 1)),
 		raft.Index(number("index", 1))}
-	if id := raft.PeerID(form.Get("id")); id != k.host.ID() {
-		errs = append(errs, fmt.Errorf("the request is for %q, and this is %s", id, k.host.ID()))
-	}
-	if err := errors.Join(append(errs, b.group.Validate())...); err != nil {
+	if err := errors.Join(append(errs, k.checkAddressee(form), b.group.Validate())...); err != nil {
 		return basis{}, badRequest(err)
 	}
 	return b, nil
@@ -137,10 +147,14 @@ func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Reque
 		return nil, err
 	}
 	defer unlock()
+	if err := k.checkNotices(b); err != nil {
+		return nil, err
+	}
 	n, err := k.replica(b, voters)
 	if err != nil {
 		return nil, err
 	}
+	k.notices.Expect(b.group, b.life)
 	for end := time.Now().Add(catchUpTime); ; {
 		s := n.Status()
 		joined := min(s.Configuration.Index, s.Durable, s.Applied) >= b.index
@@ -168,19 +182,37 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return nil, err
 	}
-	defer unlock()
-	if !k.stores(b.group) {
+	if !k.stores(b.group) || k.hasSuccessor(b) {
+		unlock()
 		return map[string]bool{"deleted": false}, nil
 	}
 	if err := k.checkObsolete(ctx, b); err != nil {
+		unlock()
 		return nil, err
 	}
 	// Once begun, the deletion ends under the lock, also if the client has gone.
-	err = k.host.Remove(context.WithoutCancel(ctx), b.group)
-	if err == nil && k.Deleted != nil {
-		err = k.Deleted(b.group)
+	result := make(chan error, 1)
+	go func() {
+		defer unlock()
+		err := k.host.Remove(context.WithoutCancel(ctx), b.group)
+		if err == nil {
+			err = k.free(b.group)
+		}
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return map[string]bool{"deleted": true}, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the deletion still waits for the state machine or the disk: %w",
+			ctx.Err())
 	}
-	return map[string]bool{"deleted": true}, err
+}
+
+// hasSuccessor reports whether the replica here is of a new group with a deleted one's name.
+func (k *keeper) hasSuccessor(b basis) bool {
+	life := k.notices.Life(b.group)
+	return life != 0 && life != b.life && k.notices.Board().Deleted(b.group, b.life)
 }
 
 // checkObsolete returns an error if the replica may have become a member since the basis, or works

@@ -1,120 +1,81 @@
 package placement_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bubble"
-	"github.com/jraft-go/jraft/node"
+	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 )
 
-// fleet is real Hosts and their admin handlers, in virtual time.
+// fleet is real Hosts in virtual time, and an operator who names all that were booted.
 type fleet struct {
-	placement.Cluster
-	t         *testing.T
-	net       *transport.Network
-	processes map[raft.PeerID]*process
-	written   map[raft.GroupID]int64
+	*rig.Fleet
+	operator
+	t       *testing.T
+	written map[raft.GroupID][]string
 }
 
-type process struct {
-	*node.Host
-	transport transport.Transport
-	handler   http.Handler
-	counters  sync.Map // by group
-	down      bool
-	refusal   error
-}
+// operator is embedded one level down, because both have a field Addrs.
+type operator struct{ placement.Cluster }
 
-type counter struct{ atomic.Int64 }
-
-func (c *counter) Apply(raft.Entry) any { return c.Add(1) }
-
-func (c *counter) Snapshot() (fsm.Saver, error) { return fsm.Bytes(fmt.Append(nil, c.Load())), nil }
-
-func (c *counter) Restore(r fsm.SnapshotReader) error {
-	var n int64
-	_, err := fmt.Fscan(r, &n)
-	c.Store(n)
-	return err
-}
-
-func peer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
-
-// withFleet runs a test with the groups g0 and up on a, b and c, and nothing on d and e.
-func withFleet(t *testing.T, groups int, test func(*testing.T, *fleet)) {
+func withEmptyFleet(t *testing.T, test func(*testing.T, *fleet)) {
 	bubble.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, net: transport.NewNetwork(1), processes: map[raft.PeerID]*process{},
-			written: map[raft.GroupID]int64{}}
-		for _, id := range []raft.PeerID{"a", "b", "c", "d", "e"} {
-			f.boot(id)
-			f.Addrs = append(f.Addrs, "http://"+string(id))
-		}
-		f.Cluster = f.through(f.serve)
-		for i := range groups {
-			o := node.Options{Group: raft.GroupID(fmt.Sprint("g", i)), Bootstrap: node.BootstrapIfEmpty,
-				Peers: []raft.Peer{peer("a"), peer("b"), peer("c")}}
-			for _, p := range o.Peers {
-				_, err := f.processes[p.ID].start(o)
-				require.NoError(t, err)
+		f := &fleet{Fleet: rig.New(t), t: t, written: map[raft.GroupID][]string{}}
+		f.AfterDeletion = func(id raft.PeerID, g raft.GroupID) {
+			if n := f.Leader(g); n != nil && f.written[g] != nil {
+				c := n.Status().Configuration
+				assert.False(t, c.IsVoter(id), "the data of %s was deleted under %v", id, c)
 			}
-			f.written[o.Group] = 0
 		}
-		f.requireWhole()
 		test(t, f)
 	})
 }
 
-// boot starts a process with an empty directory.
-func (f *fleet) boot(id raft.PeerID) {
-	p := &process{transport: f.net.Transport(peer(id).Addr)}
-	var err error
-	p.Host, err = node.NewHost(node.HostOptions{ID: id, Dir: f.t.TempDir(), Transport: p.transport,
-		Logger: slog.New(slog.DiscardHandler)})
-	require.NoError(f.t, err)
-	p.handler = admin.HostHandler(p.Host,
-		admin.WithAuthorize(func(*http.Request) error { return nil }),
-		admin.WithReplicas(admin.Replicas{Start: p.start, Deleted: func(g raft.GroupID) error {
-			p.counters.Delete(g)
-			if n := f.leader(g); n != nil {
-				c := n.Status().Configuration
-				assert.False(f.t, c.IsVoter(id), "the data of %s was deleted under %v", id, c)
-			}
-			return nil
-		}}))
-	f.processes[id] = p
-	f.t.Cleanup(func() { f.stop(p) })
+// withFleet runs a test with the groups g0 and up on a, b and c, and nothing on d and e.
+func withFleet(t *testing.T, groups int, test func(*testing.T, *fleet)) {
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.boot("a", "b", "c", "d", "e")
+		f.found(groups, "a", "b", "c")
+		test(t, f)
+	})
 }
 
-func (f *fleet) stop(p *process) {
-	p.down = true
-	require.NoError(f.t, errors.Join(p.transport.Close(), p.Stop(context.Background())))
+// boot starts processes, and names all that run from now on.
+func (f *fleet) boot(ids ...raft.PeerID) {
+	f.Boot(ids...)
+	f.Cluster = f.Operator()
 }
 
-func (p *process) start(o node.Options) (*node.Node, error) {
-	if p.refusal != nil {
-		return nil, p.refusal
+// found starts n more groups.
+func (f *fleet) found(n int, voters ...raft.PeerID) {
+	f.t.Helper()
+	for range n {
+		g := raft.GroupID(fmt.Sprint("g", len(f.written)))
+		f.Found(g, voters...)
+		f.written[g] = nil
 	}
-	o.StateMachine, o.Snapshot = &counter{}, node.SnapshotPolicy{Entries: 20, TrailingEntries: 1}
-	p.counters.Store(o.Group, o.StateMachine)
-	return p.Start(o)
+	for g, commands := range f.written {
+		if commands == nil {
+			f.write(g)
+		}
+	}
+	settle()
+}
+
+func (f *fleet) write(g raft.GroupID) {
+	f.t.Helper()
+	command := fmt.Sprint(len(f.written[g]))
+	require.NoError(f.t, f.Apply(g, command), g)
+	f.written[g] = append(f.written[g], command)
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -123,26 +84,7 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 // through returns an operator whose requests go through send.
 func (f *fleet) through(send roundTripper) placement.Cluster {
-	return placement.Cluster{Addrs: f.Addrs, Client: &http.Client{Transport: send}}
-}
-
-func (f *fleet) serve(r *http.Request) (*http.Response, error) {
-	p := f.processes[raft.PeerID(r.URL.Host)]
-	if p.down || r.Context().Err() != nil {
-		return nil, errors.New("no connection")
-	}
-	w := httptest.NewRecorder()
-	p.handler.ServeHTTP(w, r.Clone(r.Context()))
-	return w.Result(), nil
-}
-
-func (f *fleet) leader(g raft.GroupID) *node.Node {
-	for _, p := range f.processes {
-		if n, ok := p.Group(g); ok && !p.down && n.Status().Role == node.Leader {
-			return n
-		}
-	}
-	return nil
+	return placement.Cluster{Addrs: f.Cluster.Addrs, Client: &http.Client{Transport: send}}
 }
 
 func (f *fleet) must(plan placement.Plan, err error) placement.Plan {
@@ -160,41 +102,35 @@ func (f *fleet) run(plan placement.Plan, err error) {
 func settle() { time.Sleep(4 * time.Second) }
 
 // holders returns the running processes that have data of a group, as in "abc".
-func (f *fleet) holders(g raft.GroupID) string {
-	var ids []byte
-	for id, p := range f.processes {
-		if !p.down && slices.Contains(slices.Collect(p.Stored()), g) {
-			ids = append(ids, id...)
-		}
+func (f *fleet) holders(g raft.GroupID) (ids string) {
+	for _, id := range f.Holders(g) {
+		ids += string(id)
 	}
-	slices.Sort(ids)
-	return string(ids)
+	return ids
+}
+
+func (f *fleet) stored(id raft.PeerID) []raft.GroupID {
+	return slices.Collect(f.Process(id).Stored())
 }
 
 // requireWhole checks that each group works, and has three voters with all data and nothing else.
 func (f *fleet) requireWhole() {
 	f.t.Helper()
 	settle()
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
-	defer cancel()
 	for g := range f.written {
-		leader := f.leader(g)
+		leader := f.Leader(g)
 		require.NotNil(f.t, leader, g)
 		require.Equal(f.t, 1, leader.Health().Spare, leader.Health())
-		_, err := leader.Apply(ctx, []byte("+"))
-		require.NoError(f.t, err)
-		f.written[g]++
+		f.write(g)
 		c := leader.Status().Configuration
 		require.Len(f.t, c.Voters, 3)
 		require.Empty(f.t, c.Learners)
-		require.Len(f.t, f.holders(g), 3)
+		require.Len(f.t, f.Holders(g), 3)
 		for _, v := range c.Voters {
-			require.Equal(f.t, peer(v.ID), v)
-			n, _ := f.processes[v.ID].Group(g)
-			_, err := n.Read(ctx)
+			require.Equal(f.t, f.Peers(v.ID)[0], v)
+			commands, err := f.Read(v.ID, g)
 			require.NoError(f.t, err)
-			state, _ := f.processes[v.ID].counters.Load(g)
-			require.Equal(f.t, f.written[g], state.(*counter).Load())
+			require.Equal(f.t, f.written[g], commands)
 		}
 	}
 }

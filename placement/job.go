@@ -14,27 +14,33 @@ import (
 )
 
 const (
-	// patience is how long a step is retried without progress. It covers several elections.
-	patience   = 30 * time.Second
-	firstPause = 10 * time.Millisecond
-	maxPause   = time.Second
+	defaultPatience = 30 * time.Second // several elections
+	firstPause      = 10 * time.Millisecond
+	maxPause        = time.Second
 )
 
 // job carries out the steps of one group. It decides each action from what the leader says just
 // before, so it does not matter who took the earlier ones, or whether their answers arrived.
 type job struct {
 	*survey
+	targets  *targets
+	patience time.Duration
 	group    raft.GroupID
-	steps    []Step
+	steps    []Step // that have not ended
 	phase    func(string)
 	contacts []raft.PeerID // who may know the leader; the likeliest leader first
-	added    bool          // this step has asked for a learner
+
+	// These are about the present step.
+	added      bool            // it has asked for a learner
+	reached    balance.CatchUp // by its new replica
+	progressed time.Time
 }
 
-func (j *job) run(ctx context.Context, s Step) error {
-	j.added = false
+// attempt takes a step, and removes its learner if it fails.
+func (j *job) attempt(ctx context.Context, s Step) error {
+	j.added, j.reached = false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
-	if err != nil && j.added && ctx.Err() == nil {
+	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
 		// If this fails as well, the next plan finds the learner.
 		_ = j.pursue(ctx, Step{Kind: balance.StepCancel, Group: s.Group, To: s.To})
 	}
@@ -43,24 +49,21 @@ func (j *job) run(ctx context.Context, s Step) error {
 
 // pursue takes actions until a step is done.
 func (j *job) pursue(ctx context.Context, s Step) error {
-	for progressed, pause := time.Now(), firstPause; ; {
-		g, err := j.inspect(ctx)
-		done := false
-		if err == nil {
-			done, err = j.advance(ctx, s, g)
-		}
+	j.progressed = time.Now()
+	for pause := firstPause; ; {
+		done, err := j.advance(ctx, s)
 		switch {
 		case err == nil && done:
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err == nil:
-			progressed, pause = time.Now(), firstPause
+			j.progressed, pause = time.Now(), firstPause
 			continue
-		case errors.Is(err, balance.ErrBehind): // the backlog after a long copy may be long, too
-			progressed = time.Now()
-		case !isTemporary(err) || time.Since(progressed) > patience:
+		case !isTemporary(err):
 			return err
+		case time.Since(j.progressed) > j.patience:
+			return fmt.Errorf("no progress for %v: %w", j.patience, err)
 		}
 		j.phase("waiting: " + err.Error())
 		select {
@@ -79,7 +82,7 @@ func isTemporary(err error) bool {
 // configuration.
 func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
 	if len(j.contacts) == 0 {
-		return nil, errors.New("no process that answers has the group")
+		return nil, balance.ErrNoGroup
 	}
 	g, asked := &balance.Group{}, j.contacts[0]
 	j.contacts = append(j.contacts[1:], asked)
@@ -120,7 +123,7 @@ func (j *job) post(ctx context.Context, to raft.PeerID, path string, q url.Value
 	q.Set("timeout", (requestTime - time.Second).String()) // the process can say more about the cause
 	u := j.urls[to].JoinPath(path)
 	u.RawQuery = q.Encode()
-	if err := j.send(ctx, http.MethodPost, u, out); err != nil {
+	if err := j.send(ctx, http.MethodPost, u, nil, out); err != nil {
 		return fmt.Errorf("%s: %w", to, err)
 	}
 	return nil

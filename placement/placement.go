@@ -15,9 +15,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"net/url"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -31,6 +33,10 @@ type Cluster struct {
 	Client *http.Client
 	// Parallel is how many groups Run changes at a time. Default 4.
 	Parallel int
+	// Patience is how long a step may go without progress: without an entry that the new replica
+	// applies, or a byte of a snapshot that it receives. Raise it if your state machine needs longer
+	// to save or to restore a snapshot. Default 30 s.
+	Patience time.Duration
 }
 
 // Plan is what [Cluster.Run] would do. It may be stored as JSON, and steps may be left out.
@@ -42,7 +48,7 @@ type Plan struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 
-// Step is one change of one group.
+// Step is one change of one group, or of a process.
 type Step struct {
 	// Kind is one of these. Later releases may add some.
 	//
@@ -52,11 +58,28 @@ type Step struct {
 	//	start     starts a replica on To, a member that has lost its data
 	//	cancel    removes the learner that an unfinished move has left on To
 	//	delete    deletes the data of From, which is no longer a member
+	//	address   stores the address that the process of the member To has now
+	//
+	// These are about one life of a group, so they never touch a later group of the same name.
+	//
+	//	delete-group  records that the group is deleted, after which its replicas end by themselves
+	//	purge         deletes the data that From has of the deleted group
+	//
+	// These have no Group. The first three are taken before all others, and confirm after them.
+	//
+	//	drain     records that From takes no replicas, until a step resume
+	//	retire    records that From never takes replicas again
+	//	resume    ends the drain of To
+	//	confirm   fails unless From has no replica left, and is a member of no group
 	Kind   string       `json:"kind"`
 	Group  raft.GroupID `json:"group"`
 	From   raft.PeerID  `json:"from,omitempty"`
 	To     raft.PeerID  `json:"to,omitempty"`
 	Voters int          `json:"voters,omitempty"`
+	// AnyTo: if To refuses the replica or makes no progress with it, Run chooses another process.
+	AnyTo bool `json:"any_to,omitempty"`
+	// Life is that of the group's [raft.Configuration].
+	Life uint64 `json:"life,omitempty,string"`
 }
 
 // String returns the step in words.
@@ -74,6 +97,20 @@ func (s Step) String() string {
 		return fmt.Sprintf("%s: cancel the unfinished move to %s", s.Group, s.To)
 	case balance.StepDelete:
 		return fmt.Sprintf("%s: delete the leftover replica on %s", s.Group, s.From)
+	case balance.StepAddress:
+		return fmt.Sprintf("%s: store the new address of %s", s.Group, s.To)
+	case balance.StepDeleteGroup:
+		return fmt.Sprintf("%s: delete the group for good, with all its data", s.Group)
+	case balance.StepPurge:
+		return fmt.Sprintf("%s: delete what %s has of the deleted group", s.Group, s.From)
+	case balance.StepDrain:
+		return fmt.Sprintf("mark %s as drained: it takes no replicas until a rebalance names it", s.From)
+	case balance.StepRetire:
+		return fmt.Sprintf("retire %s: it never takes replicas again", s.From)
+	case balance.StepResume:
+		return fmt.Sprintf("end the drain of %s: it takes replicas again", s.To)
+	case balance.StepConfirm:
+		return fmt.Sprintf("confirm that nothing is left on %s", s.From)
 	}
 	return fmt.Sprintf("%s: %s", s.Group, s.Kind)
 }
@@ -93,9 +130,10 @@ type Load struct {
 	LeadersAfter  int         `json:"leaders_after"`
 }
 
-// Rebalance plans to give every process the same number of replicas and of leaders, as far as zones
-// and priorities allow. It also cleans up after interrupted moves, and refills a process that has
-// lost its disk. All addresses must answer.
+// Rebalance plans to spread the voters of each group over the zones, and then to give every process
+// the same number of replicas and of leaders, as far as zones and priorities allow. It also cleans
+// up after interrupted moves, refills a process that has lost its disk, and stores the address of
+// one that has moved. It ends the drain of every process in Addrs. All addresses must answer.
 func (c Cluster) Rebalance(ctx context.Context) (Plan, error) { return c.rebalance(ctx, true) }
 
 // RebalanceLeaders is like Rebalance, but only transfers leadership. No data is copied.
@@ -115,27 +153,45 @@ func (c Cluster) rebalance(ctx context.Context, replicas bool) (Plan, error) {
 	return s.export(s.processes.Rebalance(replicas)), nil
 }
 
-// Drain plans to move all replicas off a process, which may be down. Leave its address out of later
-// rebalances, or they fill it again.
+// Drain plans to move all replicas off a process, which may be down. All processes store that it is
+// drained. From then on no plan gives it a replica, until a [Cluster.Rebalance] has its address in
+// Addrs, or a [Cluster.Move] names it as the target.
 func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
-	return c.drain(ctx, id, true)
-}
-
-// DrainLeaders plans to move all leaders off a process. Its replicas stay.
-func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error) {
-	return c.drain(ctx, id, false)
-}
-
-func (c Cluster) drain(ctx context.Context, id raft.PeerID, replicas bool) (Plan, error) {
-	s, err := c.survey(ctx)
+	s, err := c.surveyOf(ctx, id)
 	if err != nil {
 		return Plan{}, err
 	}
-	plan := s.export(s.processes.Drain(id, replicas))
-	if err := plan.checkKnown(id); err != nil {
+	return s.export(s.processes.Drain(id, notice.Drained)), nil
+}
+
+// Retire is a [Cluster.Drain] that nothing ends. To use the machine again, give it another id.
+func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
+	s, err := c.surveyOf(ctx, id)
+	if err != nil {
 		return Plan{}, err
 	}
-	return plan, nil
+	if !s.processes.KeepsNotices() {
+		return Plan{}, fmt.Errorf("placement: can't retire %s: %w", id, errNoNotices)
+	}
+	return s.export(s.processes.Drain(id, notice.Retired)), nil
+}
+
+// DrainLeaders plans to move all leaders off a process. Its replicas stay, and nothing is stored.
+func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error) {
+	s, err := c.surveyOf(ctx, id)
+	if err != nil {
+		return Plan{}, err
+	}
+	return s.export(s.processes.DrainLeaders(id)), nil
+}
+
+// surveyOf is a survey for a plan about one process.
+func (c Cluster) surveyOf(ctx context.Context, id raft.PeerID) (*survey, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.checkKnown(id)
 }
 
 // Replicate plans to add voters to every group that has fewer than that, as after a recovery from
@@ -153,7 +209,7 @@ func (c Cluster) Replicate(ctx context.Context, voters int) (Plan, error) {
 }
 
 // Move plans to replace a group's replica on one process with one on another. The new replica gets
-// the role and the priority of the old one.
+// the role and the priority of the old one. If the target is drained, the plan ends that drain.
 func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	s, err := c.survey(ctx)
 	if err != nil {
@@ -165,17 +221,37 @@ func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID)
 			fmt.Errorf("placement: can't move %s from %s to %s: %w", g, from, to, err),
 			errors.Join(s.unreachable...))
 	}
-	plan := s.export(p)
-	if err := plan.checkKnown(from); err != nil {
+	if err := s.checkKnown(from); err != nil {
 		return Plan{}, err
 	}
-	return plan, nil
+	return s.export(p), nil
+}
+
+// DeleteGroup plans to delete a group for good, with the data of all its replicas. It needs no
+// leader, but so many of the voters must answer that the others are no majority.
+//
+// All processes store that the group is deleted. A replica that has missed it deletes itself when
+// it reaches one of its voters again, or else the next drain or rebalance deletes it. The name may
+// be used again. If the group is deleted already, the plan has what is left to do.
+func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) {
+	if err := g.Validate(); err != nil {
+		return Plan{}, fmt.Errorf("placement: %w", err)
+	}
+	s, err := c.surveyWith(ctx, url.Values{"deleting": {string(g)}})
+	if err != nil {
+		return Plan{}, err
+	}
+	p, err := s.processes.DeleteGroup(g)
+	if err != nil {
+		return Plan{}, errors.Join(fmt.Errorf("placement: can't delete %s: %w", g, err),
+			errors.Join(s.unreachable...))
+	}
+	return s.export(p), nil
 }
 
 // checkKnown keeps a misspelled id from looking like a process that has nothing left.
-func (p *Plan) checkKnown(id raft.PeerID) error {
-	if id != "" && len(p.Steps) > 0 ||
-		slices.ContainsFunc(p.Loads, func(l Load) bool { return l.ID == id }) {
+func (s *survey) checkKnown(id raft.PeerID) error {
+	if s.processes.Knows(id) {
 		return nil
 	}
 	return fmt.Errorf("placement: %q is no process that answers, and no member of any group: "+

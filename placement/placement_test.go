@@ -2,7 +2,6 @@ package placement_test
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net/http"
 	"sync"
@@ -47,7 +46,7 @@ func (f *fleet) interrupted(plan placement.Plan, n int) error {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
 	return f.through(func(r *http.Request) (*http.Response, error) {
-		response, err := f.serve(r)
+		response, err := f.RoundTrip(r)
 		if r.Method == http.MethodPost {
 			if n--; n == 0 {
 				cancel()
@@ -62,10 +61,10 @@ func TestMoveCanBeInterruptedAnywhere(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		to := raft.PeerID("d")
 		for n := 1; ; n++ {
-			from := f.leader("g0").Status().ID
+			from := f.Leader("g0").Status().ID
 			err := f.interrupted(f.must(f.Move(t.Context(), "g0", from, to)), n)
 			settle()
-			require.Equal(t, 1, f.leader("g0").Health().Spare, n)
+			require.Equal(t, 1, f.Leader("g0").Health().Spare, n)
 			f.run(f.Move(t.Context(), "g0", from, to))
 			f.requireWhole()
 			require.NotContains(t, f.holders("g0"), from)
@@ -96,12 +95,12 @@ func TestDelayedRequestsDoNoHarm(t *testing.T) {
 			if r.Method == http.MethodPost {
 				sent = append(sent, r.Clone(t.Context()))
 			}
-			return f.serve(r)
+			return f.RoundTrip(r)
 		}).Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil))
 		settle()
 		f.run(f.Move(t.Context(), "g0", "d", "a"))
 		for _, r := range sent {
-			response, err := f.serve(r)
+			response, err := f.RoundTrip(r)
 			require.NoError(t, err)
 			require.NoError(t, response.Body.Close())
 			require.Contains(t, f.holders("g0"), "abc", r.URL)
@@ -135,7 +134,7 @@ func TestOperatorsWorkAgainstEachOther(t *testing.T) {
 				if q.Method == http.MethodPost {
 					time.Sleep(time.Duration(r.IntN(8)*r.IntN(40)) * time.Millisecond)
 				}
-				return f.serve(q)
+				return f.RoundTrip(q)
 			})
 			slow.Parallel = 1
 			operators.Go(func() {
@@ -156,7 +155,7 @@ func TestOperatorsWorkAgainstEachOther(t *testing.T) {
 func TestOnlyTheDeadProcessCanBeDrained(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		old := f.must(f.Move(t.Context(), "g0", "b", "d"))
-		f.stop(f.processes["a"])
+		f.Kill("a")
 		settle()
 		settle()
 		const reason = "the group is unhealthy: a: "
@@ -173,7 +172,8 @@ func TestOnlyTheDeadProcessCanBeDrained(t *testing.T) {
 
 func TestRebalanceRefillsALostDisk(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
-		f.stop(f.processes["a"])
+		f.Kill("a")
+		f.Wipe("a")
 		f.boot("a")
 		settle()
 		f.run(f.Rebalance(t.Context()))
@@ -183,7 +183,7 @@ func TestRebalanceRefillsALostDisk(t *testing.T) {
 
 func TestReplicateAddsNoMoreThanWanted(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		_, err := f.leader("g0").ChangePeers(t.Context(), node.Remove("b", "c"))
+		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Remove("b", "c"))
 		require.NoError(t, err)
 		settle()
 		other := f.Cluster
@@ -198,12 +198,12 @@ func TestReplicateAddsNoMoreThanWanted(t *testing.T) {
 
 func TestFailedMoveIsUndone(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		f.processes["d"].refusal = errors.New("no room for it")
+		f.refuseOn("d")
 		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
 		require.ErrorContains(t, err, "no room for it")
 		f.requireWhole()
 
-		f.net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"e:1"})
+		f.Net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"e:1"})
 		err = f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "e")), nil)
 		require.ErrorContains(t, err, "has not settled: e: ")
 		f.requireWhole()
@@ -213,10 +213,10 @@ func TestFailedMoveIsUndone(t *testing.T) {
 // The leader itself lets no voter join before it has caught up, but asks nothing of a learner.
 func TestLearnerStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		_, err := f.leader("g0").ChangePeers(t.Context(), node.Demote("a"))
+		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Demote("a"))
 		require.NoError(t, err)
 		settle()
-		f.net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"d:1"})
+		f.Net.Partition([]string{"a:1", "b:1", "c:1"}, []string{"d:1"})
 		require.Error(t, f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil))
 		require.Equal(t, "abc", f.holders("g0"))
 	})
@@ -224,15 +224,15 @@ func TestLearnerStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
 
 func TestMoveKeepsRoleAndPriority(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		_, err := f.leader("g0").ChangePeers(t.Context(), node.Demote("a"), node.SetPriority("b", 7))
+		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Demote("a"), node.SetPriority("b", 7))
 		require.NoError(t, err)
 		for _, m := range [][2]raft.PeerID{{"a", "d"}, {"b", "e"}} {
 			settle()
 			f.run(f.Move(t.Context(), "g0", m[0], m[1]))
 		}
 		settle()
-		s := f.leader("g0").Status()
-		require.Equal(t, []raft.Peer{peer("d")}, s.Configuration.Learners)
+		s := f.Leader("g0").Status()
+		require.Equal(t, f.Peers("d"), s.Configuration.Learners)
 		require.Equal(t, raft.Peer{ID: "e", Addr: "e:1", Priority: 7}, s.Leader)
 		require.Empty(t, f.must(f.Rebalance(t.Context())).Steps)
 	})
@@ -260,8 +260,8 @@ func TestMistakesAreRefused(t *testing.T) {
 		}
 
 		// Another group of the same name looks like a leftover.
-		_, err := f.processes["d"].start(
-			node.Options{Group: "g0", Peers: []raft.Peer{peer("d")}, Bootstrap: node.BootstrapIfEmpty})
+		_, err := f.Process("d").StartReplica(
+			node.Options{Group: "g0", Peers: f.Peers("d"), Bootstrap: node.BootstrapIfEmpty})
 		require.NoError(t, err)
 		settle()
 		require.ErrorContains(t, f.Run(ctx, f.must(f.Rebalance(ctx)), nil), "of the same name")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,42 +26,59 @@ type Progress struct {
 const maxFailures = 16
 
 // Run carries a plan out. It checks each step against the present state of its group, so an old
-// plan does no harm. If a step fails, the other groups go on; the error names the first failures.
-// It is also an error if the plan has skipped groups: nil means that the goal was reached.
+// plan does no harm. If a step fails, the other groups go on; the error says how many steps are
+// done and how many remain, and names the first failures. It is also an error if the plan has
+// skipped groups: nil means that the goal was reached.
 //
-// Calls of progress, which may be nil, are never concurrent.
+// Calls of progress, which may be nil, are never concurrent. If a target was passed over, see
+// [Step].AnyTo, they name the one that has taken its place.
 func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) error {
 	if c.Parallel < 0 {
 		return fmt.Errorf("placement: Cluster.Parallel is %d, need 0 or more", c.Parallel)
+	}
+	if c.Patience < 0 {
+		return fmt.Errorf("placement: Cluster.Patience is %v, need 0 or more", c.Patience)
 	}
 	s, err := c.survey(ctx)
 	if err != nil {
 		return err
 	}
 	t := &tally{total: len(plan.Steps), progress: progress}
-	jobs := s.jobs(plan.Steps)
+	var ofGroups, last []Step
+	spared := map[raft.GroupID]bool{} // their deletion has failed
+	for _, step := range plan.Steps {
+		switch state, sets := stateSteps[step.Kind]; {
+		case sets:
+			t.note(Progress{Step: step, Err: s.setState(ctx, cmp.Or(step.From, step.To), state)})
+		case step.Kind == balance.StepDeleteGroup:
+			err := s.deleteGroup(ctx, step.Group, step.Life)
+			spared[step.Group] = err != nil
+			t.note(Progress{Step: step, Err: err})
+		case step.Kind == balance.StepConfirm:
+			last = append(last, step)
+		case !spared[step.Group]:
+			ofGroups = append(ofGroups, step)
+		}
+	}
+	s.publish(ctx) // a process that fails to store old notices gets them from the next run
+	jobs, targets := s.jobs(ofGroups), newTargets(plan.Loads)
 	forEach(len(jobs), cmp.Or(c.Parallel, 4), func(i int) {
 		j := jobs[i]
-		for _, step := range j.steps {
-			if ctx.Err() != nil || t.hopeless() {
-				return
-			}
-			j.phase = func(phase string) { t.note(Progress{Step: step, Phase: phase}) }
-			err := j.run(ctx, step)
-			if t.note(Progress{Step: step, Err: err}); err != nil {
+		j.targets, j.patience = targets, cmp.Or(c.Patience, defaultPatience)
+		j.phase = func(phase string) { t.note(Progress{Step: j.steps[0], Phase: phase}) }
+		for ; len(j.steps) > 0 && ctx.Err() == nil && !t.hopeless(); j.steps = j.steps[1:] {
+			err := j.run(ctx)
+			if t.note(Progress{Step: j.steps[0], Err: err}); err != nil {
 				return
 			}
 		}
 	})
-	if t.succeeded < t.total {
-		return fmt.Errorf("placement: %d of %d steps are done; a new plan continues from there: %w",
-			t.succeeded, t.total, cmp.Or(context.Cause(ctx), errors.Join(t.failures...)))
+	if t.succeeded+len(last) == t.total {
+		for _, step := range last {
+			t.note(Progress{Step: step, Err: c.confirm(ctx, step.From)})
+		}
 	}
-	if skipped := plan.Skipped; len(skipped) > 0 {
-		return fmt.Errorf("placement: the plan has skipped %d of the groups, such as %s: %s",
-			len(skipped), skipped[0].Group, skipped[0].Reason)
-	}
-	return nil
+	return t.result(ctx, plan.Skipped)
 }
 
 // jobs divides steps by group.
@@ -76,9 +94,10 @@ func (s *survey) jobs(steps []Step) (jobs []*job) {
 	}
 	for id, p := range s.processes {
 		for i := range p.Groups {
-			if j := byGroup[p.Groups[i].ID]; j != nil {
+			view := &p.Groups[i]
+			if j := byGroup[view.ID]; j != nil && !s.notices.Deleted(view.ID, view.Life) {
 				j.meet(id)
-				j.learn(&p.Groups[i])
+				j.learn(view)
 			}
 		}
 	}
@@ -99,7 +118,10 @@ func (t *tally) note(p Progress) {
 	defer t.mu.Unlock()
 	switch {
 	case p.Err != nil:
-		t.ended, t.streak = t.ended+1, t.streak+1
+		// A process that refuses at once costs no time, and must not keep the others from their share.
+		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
+			t.streak++
+		}
 		if len(t.failures) < maxFailures {
 			t.failures = append(t.failures, fmt.Errorf("%v: %w", p.Step, p.Err))
 		}
@@ -109,6 +131,25 @@ func (t *tally) note(p Progress) {
 	if p.Ended, p.Total = t.ended, t.total; t.progress != nil {
 		t.progress(p)
 	}
+}
+
+// result says what is done and what remains; nil: nothing does.
+func (t *tally) result(ctx context.Context, skipped []Skip) error {
+	done := fmt.Sprintf("placement: %d of %d steps are done", t.succeeded, t.total)
+	var errs []error
+	if t.succeeded < t.total {
+		errs = append(errs, fmt.Errorf("%s (failed: %d, not begun: %d); a new plan continues from "+
+			"there: %w", done, t.ended-t.succeeded, t.total-t.ended,
+			cmp.Or(context.Cause(ctx), errors.Join(t.failures...))))
+	}
+	if len(skipped) > 0 {
+		if done += ", but"; len(errs) > 0 || t.total == 0 {
+			done = "placement:"
+		}
+		errs = append(errs, fmt.Errorf("%s the plan has skipped %d of the groups, such as %s: %s", done,
+			len(skipped), skipped[0].Group, skipped[0].Reason))
+	}
+	return errors.Join(errs...)
 }
 
 func (t *tally) hopeless() bool {

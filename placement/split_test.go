@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/placement"
-	"github.com/jraft-go/jraft/raft"
 )
 
 // After a recovery, the majority that was taken for lost returns. To each side, the replicas of the
@@ -14,24 +13,29 @@ import (
 func TestNoSideOfASplitGroupIsDeleted(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
-		f.net.Partition([]string{"a:1"}, []string{"b:1", "c:1"})
+		f.Net.Partition([]string{"a:1"}, []string{"b:1", "c:1"})
 		settle()
 		settle()
-		a, _ := f.processes["a"].Group("g0")
-		require.NoError(t, a.ResetPeers(ctx, []raft.Peer{peer("a")}))
+		a, _ := f.Process("a").Group("g0")
+		require.NoError(t, a.ResetPeers(ctx, f.Peers("a")))
 		settle()
 
 		for _, plan := range []placement.Plan{f.must(f.Rebalance(ctx)), f.must(f.Drain(ctx, "b"))} {
-			require.Empty(t, plan.Steps)
+			for _, s := range plan.Steps {
+				require.Empty(t, s.Group)
+			}
 			require.ErrorContains(t, f.Run(ctx, plan, nil), "of the same name")
 		}
 
+		_, err := f.DeleteGroup(ctx, "g0") // both sides have one life, so both would end
+		require.ErrorContains(t, err, "of the same name")
+
 		// An operator who does not see the other side's leader relies on the replica to refuse.
 		follower := "b"
-		if b, _ := f.processes["b"].Group("g0"); b.Status().Leader.ID == "b" {
+		if b, _ := f.Process("b").Group("g0"); b.Status().Leader.ID == "b" {
 			follower = "c"
 		}
-		f.Addrs = []string{"http://a", "http://" + follower}
+		f.Cluster.Addrs = []string{"http://a", "http://" + follower}
 		require.ErrorContains(t, f.Run(ctx, f.must(f.Rebalance(ctx)), nil), "is kept")
 		require.Equal(t, "abc", f.holders("g0"))
 	})

@@ -1,17 +1,28 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
+	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // advance takes the next action of a step, and reports whether that was the last.
-func (j *job) advance(ctx context.Context, s Step, g *balance.Group) (done bool, err error) {
+func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
+	if s.Kind == balance.StepPurge {
+		return true, j.purge(ctx, s.From, s.Life)
+	}
+	g, err := j.inspect(ctx)
+	if err != nil {
+		return false, err
+	}
 	switch s.Kind {
 	case balance.StepMove:
 		return j.move(ctx, g, s.From, s.To)
@@ -29,6 +40,8 @@ func (j *job) advance(ctx context.Context, s Step, g *balance.Group) (done bool,
 		return true, j.delete(ctx, g, s.To)
 	case balance.StepDelete:
 		return true, j.delete(ctx, g, s.From)
+	case balance.StepAddress:
+		return j.readdress(ctx, g, s.To)
 	}
 	return false, errors.New("unknown kind of step")
 }
@@ -44,7 +57,7 @@ func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) 
 		return true, j.delete(ctx, g, from)
 	}
 	if err := j.processes.CheckMove(g, from, to); err != nil {
-		return false, fmt.Errorf("the plan is out of date: %w", err)
+		return false, outOfDate(g.Has(from), err)
 	}
 	if ready, err := j.prepare(ctx, g, from, to); !ready {
 		return false, err
@@ -65,7 +78,7 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 		return true, nil
 	}
 	if err := j.processes.CheckAdd(g, to); err != nil {
-		return false, fmt.Errorf("the plan is out of date: %w", err)
+		return false, outOfDate(true, err)
 	}
 	if ready, err := j.prepare(ctx, g, "", to); !ready {
 		return false, err
@@ -73,6 +86,14 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 	j.phase("changing the members")
 	return false, j.change(ctx, g,
 		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
+}
+
+func outOfDate(ofTarget bool, objection error) error {
+	err := fmt.Errorf("the plan is out of date: %w", objection)
+	if ofTarget {
+		return targetError{err}
+	}
+	return err
 }
 
 // prepare works towards an incoming learner that has caught up, and reports whether there is one.
@@ -91,13 +112,14 @@ func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerI
 	default:
 		return false, temporary{fmt.Errorf("another move, to %s, is unfinished", other)}
 	}
-	if joined, err := j.start(ctx, g, to); !joined {
-		return false, err
+	joined, err := j.start(ctx, g, to)
+	if joined {
+		err = g.CheckTarget(to)
 	}
-	if err := g.CheckTarget(to); err != nil {
-		return false, err
+	if err != nil {
+		return false, targetError{err}
 	}
-	return true, nil
+	return joined, nil
 }
 
 func (j *job) change(ctx context.Context, g *balance.Group, edits url.Values) error {
@@ -112,7 +134,7 @@ func basis(g *balance.Group, id raft.PeerID) url.Values {
 }
 
 // start makes sure that a member's replica runs, and reports whether it has the configuration. The
-// copy may take any time, as long as the leader hears the member.
+// copy may take any time, as long as entries are applied or bytes arrive.
 func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if _, member := g.Member(id); !member {
 		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
@@ -122,17 +144,50 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		q.Add("voter", string(m.ID)+"="+m.Addr)
 	}
 	var c balance.CatchUp
-	switch err := j.post(ctx, id, "placement/start", q, &c); {
-	case err != nil || c.Joined:
-		return err == nil, err
-	case g.Down(id):
-		return false, g.CheckTarget(id)
-	case c.Total > 0:
-		j.phase(fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total))
-	default:
-		j.phase(fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index))
+	if err := j.post(ctx, id, "placement/start", q, &c); err != nil {
+		return false, err
 	}
-	return false, nil
+	advanced := c.Index > j.reached.Index || c.Bytes > j.reached.Bytes
+	if j.reached = c; advanced {
+		j.progressed = time.Now()
+	}
+	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
+	if c.Total > 0 {
+		where = fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total)
+	}
+	switch {
+	case c.Joined:
+		return true, nil
+	case advanced:
+		j.phase(where)
+		return false, nil
+	}
+	return false, cmp.Or[error](g.CheckTarget(id), temporary{fmt.Errorf("%s is %s", id, where)})
+}
+
+// readdress stores a member's new address, and waits until the leader hears it there. All addresses
+// of the job change at once, because members may have swapped theirs.
+func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
+	if j.processes[id] == nil {
+		return false, fmt.Errorf("%s is not among the processes that answer", id)
+	}
+	edits := url.Values{}
+	for _, s := range j.steps {
+		m, member := g.Member(s.To)
+		if p := j.processes[s.To]; s.Kind == balance.StepAddress && member && p != nil &&
+			p.Addr != m.Addr {
+			edits.Add("addr", string(s.To)+"="+p.Addr)
+		}
+	}
+	if len(edits) > 0 {
+		j.phase("changing the address")
+		return false, j.change(ctx, g, edits)
+	}
+	unstarted := func(s Step) bool { return s.Kind == balance.StepStart && s.To == id }
+	if g.Down(id) && !slices.ContainsFunc(j.steps, unstarted) {
+		return false, g.CheckTarget(id)
+	}
+	return true, nil
 }
 
 // delete deletes a replica, unless it is a member again. The data of a process that is down stays
@@ -143,6 +198,21 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	}
 	j.phase("deleting the data on " + string(id))
 	return j.post(ctx, id, "placement/delete", basis(g, id), &struct{}{})
+}
+
+// purge deletes a replica of a deleted group. The notice has done that already, unless the process
+// runs an earlier release, or the replica has no life yet. To the process, the deletion is a
+// configuration that is newer than any other, and has no members.
+func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
+	if !j.notices.Deleted(j.group, life) {
+		return errors.New("no process that answers knows that the group is deleted")
+	}
+	if j.processes[id] == nil {
+		return nil // it deletes the replica when it returns
+	}
+	j.phase("deleting the data on " + string(id))
+	end := &balance.Group{Life: life, Term: math.MaxInt64, Index: math.MaxInt64}
+	return j.post(ctx, id, "placement/delete", basis(end, id), &struct{}{})
 }
 
 func (j *job) transfer(ctx context.Context, g *balance.Group, to raft.PeerID) error {

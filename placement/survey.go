@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -32,9 +33,12 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
+	notices     notice.Board // of all processes
 }
 
-func (c Cluster) survey(ctx context.Context) (*survey, error) {
+func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }
+
+func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, error) {
 	s := &survey{client: *cmp.Or(c.Client, http.DefaultClient), processes: balance.Cluster{},
 		urls: map[raft.PeerID]*url.URL{}}
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error {
@@ -46,7 +50,11 @@ func (c Cluster) survey(ctx context.Context) (*survey, error) {
 	}
 	reports, errs := make([]balance.Process, len(urls)), make([]error, len(urls))
 	forEach(len(urls), parallelSurvey, func(i int) {
-		errs[i] = s.send(ctx, http.MethodGet, urls[i].JoinPath("placement"), &reports[i])
+		u := urls[i].JoinPath("placement")
+		if query != nil {
+			u.RawQuery = query.Encode()
+		}
+		errs[i] = s.send(ctx, http.MethodGet, u, nil, &reports[i])
 		if errs[i] == nil && reports[i].ID == "" {
 			errs[i] = errNoHost
 		}
@@ -71,6 +79,7 @@ func (c Cluster) survey(ctx context.Context) (*survey, error) {
 	if first == nil {
 		return nil, fmt.Errorf("placement: no process answers: %w", errors.Join(s.unreachable...))
 	}
+	s.heed(s.processes.Notices())
 	return s, ctx.Err()
 }
 
@@ -115,12 +124,19 @@ type temporary struct{ error }
 // Unwrap returns the cause.
 func (t temporary) Unwrap() error { return t.error }
 
-func (s *survey) send(ctx context.Context, method string, u *url.URL, answer any) error {
+// send makes one request. A form, which may be nil, is its body.
+func (s *survey) send(
+	ctx context.Context, method string, u *url.URL, form url.Values, answer any,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, method, u.String(),
+		strings.NewReader(form.Encode()))
 	if err != nil {
 		return err
+	}
+	if form != nil {
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	response, err := s.client.Do(request)
 	if err != nil {

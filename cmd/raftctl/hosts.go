@@ -47,6 +47,8 @@ type host struct {
 	ID      string `json:"id"`
 	Cluster string `json:"cluster,omitempty"`
 	Addr    string `json:"addr"`
+	Drained bool   `json:"drained,omitempty"`
+	Retired bool   `json:"retired,omitempty"`
 	Groups  *struct {
 		Running    int `json:"running"`
 		Leading    int `json:"leading"`

@@ -239,6 +239,13 @@ func (v *hostsView) String() string {
 		fmt.Fprintln(w, id+strings.Repeat("\t-", 7))
 	}
 	w.Flush()
+	for _, h := range v.Hosts {
+		if h.Retired {
+			b.WriteString("\n" + h.ID + " is retired: it takes no replicas")
+		} else if h.Drained {
+			b.WriteString("\n" + h.ID + " is drained: it takes no replicas until a rebalance names it")
+		}
+	}
 	for _, line := range v.Warnings {
 		b.WriteString("\nwarning: " + line)
 	}

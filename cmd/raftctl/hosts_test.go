@@ -82,7 +82,7 @@ func TestHostsOnline(t *testing.T) {
 	ctlUntil(t, 0, "n1:unstarted", "groups", "--problems", "--state", "degraded")
 	require.NoError(t, c.Hosts["n1"].Remove(t.Context(), ".."))
 	ctl(t, exitFailed, "members", "--check")
-	require.Contains(t, ctl(t, 0, "drain", "n3"), "Nothing can be done")
+	require.Contains(t, ctl(t, 0, "drain", "n3"), "no process can take the replica")
 
 	c.Stop("n2")
 	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")

@@ -117,6 +117,7 @@ type failure struct {
 	code    int
 	local   bool // the cause is at one address, so another one may succeed
 	absent  bool // the process at that address does not have the group
+	partly  bool // Text says which part of the change was made
 }
 
 // Error implements error.
@@ -129,10 +130,11 @@ func (f *failure) print(w io.Writer, asJSON bool) {
 		return
 	}
 	fmt.Fprintln(w, "raftctl:", printable(f.Text))
-	switch f.Changed {
-	case "yes":
+	switch {
+	case f.partly:
+	case f.Changed == "yes":
 		fmt.Fprintln(w, "The change was made nevertheless.")
-	case "maybe":
+	case f.Changed == "maybe":
 		fmt.Fprintln(w, "It is not known whether anything was changed.")
 	}
 	if f.Next != "" {

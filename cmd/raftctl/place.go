@@ -11,9 +11,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,8 +31,9 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 	var leaders bool
 	c := &cobra.Command{Use: "rebalance", Args: cobra.NoArgs,
 		Short: "Spread the replicas and leaders of all groups evenly over Hosts",
-		Long: `A new process gets its share, one that has lost its disk gets its replicas back, and
-what interrupted moves have left is cleaned up.` + placementHelp}
+		Long: `Voters are spread over the zones. A new process gets its share, one that has lost its disk
+gets its replicas back, one with a new address is found again, and what interrupted moves have left
+is cleaned up. A drained process whose address is named takes replicas again.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
 	return t.placing(c,
 		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
@@ -42,16 +45,21 @@ what interrupted moves have left is cleaned up.` + placementHelp}
 }
 
 func (t *tool) drainCommand() *cobra.Command {
-	var leaders bool
+	var leaders, retire bool
 	c := &cobra.Command{Use: "drain ID", Args: cobra.ExactArgs(1),
 		Short: "Move all replicas off a Host",
-		Long: `The process may be down. Leave its address out of later rebalances, or they fill it
-again.` + placementHelp}
+		Long: `The process may be down. It takes no replicas from then on, until a rebalance
+names its address.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
+	c.Flags().BoolVar(&retire, "retire", false, "for good: this id never takes replicas again")
+	c.MarkFlagsMutuallyExclusive("leaders", "retire")
 	return t.placing(c,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			if leaders {
 				return c.DrainLeaders(ctx, raft.PeerID(args[0]))
+			}
+			if retire {
+				return c.Retire(ctx, raft.PeerID(args[0]))
 			}
 			return c.Drain(ctx, raft.PeerID(args[0]))
 		})
@@ -85,6 +93,17 @@ func (t *tool) replicateCommand() *cobra.Command {
 		})
 }
 
+func (t *tool) deleteGroupCommand() *cobra.Command {
+	c := &cobra.Command{Use: "delete-group GROUP", Args: cobra.ExactArgs(1),
+		Short: "Delete a group of Hosts for good, with all its data",
+		Long: `This can't be undone: take a backup first. It ends all replicas, also on processes that are
+down or not named. The name can be used again, for a new and empty group.` + placementHelp}
+	return t.placing(c,
+		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
+			return c.DeleteGroup(ctx, raft.GroupID(args[0]))
+		})
+}
+
 // placed is the JSON of a command that places replicas.
 type placed struct {
 	Changed bool `json:"changed"`
@@ -95,20 +114,28 @@ type placed struct {
 func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
 	var yes bool
 	var parallel int
+	var patience time.Duration
+	c.Flags().DurationVar(&patience, "patience", 30*time.Second,
+		"how long a step may go without progress, as while a snapshot is saved or restored")
 	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
 	c.Flags().String("group", "", "") // known, so that it is refused with a reason
 	c.Flags().Lookup("group").Hidden = true
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("group") {
-			return errors.New("--group does not apply: for one group, use move-replica GROUP FROM TO")
+			return errors.New("--group does not apply: for one group, use move-replica GROUP FROM TO, " +
+				"or delete-group GROUP")
 		}
 		if parallel < 1 {
 			return fmt.Errorf("--parallel is %d, need at least 1", parallel)
+		}
+		if patience <= 0 {
+			return fmt.Errorf("--patience is %v, need a positive time", patience)
 		}
 		return nil
 	}
 	c.RunE = action(func(ctx context.Context, args []string) error {
 		cluster := t.placementCluster(parallel)
+		cluster.Patience = patience
 		plan, err := makePlan(ctx, cluster, args)
 		switch {
 		case err != nil:
@@ -122,7 +149,7 @@ func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
 			return t.print(placed{Plan: plan}, describePlan(plan, true)+
 				"Nothing was changed. To do it, repeat the command with --yes.")
 		}
-		if err := t.runPlan(ctx, cluster, plan); err != nil {
+		if err := t.runPlan(ctx, cluster, &plan); err != nil {
 			return err
 		}
 		return t.print(placed{true, plan}, describePlan(plan, false)+"done.")
@@ -157,18 +184,25 @@ func (w withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.next.RoundTrip(r)
 }
 
-// runPlan shows progress in one line on a terminal, and elsewhere in a line for each step.
-func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan placement.Plan) error {
+// runPlan shows progress in one line on a terminal, and elsewhere in a line for each step. It
+// changes the plan to what was done.
+func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement.Plan) error {
 	var line atomic.Pointer[string]
 	line.Store(new(string))
+	var done []placement.Step
 	begun := false
 	stop := t.showProgress(ctx, func(context.Context) string { return *line.Load() })
-	err := c.Run(ctx, plan, func(p placement.Progress) {
-		begun = true
+	err := c.Run(ctx, *plan, func(p placement.Progress) {
+		if begun = true; p.Phase == "" && p.Err == nil {
+			done = append(done, p.Step)
+		}
 		count := fmt.Sprintf("[%d/%d]", p.Ended, p.Total)
 		switch {
 		case p.Phase != "":
 			line.Store(new(fmt.Sprintf("%s %s: %s", count, p.Step.Group, p.Phase)))
+			if strings.HasPrefix(p.Phase, "passing over") && !t.interactive && !t.json {
+				fmt.Fprintln(t.messages, printable(*line.Load()))
+			}
 		case t.interactive || t.json:
 		case p.Err != nil:
 			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": "+p.Err.Error()))
@@ -177,14 +211,47 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan placement.
 		}
 	})
 	stop()
-	const next = "repeat the command, which is safe; without --yes it shows what is left, and why"
+	next := "repeat the command, which is safe; without --yes it shows what is left, and why"
+	if len(done) == len(plan.Steps) && len(plan.Skipped) > 0 {
+		next = "remove the reason first, and then repeat the command; without --yes it lists all " +
+			"skipped groups"
+	}
 	switch {
 	case err == nil:
+		amend(plan, done)
 		return nil
+	case len(done) > 0:
+		return &failure{Text: err.Error(), Changed: "yes", Next: next, code: exitUnknown, partly: true}
 	case begun:
 		return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
 	}
 	return failed(err, next)
+}
+
+// amend replaces the steps of a plan by those that were taken, which may have other targets.
+func amend(plan *placement.Plan, done []placement.Step) {
+	taken := map[raft.GroupID][]placement.Step{} // in the order of the plan
+	for _, s := range done {
+		taken[s.Group] = append(taken[s.Group], s)
+	}
+	replicas, leaders := map[raft.PeerID]int{}, map[raft.PeerID]int{}
+	for i, planned := range plan.Steps {
+		s := taken[planned.Group][0]
+		plan.Steps[i], taken[s.Group] = s, taken[s.Group][1:]
+		counts := replicas
+		if s.Kind == balance.StepTransfer {
+			counts = leaders
+		} else {
+			counts[planned.From]++
+			counts[s.From]--
+		}
+		counts[planned.To]--
+		counts[s.To]++
+	}
+	for i := range plan.Loads {
+		l := &plan.Loads[i]
+		l.ReplicasAfter, l.LeadersAfter = l.ReplicasAfter+replicas[l.ID], l.LeadersAfter+leaders[l.ID]
+	}
 }
 
 func describePlan(plan placement.Plan, withSteps bool) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -88,6 +89,9 @@ b        0 -> 1    0 -> 1
 Nothing was changed.`)
 	require.Contains(t, ctl(t, exitUnknown, "rebalance --yes"), "wrong user name or password")
 	require.Contains(t, ctl(t, exitFailed, "drain a --leaders"+do), "no other process")
+	shows("drain a --leaders", "Nothing can be done")
+	ctl(t, exitUsage, "drain a --leaders --retire")
+	ctl(t, exitUsage, "drain a --patience 0s")
 	shows("replicate 2", "g2: add a voter on b")
 	ctl(t, exitUsage, "replicate two")
 	ctl(t, exitFailed, "drain A")
@@ -103,4 +107,34 @@ Nothing was changed.`)
 	require.True(t, result.Changed)
 	require.Empty(t, slices.Collect(a.Stored()))
 	require.Len(t, slices.Collect(b.Stored()), 2)
+	shows("members", "a is drained")
+	shows("rebalance", "end the drain of a")
+
+	partly := ctl(t, exitUnknown, "drain b --retire"+do)
+	require.Contains(t, partly, "1 of 1 steps are done, but the plan has skipped 2 of the groups")
+	require.Contains(t, partly, "remove the reason first")
+	require.NotContains(t, partly, "It is not known")
+	shows("members", "b is retired")
+
+	shows("delete-group g1", `g1: delete the group for good, with all its data
+g1: delete what b has of the deleted group`)
+	ctl(t, exitFailed, "delete-group G1"+do)
+	ctl(t, exitUsage, "delete-group g1 --group g1"+do)
+	require.Len(t, slices.Collect(b.Stored()), 2)
+	ctl(t, 0, "delete-group g1"+do)
+	require.Equal(t, []raft.GroupID{"g2"}, slices.Collect(b.Stored()))
+	require.Contains(t, ctl(t, 0, "delete-group g1"+do), "There is nothing to do.")
+}
+
+func TestResultNamesTheTargetsThatWereTaken(t *testing.T) {
+	steps := func(to raft.PeerID) []placement.Step {
+		return []placement.Step{{Kind: "move", Group: "g", From: "a", To: to},
+			{Kind: "transfer", Group: "g", From: "a", To: to}}
+	}
+	plan := placement.Plan{Steps: steps("b"),
+		Loads: []placement.Load{{ID: "a"}, {ID: "b", ReplicasAfter: 1, LeadersAfter: 1}, {ID: "c"}}}
+	amend(&plan, steps("c"))
+	require.Equal(t, placement.Plan{Steps: steps("c"),
+		Loads: []placement.Load{{ID: "a"}, {ID: "b"}, {ID: "c", ReplicasAfter: 1, LeadersAfter: 1}},
+	}, plan)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // electable returns the voters that would keep the leadership: a leader hands over to any voter of
-// a higher priority.
+// a higher priority. Drained processes are the last choice.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -19,6 +19,10 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 		if m.Priority == top && m.ID != except && p.Cluster[m.ID] != nil {
 			ids = append(ids, m.ID)
 		}
+	}
+	open := filter(ids, func(id raft.PeerID) bool { return !p.Cluster[id].closed() })
+	if len(open) > 0 {
+		return open
 	}
 	return ids
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,7 +25,20 @@ type Process struct {
 	Zone    string      `json:"zone,omitempty"`
 	Managed bool        `json:"managed"` // its application lets replicas be started and deleted
 	Groups  []Group     `json:"groups"`  // all that it has a replica of, running or not
+
+	// Earlier releases report none of these.
+	MaxGroups int           `json:"max_groups,omitempty"`
+	Notices   *notice.Board `json:"notices,omitempty"`
+	// Trace is the life of the group that is to be deleted, if the process has a replica of it, or
+	// remembers one that has moved away.
+	Trace *Group `json:"trace,omitempty"`
+
+	// State is what the notices of all processes say about this one, see [Cluster.Heed].
+	State notice.State `json:"-"`
 }
+
+// closed reports whether an operator has said that the process takes no replicas.
+func (p *Process) closed() bool { return p.State == notice.Drained || p.State == notice.Retired }
 
 // Group is a group as one replica sees it. Only the leader's view decides anything.
 type Group struct {
@@ -132,22 +146,46 @@ func (g *Group) CheckHealth(leaving raft.PeerID) error {
 	return unsettled
 }
 
-// ErrBehind is the objection to a new replica that works, and has not caught up yet.
-var ErrBehind = errors.New("the new replica is catching up")
-
 // CheckTarget returns why a new replica should not replace a member yet, or nil.
-func (g *Group) CheckTarget(id raft.PeerID) (err error) {
-	for _, p := range filter(g.Problems, func(p Problem) bool { return p.Member == id }) {
-		if p.Kind != health.Behind {
-			return fmt.Errorf("%w: %s: %s", ErrUnsettled, id, p.Text)
-		}
-		err = fmt.Errorf("%w: %s", ErrBehind, p.Text)
+func (g *Group) CheckTarget(id raft.PeerID) error {
+	if i := slices.IndexFunc(g.Problems, func(p Problem) bool { return p.Member == id }); i >= 0 {
+		return fmt.Errorf("%w: %s: %s", ErrUnsettled, id, g.Problems[i].Text)
 	}
-	return err
+	return nil
 }
 
 // Cluster is the processes that have answered.
 type Cluster map[raft.PeerID]*Process
+
+// Notices returns the notices of all processes.
+func (c Cluster) Notices() (all notice.Board) {
+	for _, p := range c { // order: merging does not depend on it
+		if p.Notices == nil {
+			continue
+		}
+		if news := p.Notices.Without(all); !news.Empty() {
+			all = all.Merge(news)
+		}
+	}
+	return all
+}
+
+// Heed makes notices count for plans and checks.
+func (c Cluster) Heed(b notice.Board) {
+	for id, p := range c { // order: each is changed by itself
+		p.State = b.State(id)
+	}
+}
+
+// KeepsNotices reports whether any process can store a notice.
+func (c Cluster) KeepsNotices() bool {
+	for _, p := range c { // order: any one will do
+		if p.Notices != nil {
+			return true
+		}
+	}
+	return false
+}
 
 // neighbors counts the voters, apart from leaving, that are in the zone of a process.
 func (c Cluster) neighbors(g *Group, of, leaving raft.PeerID) (n int) {
@@ -162,13 +200,25 @@ func (c Cluster) neighbors(g *Group, of, leaving raft.PeerID) (n int) {
 	return n
 }
 
+// guessesZone reports whether a process may be in the zone of a voter that has not answered.
+func (c Cluster) guessesZone(g *Group, to, leaving raft.PeerID) bool {
+	return c[to].Zone != "" && slices.ContainsFunc(g.Members, func(m Member) bool {
+		return !m.Learner && m.ID != leaving && c[m.ID] == nil
+	})
+}
+
 // The objections to a move. They are fixed values because the planner meets millions of them.
 var (
 	errNoSource  = errors.New("the source is not a member")
 	errNoTarget  = errors.New("the target is not among the processes that answer")
 	errIsMember  = errors.New("the target is a member already")
 	errUnmanaged = errors.New("the target takes no replicas: it does not use admin.WithReplicas")
+	errDrained   = errors.New("the target is drained, until a rebalance names it")
+	errRetired   = errors.New("the target is retired")
+	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
 	errZone      = errors.New("the move would put more of the voters into one zone")
+	errNoZone    = errors.New("the zone of another voter is not known: name the addresses of all " +
+		"processes")
 )
 
 // CheckMove returns why a replica does not belong on the target, or nil. The planner asks, and the
@@ -178,17 +228,29 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	if !g.Has(from) {
 		return errNoSource
 	}
-	if err := c.CheckAdd(g, to); err != nil {
+	switch err := c.checkTarget(g, to); {
+	case err != nil:
 		return err
-	}
-	if !source.Learner && !g.Down(from) && c.neighbors(g, to, from) > c.neighbors(g, from, from) {
+	case source.Learner, g.Down(from): // the group loses no working voter, so any zone is a gain
+	case c[from] != nil && c[from].Zone == c[to].Zone:
+	case c.guessesZone(g, to, from):
+		return errNoZone
+	case c.neighbors(g, to, from) > c.neighbors(g, from, from):
 		return errZone
 	}
 	return nil
 }
 
-// CheckAdd returns why a process can't get a replica of the group, or nil.
+// CheckAdd returns why a process can't get another voter of the group, or nil.
 func (c Cluster) CheckAdd(g *Group, to raft.PeerID) error {
+	err := c.checkTarget(g, to)
+	if err == nil && c.guessesZone(g, to, "") {
+		return errNoZone
+	}
+	return err
+}
+
+func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 	switch {
 	case g.Has(to):
 		return errIsMember
@@ -196,6 +258,18 @@ func (c Cluster) CheckAdd(g *Group, to raft.PeerID) error {
 		return errNoTarget
 	case !c[to].Managed:
 		return errUnmanaged
+	case c[to].State == notice.Drained:
+		return errDrained
+	case c[to].State == notice.Retired:
+		return errRetired
 	}
 	return nil
+}
+
+// check is CheckMove, or CheckAdd if there is no source.
+func (c Cluster) check(g *Group, from, to raft.PeerID) error {
+	if from == "" {
+		return c.CheckAdd(g, to)
+	}
+	return c.CheckMove(g, from, to)
 }

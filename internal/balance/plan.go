@@ -18,14 +18,27 @@ const (
 	StepStart    = "start"
 	StepCancel   = "cancel"
 	StepDelete   = "delete"
+	StepAddress  = "address"
+
+	// These need no leader.
+	StepDeleteGroup = "delete-group"
+	StepPurge       = "purge"
+
+	// These are about a process, and have no group.
+	StepDrain   = "drain"
+	StepRetire  = "retire"
+	StepResume  = "resume"
+	StepConfirm = "confirm"
 )
 
-// Step is one change of one group.
+// Step is one change of one group, or of a process.
 type Step struct {
 	Kind     string
 	Group    raft.GroupID
 	From, To raft.PeerID
 	Voters   int
+	AnyTo    bool // To is the planner's choice
+	Life     uint64
 }
 
 // Skip is a group that a plan leaves alone.
@@ -41,44 +54,39 @@ type Load struct {
 	ReplicasAfter, LeadersAfter int
 }
 
-// Plan is the result of planning. The steps of one group are adjacent, and in order. It depends on
-// nothing but the reports, so operators who see the same make the same plan.
+// Plan is the result of planning. The steps of one group are in order. It depends on nothing but
+// the reports, so operators who see the same make the same plan.
 type Plan struct {
 	Steps   []Step
 	Skipped []Skip
 	Loads   []Load
 }
 
-// Rebalance evens out the numbers of leaders, and with replicas those of replicas before that.
+// Rebalance evens out the numbers of leaders. With replicas it first ends all drains, spreads the
+// voters over the zones, and evens out the numbers of replicas.
 func (c Cluster) Rebalance(replicas bool) Plan {
 	p := c.newPlanner()
 	groups := p.admit(p.groups, "")
 	if replicas {
+		for _, id := range p.ids {
+			p.resume(id)
+		}
+		p.spreadZones(groups)
 		p.spreadReplicas(groups)
 		for _, g := range p.groups {
+			p.readdress(g)
 			p.tidy(g, "")
 		}
+		p.purge("")
 	}
 	p.spreadLeaders(groups, "")
 	return p.plan()
 }
 
-// Drain takes all leaders off a process, and with replicas all that it has.
-func (c Cluster) Drain(id raft.PeerID, replicas bool) Plan {
+// DrainLeaders takes all leaders off a process.
+func (c Cluster) DrainLeaders(id raft.PeerID) Plan {
 	p := c.newPlanner()
-	groups := p.admit(filter(p.groups, func(g *group) bool {
-		if !replicas {
-			return g.Leader == id
-		}
-		return g.Has(id) || !g.certain() && slices.Contains(g.holders, id)
-	}), id)
-	if replicas {
-		groups = filter(groups, func(g *group) bool { return p.evict(g, id) })
-		for _, g := range p.groups {
-			p.tidy(g, id)
-		}
-	}
-	p.spreadLeaders(filter(groups, func(g *group) bool { return g.firstLeader == id }), id)
+	p.spreadLeaders(p.admit(filter(p.groups, func(g *group) bool { return g.Leader == id }), id), id)
 	return p.plan()
 }
 
@@ -87,11 +95,11 @@ func (c Cluster) Replicate(voters int) Plan {
 	p := c.newPlanner()
 	short := func(g *group) bool { return len(g.Voters()) < voters }
 	for _, g := range p.admit(filter(p.groups, short), "") {
-		check := func(to raft.PeerID) error { return c.CheckAdd(&g.Group, to) }
 		for short(g) && g.skipped == nil {
-			if to, ok := p.choose(g, "", check); ok {
+			if to, ok := p.choose(g, ""); ok {
 				p.join(g, Member{ID: to})
-				g.steps = append(g.steps, Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters})
+				g.steps = append(g.steps,
+					Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters, AnyTo: true})
 			}
 		}
 	}
@@ -101,19 +109,21 @@ func (c Cluster) Replicate(voters int) Plan {
 // Move moves one replica, or finishes doing so.
 func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	p := c.newPlanner()
-	groups := filter(p.groups, func(g *group) bool { return g.ID == id })
-	if len(groups) == 0 {
-		return Plan{}, errors.New("no process that answers has the group")
+	g := p.find(id)
+	if g == nil {
+		return Plan{}, ErrNoGroup
 	}
-	g := groups[0]
+	groups := []*group{g}
 	if len(p.admit(groups, from)) == 0 {
 		return Plan{}, g.skipped
 	}
 	if moved := !g.Has(from) && g.Has(to); !moved {
-		if err := c.CheckMove(&g.Group, from, to); err != nil {
+		p.resume(to)
+		if err := cmp.Or(p.CheckMove(&g.Group, from, to), p.checkRoom(g, to)); err != nil {
 			return Plan{}, err
 		}
 		p.move(g, from, to)
+		g.steps[len(g.steps)-1].AnyTo = false
 	}
 	p.tidy(g, from)
 	if g.Leader == "" {
@@ -147,16 +157,24 @@ type planner struct {
 	ids               []raft.PeerID // of the processes, sorted
 	groups            []*group      // sorted
 	replicas, leaders map[raft.PeerID]int
+	stored            map[raft.PeerID]int // at the most, while the plan runs
 	loads             []Load
+	first             []Step // before those of the groups
+	unheard           map[address]bool
+	deleted           []Step // purges of the replicas that have missed the deletion of their group
 }
 
 func (c Cluster) newPlanner() *planner {
-	p := &planner{Cluster: c, ids: slices.Sorted(maps.Keys(c)),
-		replicas: map[raft.PeerID]int{}, leaders: map[raft.PeerID]int{}}
-	byID := map[raft.GroupID]*group{}
+	p := &planner{Cluster: maps.Clone(c), ids: slices.Sorted(maps.Keys(c)),
+		replicas: map[raft.PeerID]int{}, leaders: map[raft.PeerID]int{}, stored: map[raft.PeerID]int{}}
+	byID, notices := map[raft.GroupID]*group{}, c.Notices()
 	for _, id := range p.ids {
-		p.replicas[id] = 0
+		p.replicas[id], p.stored[id] = 0, len(c[id].Groups)
 		for i, view := range c[id].Groups {
+			if notices.Deleted(view.ID, view.Life) {
+				p.deleted = append(p.deleted, Step{Kind: StepPurge, Group: view.ID, From: id, Life: view.Life})
+				continue
+			}
 			g := byID[view.ID]
 			if g == nil {
 				g = &group{Group: view, views: views{}}
@@ -184,26 +202,35 @@ func (c Cluster) newPlanner() *planner {
 	for _, id := range slices.Sorted(maps.Keys(p.replicas)) {
 		p.loads = append(p.loads, Load{ID: id, Replicas: p.replicas[id], Leaders: p.leaders[id]})
 	}
+	p.findUnheard()
 	return p
 }
+
+var errForked = errors.New("its replicas belong to different groups of the same name: stop the " +
+	"side with the wrong data")
 
 // admit returns the groups that may be changed, and notes why the others may not. The executor
 // waits for those that merely have to settle.
 func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
+		moved := filter(p.moved(g), func(id raft.PeerID) bool { return id != leaving && g.Down(id) })
 		switch err := g.CheckHealth(leaving); {
 		case g.forked:
-			g.skipped = errors.New("its replicas belong to different groups of the same name: " +
-				"stop the side with the wrong data")
+			g.skipped = errForked
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
+		case !g.led && p.abandoned(g):
+			g.skipped = fmt.Errorf("it has no leader, and most of its voters have no replica. If it was "+
+				"meant to be deleted, run raftctl delete-group %s; otherwise it has lost its majority", g.ID)
 		case !g.led:
 			g.skipped = errors.New("it has no leader")
 		case g.Changing:
 			g.skipped = errors.New("its members are being changed")
 		case len(lost) > 0:
 			g.skipped = fmt.Errorf("%s has lost its replica, which a rebalance starts first", lost[0])
+		case len(moved) > 0 && err != nil:
+			g.skipped = fmt.Errorf("%s has a new address, which a rebalance stores first", moved[0])
 		case !errors.Is(err, ErrUnsettled):
 			g.skipped = err
 		}
@@ -225,7 +252,7 @@ func (p *planner) tidy(g *group, only raft.PeerID) {
 		}
 	}
 	for _, id := range p.missing(g) {
-		if only == "" && p.Cluster[id].Managed {
+		if only == "" && p.Cluster[id].Managed && !p.Cluster[id].closed() {
 			g.add(StepStart, "", id)
 			g.skipped = nil
 		}
@@ -243,7 +270,7 @@ func (p *planner) missing(g *group) (ids []raft.PeerID) {
 }
 
 func (p *planner) plan() Plan {
-	plan := Plan{Loads: p.loads}
+	plan := Plan{Steps: p.first, Loads: p.loads}
 	for _, g := range p.groups {
 		plan.Steps = append(plan.Steps, g.steps...)
 		if g.skipped != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -92,6 +93,10 @@ func (w *world) worstZone(g *Group) (most int) {
 // run carries steps out, and checks that each is possible and does no harm.
 func (w *world) run(t *testing.T, steps []Step) {
 	for _, s := range steps {
+		if s.Kind == StepConfirm {
+			require.Empty(t, w.cluster().Remaining(s.From))
+			continue
+		}
 		g := w.groups[s.Group]
 		remove := func(id raft.PeerID) {
 			g.Members = filter(g.Members, func(m Member) bool { return m.ID != id })
@@ -194,7 +199,10 @@ func TestDrainLeavesOnlyWhatItNames(t *testing.T) {
 		w.complicate(r)
 		w.processes[2].Managed = true
 		replicas := r.IntN(2) == 0
-		plan := w.cluster().Drain("n2", replicas)
+		plan := w.cluster().DrainLeaders("n2")
+		if replicas {
+			plan = w.cluster().Drain("n2", notice.Drained)
+		}
 		w.run(t, plan.Steps)
 		for id, g := range w.groups {
 			_, member := g.Member("n2")
@@ -225,6 +233,66 @@ func TestOnlyTheMemberThatIsDownMayMove(t *testing.T) {
 	plan, err := w.cluster().Move("g0", "n0", "n3")
 	require.NoError(t, err)
 	require.Equal(t, []Step{{Kind: StepMove, Group: "g0", From: "n0", To: "n3"}}, plan.Steps)
+}
+
+func TestRebalanceSpreadsVotersOverAllZones(t *testing.T) {
+	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
+		zones := map[string]bool{}
+		for i := range w.processes {
+			w.processes[i].Zone = fmt.Sprint(r.IntN(4))
+			zones[w.processes[i].Zone] = true
+		}
+		w.run(t, w.cluster().Rebalance(true).Steps)
+		for _, g := range w.groups {
+			require.Equal(t, max(4-len(zones), 1), w.worstZone(g), g)
+		}
+		require.Empty(t, w.cluster().Rebalance(true).Steps)
+	})
+}
+
+func TestNoVoterMovesOnAGuessAboutAZone(t *testing.T) {
+	w := newWorld(rand.New(rand.NewPCG(0, 0)), 5, 3, 1)
+	for i, zone := range []string{"x", "y", "z", "x", "y"} {
+		w.processes[i].Zone = zone
+	}
+	withoutN0 := func() Cluster { c := w.cluster(); delete(c, "n0"); return c }
+	_, err := withoutN0().Move("g0", "n1", "n3")
+	require.ErrorIs(t, err, errNoZone)
+	require.Contains(t, withoutN0().Replicate(4).Skipped[0].Reason, "name the addresses")
+	_, err = withoutN0().Move("g0", "n1", "n4")
+	require.NoError(t, err, "it stays in its zone")
+
+	w.groups["g0"].Problems = []Problem{{"n1", health.Silent, "is silent"}}
+	_, err = withoutN0().Move("g0", "n1", "n3")
+	require.NoError(t, err, "a voter that works is better than one that is down")
+}
+
+func TestPlanFillsNoProcessBeyondItsLimit(t *testing.T) {
+	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
+		small := &w.processes[len(w.processes)-1]
+		small.MaxGroups = len(w.cluster()[small.ID].Groups) + 1 + r.IntN(2)
+		w.run(t, w.cluster().Drain("n0", notice.Drained).Steps)
+		require.LessOrEqual(t, len(w.cluster()[small.ID].Groups), small.MaxGroups)
+		w.run(t, w.cluster().Rebalance(true).Steps)
+		require.LessOrEqual(t, len(w.cluster()[small.ID].Groups), small.MaxGroups)
+	})
+}
+
+func TestAddressThatWorksIsKept(t *testing.T) {
+	w := newWorld(rand.New(rand.NewPCG(0, 0)), 3, 3, 2)
+	w.processes[0].Addr = "behind-a-proxy:1"
+	readdressed := func() []Step {
+		plan := w.cluster().Rebalance(true)
+		return filter(plan.Steps, func(s Step) bool { return s.Kind == StepAddress })
+	}
+	require.Empty(t, readdressed())
+
+	delete(w.data, replica{"g0", "n0"}) // to the leader it looks as if it were down
+	w.groups["g0"].Problems = []Problem{{"n0", health.Silent, "is silent"}}
+	require.Empty(t, readdressed())
+
+	w.groups["g1"].Problems = w.groups["g0"].Problems
+	require.Len(t, readdressed(), 2)
 }
 
 func BenchmarkRebalance(b *testing.B) {

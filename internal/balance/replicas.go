@@ -1,8 +1,12 @@
 package balance
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -13,7 +17,7 @@ func (p *planner) move(g *group, from, to raft.PeerID) {
 	m.ID = to
 	p.join(g, m)
 	g.drop(from)
-	g.add(StepMove, from, to)
+	g.steps = append(g.steps, Step{Kind: StepMove, Group: g.ID, From: from, To: to, AnyTo: true})
 	p.replicas[from]--
 	if g.Leader == from {
 		g.displaced = true
@@ -25,6 +29,9 @@ func (p *planner) move(g *group, from, to raft.PeerID) {
 func (p *planner) join(g *group, m Member) {
 	if id := g.Incoming(); id != "" && id != m.ID {
 		p.cancel(g)
+	}
+	if !slices.Contains(g.holders, m.ID) {
+		p.stored[m.ID]++
 	}
 	g.drop(m.ID)
 	g.Members, g.holders = append(g.Members, m), append(g.holders, m.ID)
@@ -43,34 +50,119 @@ func (g *group) drop(id raft.PeerID) {
 
 // evict moves a replica to the best process, and reports whether there is one.
 func (p *planner) evict(g *group, from raft.PeerID) bool {
-	to, ok := p.choose(g, from, func(to raft.PeerID) error { return p.CheckMove(&g.Group, from, to) })
+	to, ok := p.choose(g, from)
 	if ok {
 		p.move(g, from, to)
 	}
 	return ok
 }
 
-// choose returns the best process that check allows, or skips the group. The zone with the fewest
-// voters counts most, then a copy that has begun, then the fewest replicas.
-func (p *planner) choose(
-	g *group, from raft.PeerID, check func(raft.PeerID) error,
+// checkRoom counts no replica that leaves as room: its move may come later, or fail.
+func (p *planner) checkRoom(g *group, to raft.PeerID) error {
+	own := p.Cluster[to]
+	if own != nil && own.MaxGroups > 0 && p.stored[to] >= own.MaxGroups &&
+		!slices.Contains(g.holders, to) {
+		return errFull
+	}
+	return nil
+}
+
+// objection returns why a process can't take a replica, or nil. from is empty for a further voter.
+func (p *planner) objection(g *group, from, to raft.PeerID) error {
+	return cmp.Or(p.check(&g.Group, from, to), p.checkRoom(g, to))
+}
+
+func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
+	return filter(p.ids, func(to raft.PeerID) bool { return p.objection(g, from, to) == nil })
+}
+
+// choose returns the best process for a replica, or skips the group.
+func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
+	to, ok := p.best(&g.Group, from, p.targets(g, from), p.replicas)
+	if !ok {
+		g.skipped = p.whyNoTarget(g, from)
+	}
+	return to, ok
+}
+
+// best returns the best of some targets. The zone with the fewest voters counts most, then a copy
+// that has begun, then the fewest replicas.
+func (c Cluster) best(
+	g *Group, from raft.PeerID, targets []raft.PeerID, replicas map[raft.PeerID]int,
 ) (raft.PeerID, bool) {
-	targets := filter(p.ids, func(to raft.PeerID) bool { return check(to) == nil })
 	if len(targets) == 0 {
-		g.skipped = errors.New("no process can take the replica: each is a member already, is in a " +
-			"zone with more of its voters, or does not use admin.WithReplicas")
 		return "", false
 	}
 	cost := func(to raft.PeerID) []int {
-		load := p.replicas[to]
+		load := replicas[to]
 		if to == g.Incoming() {
 			load = -1
 		}
-		return []int{p.neighbors(&g.Group, to, from), load}
+		return []int{c.neighbors(g, to, from), load}
 	}
 	return slices.MinFunc(targets, func(a, b raft.PeerID) int {
 		return slices.Compare(cost(a), cost(b))
 	}), true
+}
+
+// whyNoTarget gives each objection once, with the first process that it applies to.
+func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
+	seen, reasons := []error{errIsMember}, []string(nil)
+	for _, to := range p.ids {
+		if err := p.objection(g, from, to); !slices.Contains(seen, err) {
+			seen, reasons = append(seen, err), append(reasons, fmt.Sprintf("%s: %v", to, err))
+		}
+	}
+	text := "no process can take the replica (" +
+		cmp.Or(strings.Join(reasons, "; "), "each is a member already") + "). Add a process"
+	if from != "" && len(g.Voters()) > 1 {
+		text += fmt.Sprintf(", or shrink the group with raftctl remove %s --group %s", from, g.ID)
+	}
+	return errors.New(text)
+}
+
+// Substitute returns the best target for a move or an addition whose own has failed. replicas are
+// the numbers that the plan leads to. A source that need not leave moves only if that is of use.
+func (c Cluster) Substitute(
+	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
+) (raft.PeerID, bool) {
+	leaves := c[from] == nil || c[from].closed()
+	return c.best(g, from, filter(slices.Sorted(maps.Keys(c)), func(to raft.PeerID) bool {
+		return !slices.Contains(except, to) && c.check(g, from, to) == nil &&
+			(leaves || replicas[from] > replicas[to] || c.spreads(g, from, to))
+	}), replicas)
+}
+
+// spreads reports whether a move takes a voter to a zone with fewer of them.
+func (c Cluster) spreads(g *Group, from, to raft.PeerID) bool {
+	return c.neighbors(g, to, from) < c.neighbors(g, from, from)
+}
+
+// spreadZones moves voters out of the zones that have the most of their group. Each move lowers the
+// number of pairs that share a zone, so planning ends.
+func (p *planner) spreadZones(groups []*group) {
+	for _, g := range groups {
+		for p.spreadOne(g) {
+		}
+	}
+}
+
+func (p *planner) spreadOne(g *group) bool {
+	crowding := func(m Member) int { return p.neighbors(&g.Group, m.ID, m.ID) }
+	sources := filter(g.Voters(), func(m Member) bool {
+		return crowding(m) > 0 && p.Cluster[m.ID].Managed
+	})
+	slices.SortStableFunc(sources, func(a, b Member) int {
+		return cmp.Or(crowding(b)-crowding(a), p.replicas[b.ID]-p.replicas[a.ID])
+	})
+	for _, m := range sources {
+		to, ok := p.best(&g.Group, m.ID, p.targets(g, m.ID), p.replicas)
+		if ok && p.spreads(&g.Group, m.ID, to) {
+			p.move(g, m.ID, to)
+			return true
+		}
+	}
+	return false
 }
 
 // improves reports whether moving a voter is allowed, and brings two processes closer together.
@@ -79,7 +171,7 @@ func (p *planner) choose(
 func (p *planner) improves(g *group, from, to raft.PeerID) bool {
 	m, _ := g.Member(from)
 	return !m.Learner && p.replicas[from] > p.replicas[to]+1 && p.Cluster[from].Managed &&
-		p.CheckMove(&g.Group, from, to) == nil
+		p.objection(g, from, to) == nil
 }
 
 // spreadReplicas moves voters from the fullest processes to the emptiest, until no move improves.

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// post stores notices about drained processes and deleted groups.
+func (k *keeper) post(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	var b notice.Board
+	err := json.Unmarshal([]byte(r.Form.Get("notices")), &b)
+	if err := errors.Join(err, b.Validate(), k.checkAddressee(r.Form)); err != nil {
+		return nil, badRequest(err)
+	}
+	if len(b.Deletions) > 0 && k.Start == nil {
+		return nil, errUnmanaged
+	}
+	return map[string]bool{"stored": true}, k.notices.Post(ctx, b)
+}
+
+// free calls the application's function, which must not end the process by a panic.
+func (k *keeper) free(g raft.GroupID) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("admin.Replicas.Deleted has panicked: %v", p)
+		}
+	}()
+	if k.Deleted == nil {
+		return nil
+	}
+	return k.Deleted(g)
+}
+
+// freeDeleted is free for a replica that the Host has deleted by itself.
+func (k *keeper) freeDeleted(g raft.GroupID) error {
+	unlock, err := k.lock(context.Background(), g)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return k.free(g)
+}
+
+// checkNotices refuses a replica that was planned before a notice, or by somebody who lacks it.
+func (k *keeper) checkNotices(b basis) error {
+	board := k.notices.Board()
+	if board.Deleted(b.group, b.life) {
+		return &refusal{fmt.Errorf("the group %s was deleted", b.group), http.StatusGone}
+	}
+	switch board.State(k.host.ID()) {
+	case notice.Drained:
+		return forbidden(fmt.Errorf("%s is drained, and takes no replicas until a rebalance names it",
+			k.host.ID()))
+	case notice.Retired:
+		return forbidden(fmt.Errorf("%s is retired, and takes no replicas", k.host.ID()))
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package balance
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// address is where a configuration has a member.
+type address struct {
+	id   raft.PeerID
+	addr string
+}
+
+// findUnheard finds the addresses at which leaders miss a member, and none hears it. That a process
+// advertises another address proves nothing by itself: the listed one may be a name, or a proxy.
+func (p *planner) findUnheard() {
+	p.unheard = map[address]bool{}
+	for _, g := range filter(p.groups, (*group).certain) {
+		for _, m := range g.Members {
+			if m.ID == g.Leader || !p.advertisesAnother(m) || slices.Contains(g.Unconfirmed, m.ID) {
+				continue
+			}
+			at := address{m.ID, m.Addr}
+			sofar, seen := p.unheard[at]
+			p.unheard[at] = g.Down(m.ID) && (sofar || !seen)
+		}
+	}
+}
+
+func (p *planner) advertisesAnother(m Member) bool {
+	own := p.Cluster[m.ID]
+	return own != nil && own.Addr != "" && own.Addr != m.Addr
+}
+
+// moved returns the members whose process has left the address that the group has for it.
+func (p *planner) moved(g *group) (ids []raft.PeerID) {
+	for _, m := range g.Members {
+		view := g.views[m.ID]
+		if view != nil && len(view.Members) > 0 && g.Down(m.ID) && p.advertisesAnother(m) ||
+			p.unheard[address{m.ID, m.Addr}] {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// readdress plans to store the new addresses of members, before anything else.
+func (p *planner) readdress(g *group) {
+	if !g.certain() {
+		return
+	}
+	var steps []Step
+	for _, id := range filter(p.moved(g), g.Has) {
+		steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
+	}
+	g.steps = append(steps, g.steps...)
+}

@@ -1,0 +1,264 @@
+// Package fleet runs Hosts with their admin handlers, on real directories and a network in memory,
+// and operates them through the public API alone. Use it in virtual time, see package bubble.
+//
+// The methods that change the fleet fail the test, so they belong to its goroutine. Operators and
+// the methods that only look may be used by any.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Fleet is some processes. Set its fields before the processes start that they concern.
+type Fleet struct {
+	Net   *transport.Network
+	Addrs map[raft.PeerID]string // where a process listens, if not at ID:1
+
+	// These may be nil.
+	Zone       func(raft.PeerID) string
+	BeforeHost func(*node.HostOptions)
+	// BeforeReplica may change the options and the state machine. An error refuses the replica.
+	BeforeReplica func(raft.PeerID, *node.Options, *State) error
+	// AfterDeletion is called when a process has been told to free a state machine.
+	AfterDeletion func(raft.PeerID, raft.GroupID)
+
+	t   testing.TB
+	top string
+
+	mu        sync.Mutex
+	processes map[raft.PeerID]*Process // that run
+}
+
+// Process is one run of a Host.
+type Process struct {
+	*node.Host
+	fleet   *Fleet
+	link    transport.Transport
+	handler http.Handler
+	states  sync.Map // by group
+}
+
+// New returns a fleet without processes. They are stopped when the test ends.
+func New(t testing.TB) *Fleet {
+	f := &Fleet{Net: transport.NewNetwork(1), Addrs: map[raft.PeerID]string{}, t: t, top: t.TempDir(),
+		processes: map[raft.PeerID]*Process{}}
+	t.Cleanup(func() { f.Kill(f.Running()...) })
+	return f
+}
+
+func (f *Fleet) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// Dir returns the directory of a process.
+func (f *Fleet) Dir(id raft.PeerID) string { return filepath.Join(f.top, string(id)) }
+
+// Peers returns processes with their present addresses.
+func (f *Fleet) Peers(ids ...raft.PeerID) (peers []raft.Peer) {
+	for _, id := range ids {
+		p := raft.Peer{ID: id, Addr: f.Addrs[id]}
+		if p.Addr == "" {
+			p.Addr = string(id) + ":1"
+		}
+		peers = append(peers, p)
+	}
+	return peers
+}
+
+// Boot starts processes, and the groups that they have stored.
+func (f *Fleet) Boot(ids ...raft.PeerID) {
+	f.t.Helper()
+	for _, id := range ids {
+		p := f.Open(id)
+		for g := range p.Stored() {
+			_, err := p.StartReplica(node.Options{Group: g})
+			f.must(err)
+		}
+	}
+}
+
+// Open starts a process, and none of its groups.
+func (f *Fleet) Open(id raft.PeerID) *Process {
+	f.t.Helper()
+	p := &Process{fleet: f, link: f.Net.Transport(f.Peers(id)[0].Addr)}
+	o := node.HostOptions{ID: id, Cluster: "fleet", Dir: f.Dir(id), Transport: p.link,
+		Logger: slog.New(slog.DiscardHandler)}
+	if f.BeforeHost != nil {
+		f.BeforeHost(&o)
+	}
+	var err error
+	if p.Host, err = node.NewHost(o); err != nil {
+		f.must(errors.Join(err, p.link.Close()))
+	}
+	replicas := admin.Replicas{Start: p.StartReplica, Deleted: p.forget}
+	if f.Zone != nil {
+		replicas.Zone = f.Zone(id)
+	}
+	p.handler = admin.HostHandler(p.Host, admin.WithReplicas(replicas),
+		admin.WithAuthorize(func(*http.Request) error { return nil }))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.processes[id] = p
+	return p
+}
+
+// Stop shuts processes down gracefully.
+func (f *Fleet) Stop(ids ...raft.PeerID) {
+	f.t.Helper()
+	for _, id := range ids {
+		p := f.Process(id)
+		f.mu.Lock()
+		delete(f.processes, id)
+		f.mu.Unlock()
+		f.must(errors.Join(p.Stop(context.Background()), p.link.Close()))
+	}
+}
+
+// Kill ends processes without a word to the others.
+func (f *Fleet) Kill(ids ...raft.PeerID) {
+	f.t.Helper()
+	for _, id := range ids {
+		f.must(f.Process(id).link.Close())
+	}
+	f.Stop(ids...)
+}
+
+// Wipe deletes the directory of a process that does not run.
+func (f *Fleet) Wipe(id raft.PeerID) {
+	f.t.Helper()
+	f.must(os.RemoveAll(f.Dir(id)))
+}
+
+// Running returns the processes that run, sorted.
+func (f *Fleet) Running() []raft.PeerID {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Sorted(maps.Keys(f.processes))
+}
+
+// Process returns a process, or nil if it does not run.
+func (f *Fleet) Process(id raft.PeerID) *Process {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.processes[id]
+}
+
+// StartReplica is the program's admin.Replicas.Start.
+func (p *Process) StartReplica(o node.Options) (*node.Node, error) {
+	s := &State{}
+	o.StateMachine, o.Snapshot = s, node.SnapshotPolicy{Entries: 20, TrailingEntries: 1}
+	if before := p.fleet.BeforeReplica; before != nil {
+		if err := before(p.ID(), &o, s); err != nil {
+			return nil, err
+		}
+	}
+	n, err := p.Start(o)
+	if err == nil {
+		p.states.Store(o.Group, s)
+	}
+	return n, err
+}
+
+func (p *Process) forget(g raft.GroupID) error {
+	p.states.Delete(g)
+	if after := p.fleet.AfterDeletion; after != nil {
+		after(p.ID(), g)
+	}
+	return nil
+}
+
+// State returns the state machine of a replica, or nil if the program has none.
+func (p *Process) State(g raft.GroupID) *State {
+	found, _ := p.states.Load(g)
+	s, _ := found.(*State)
+	return s
+}
+
+// Found starts a new group on its first voters. It does not wait for a leader.
+func (f *Fleet) Found(g raft.GroupID, voters ...raft.PeerID) {
+	f.t.Helper()
+	for _, id := range voters {
+		if p := f.Process(id); p != nil {
+			_, err := p.StartReplica(
+				node.Options{Group: g, Peers: f.Peers(voters...), Bootstrap: node.BootstrapIfEmpty})
+			f.must(err)
+		}
+	}
+}
+
+// Member returns the member of a group on a process, or nil.
+func (f *Fleet) Member(id raft.PeerID, g raft.GroupID) (n *node.Node) {
+	if p := f.Process(id); p != nil {
+		n, _ = p.Group(g)
+	}
+	return n
+}
+
+// Leader returns the member that leads a group in the latest term, or nil.
+func (f *Fleet) Leader(g raft.GroupID) (leader *node.Node) {
+	for _, id := range f.Running() {
+		if n := f.Member(id, g); n != nil && n.Status().Role == node.Leader &&
+			(leader == nil || n.Status().Term > leader.Status().Term) {
+			leader = n
+		}
+	}
+	return leader
+}
+
+// Holders returns the running processes that have data of a group, sorted.
+func (f *Fleet) Holders(g raft.GroupID) []raft.PeerID {
+	return slices.DeleteFunc(f.Running(), func(id raft.PeerID) bool {
+		p := f.Process(id)
+		return p == nil || !slices.Contains(slices.Collect(p.Stored()), g)
+	})
+}
+
+// Apply applies a command through the leader, for which it waits up to a minute.
+func (f *Fleet) Apply(g raft.GroupID, command string) error {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	for {
+		if n := f.Leader(g); n != nil {
+			_, err := n.Apply(ctx, []byte(command))
+			return err
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return raft.ErrNoLeader
+		}
+	}
+}
+
+// Read returns all commands of a group, as one of its replicas has them after a linearizable read.
+func (f *Fleet) Read(id raft.PeerID, g raft.GroupID) ([]string, error) {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	p, n := f.Process(id), f.Member(id, g)
+	if n == nil {
+		return nil, raft.ErrStopped
+	}
+	s := p.State(g)
+	if _, err := n.Read(ctx); err != nil || s == nil {
+		return nil, errors.Join(err, errors.New("no state was read"))
+	}
+	return s.Commands(), nil
+}

@@ -1,0 +1,208 @@
+package placement_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestOldProcessesAreDrainedOneAfterAnother(t *testing.T) {
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		old := []raft.PeerID{"old1", "old2", "old3"}
+		f.boot(append(old, "new1", "new2", "new3")...)
+		f.found(3, old...)
+		for _, id := range old {
+			f.run(f.Drain(t.Context(), id))
+			f.Stop(id)
+			f.Boot(id)
+			require.True(t, f.Process(id).Status().Drained)
+			settle()
+		}
+		f.Stop(old...)
+		f.requireWhole()
+		require.Empty(t, f.must(f.Drain(t.Context(), "old1")).Steps)
+	})
+}
+
+func TestDrainOfAProcessThatIsDownOutlastsAllOthers(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.Kill("a")
+		settle()
+		settle()
+		f.run(f.Drain(t.Context(), "a"))
+		f.boot("x", "y")
+		f.run(f.RebalanceLeaders(t.Context())) // any run passes the notice on
+		f.Boot("a")
+		plan := f.must(f.Operator("a", "x", "y", f.Leader("g0").Status().ID).Replicate(t.Context(), 4))
+		require.Equal(t, raft.PeerID("x"), plan.Steps[0].To)
+
+		f.Cluster = f.Operator("a", "x")
+		f.run(placement.Plan{}, nil)
+		require.True(t, f.Process("a").Status().Drained)
+	})
+}
+
+func TestOnlyAPlanThatSaysSoEndsADrain(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		ctx := t.Context()
+		f.run(f.Drain(ctx, "a"))
+		settle()
+		f.run(f.RebalanceLeaders(ctx))
+		f.run(f.Operator("b", "c", "d", "e").Rebalance(ctx))
+		require.ErrorContains(t, f.Run(ctx, f.must(f.Replicate(ctx, 5)), nil), "a: the target is drained")
+		require.Empty(t, f.stored("a"))
+
+		settle()
+		plan := f.must(f.Rebalance(ctx))
+		require.Equal(t, "end the drain of a: it takes replicas again", plan.Steps[0].String())
+		require.True(t, f.Process("a").Status().Drained)
+		f.run(plan, nil)
+		require.False(t, f.Process("a").Status().Drained)
+		require.Len(t, f.stored("a"), 1)
+	})
+}
+
+func TestMoveToADrainedProcessEndsTheDrain(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		earlier := f.must(f.Move(t.Context(), "g0", "a", "d"))
+		f.run(f.Drain(t.Context(), "d")) // it has nothing
+		require.ErrorContains(t, f.Run(t.Context(), earlier, nil), "the target is drained")
+		f.run(f.Move(t.Context(), "g0", "a", "d"))
+		require.False(t, f.Process("d").Status().Drained)
+		f.requireWhole()
+	})
+}
+
+func TestRetiredProcessTakesNothingEver(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		ctx := t.Context()
+		f.run(f.Drain(ctx, "a"))
+		settle()
+		earlier := f.must(f.Rebalance(ctx))
+		f.run(f.Retire(ctx, "a"))
+		require.ErrorContains(t, f.Run(ctx, earlier, nil), "a is retired")
+
+		f.Stop("a")
+		f.Wipe("a")
+		f.Boot("a")
+		settle()
+		f.run(f.Rebalance(ctx))
+		f.run(f.Drain(ctx, "a"))
+		_, err := f.Move(ctx, "g0", "b", "a")
+		require.ErrorContains(t, err, "retired")
+		_, err = f.Process("a").StartReplica(node.Options{Group: "new"})
+		require.ErrorContains(t, err, "retired")
+		require.True(t, f.Process("a").Status().Retired)
+		require.Empty(t, f.stored("a"))
+		f.requireWhole()
+	})
+}
+
+func TestDrainSaysWhatHasArrivedSinceItsPlan(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		plan := f.must(f.Drain(t.Context(), "a"))
+		f.found(1, "a", "b", "c")
+		require.ErrorContains(t, f.Run(t.Context(), plan, nil), "a still has 1 of the groups, such as g1")
+	})
+}
+
+func TestDrainsAtOnceDoNotFillEachOther(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		f.found(1, "b", "c", "d")
+		ids, errs := []raft.PeerID{"a", "d"}, make([]error, 2)
+		plans := []placement.Plan{f.must(f.Drain(t.Context(), "a")), f.must(f.Drain(t.Context(), "d"))}
+		var operators sync.WaitGroup
+		for i, plan := range plans {
+			operators.Go(func() { errs[i] = f.Run(t.Context(), plan, nil) })
+		}
+		operators.Wait()
+		for i, id := range ids {
+			require.True(t, errs[i] != nil || f.stored(id) == nil, "the drain of %s is not done", id)
+			settle()
+			f.run(f.Drain(t.Context(), id))
+		}
+		f.Stop(ids...)
+		f.requireWhole()
+	})
+}
+
+func TestDrainSaysHowToShrinkAGroupThatIsEverywhere(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.found(1, f.Running()...)
+		err := f.Run(t.Context(), f.must(f.Drain(t.Context(), "d")), nil)
+		require.ErrorContains(t, err, "1 of 1 steps are done, but the plan has skipped 1 of the groups")
+		require.ErrorContains(t, err, "raftctl remove d --group g1")
+
+		_, err = f.Leader("g1").ChangePeers(t.Context(), node.Remove("d"))
+		require.NoError(t, err)
+		settle()
+		f.run(f.Drain(t.Context(), "d"))
+		require.Empty(t, f.stored("d"))
+	})
+}
+
+// withoutNotices makes the admin API of some processes that of a release without notices.
+func (f *fleet) withoutNotices(ids ...raft.PeerID) placement.Cluster {
+	return f.through(func(r *http.Request) (*http.Response, error) {
+		if !slices.Contains(ids, raft.PeerID(r.URL.Host)) {
+			return f.RoundTrip(r)
+		}
+		require.False(f.t, strings.HasSuffix(r.URL.Path, "/notices"))
+		response, err := f.RoundTrip(r)
+		if err == nil && r.Method == http.MethodGet {
+			var report map[string]json.RawMessage
+			require.NoError(f.t, json.NewDecoder(response.Body).Decode(&report))
+			delete(report, "notices")
+			delete(report, "max_groups")
+			delete(report, "trace")
+			text, _ := json.Marshal(report)
+			response.Body = io.NopCloser(bytes.NewReader(text))
+		}
+		return response, err
+	})
+}
+
+func TestOthersRememberTheDrainOfAnEarlierRelease(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		f.boot("x")
+		f.Cluster = f.withoutNotices("a", "b", "c")
+		for _, id := range []raft.PeerID{"a", "b", "c"} {
+			f.run(f.Drain(t.Context(), id))
+			settle()
+		}
+		f.Stop("a", "b", "c")
+		f.requireWhole()
+	})
+}
+
+func TestDrainWorksWhereNoProcessCanRememberIt(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.Cluster = f.withoutNotices(f.Running()...)
+		f.run(f.Drain(t.Context(), "a"))
+		require.Empty(t, f.stored("a"))
+		_, err := f.Retire(t.Context(), "a")
+		require.ErrorContains(t, err, "upgrade them first")
+	})
+}
+
+// An operator with an earlier release sees no notices.
+func TestDrainedProcessRefusesWhoeverDoesNotKnow(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.run(f.Drain(t.Context(), "d"))
+		f.Cluster = f.withoutNotices(f.Running()...)
+		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
+		require.ErrorContains(t, err, "d is drained")
+		f.requireWhole()
+	})
+}

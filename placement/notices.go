@@ -1,0 +1,131 @@
+package placement
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+var errNoNotices = errors.New("all processes that answer run a release that can't store that; " +
+	"upgrade them first")
+
+// heed adds notices to what this survey goes by.
+func (s *survey) heed(news notice.Board) {
+	s.notices = s.notices.Merge(news)
+	s.processes.Heed(s.notices)
+}
+
+// publish gives every process the notices that it lacks, so that they outlast the processes that
+// stored them first. It returns the result for each process that can store notices.
+func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.processes)),
+		func(id raft.PeerID) bool { return s.processes[id].Notices == nil })
+	errs := make([]error, len(ids))
+	forEach(len(ids), parallelSurvey, func(i int) {
+		p := s.processes[ids[i]]
+		news := s.notices.Without(*p.Notices)
+		if !p.Managed {
+			news.Deletions = nil
+		}
+		if errs[i] = s.postNotices(ctx, p.ID, news); errs[i] == nil {
+			*p.Notices = p.Notices.Merge(news)
+		}
+	})
+	results := map[raft.PeerID]error{}
+	for i, id := range ids {
+		results[id] = errs[i]
+	}
+	return results
+}
+
+func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board) error {
+	if b.Empty() {
+		return nil
+	}
+	text, _ := json.Marshal(b) // it has only strings and numbers
+	form := url.Values{"id": {string(to)}, "notices": {string(text)},
+		"timeout": {(requestTime - time.Second).String()}}
+	u := s.urls[to].JoinPath("placement/notices")
+	if err := s.send(ctx, http.MethodPost, u, form, &struct{}{}); err != nil {
+		return fmt.Errorf("%s: %w", to, err)
+	}
+	return nil
+}
+
+// stateSteps are the steps that set the state of a process.
+var stateSteps = map[string]notice.State{
+	balance.StepDrain: notice.Drained, balance.StepRetire: notice.Retired,
+	balance.StepResume: notice.Active,
+}
+
+// setState stores the state of a process on all. That process must store it if it can, or else any
+// other: a plan goes by the notices of all.
+func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
+	news := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
+	if err := news.Validate(); err != nil {
+		return err
+	}
+	if s.notices.State(id) != state {
+		s.heed(news)
+	}
+	if state == notice.Active && s.notices.State(id) != state {
+		return fmt.Errorf("the plan is out of date: %s is retired", id)
+	}
+	results, failure := s.publish(ctx), errNoNotices
+	if err, asked := results[id]; asked {
+		return err
+	}
+	for _, other := range slices.Sorted(maps.Keys(results)) {
+		if failure = results[other]; failure == nil {
+			break
+		}
+	}
+	return failure
+}
+
+// deleteGroup stores the deletion of a group on all processes. It begins only if enough can.
+func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
+	news := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
+	if err := news.Validate(); err != nil {
+		return err
+	}
+	if !s.notices.Deleted(g, life) {
+		if err := s.processes.CheckDeletion(g, life, s.processes.TakesDeletions); err != nil {
+			return err
+		}
+		s.heed(news)
+	}
+	results := s.publish(ctx)
+	err := s.processes.CheckDeletion(g, life, func(id raft.PeerID) bool {
+		return s.processes.TakesDeletions(id) && s.processes[id].Notices.Deleted(g, life)
+	})
+	if err == nil {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(results)) {
+		err = errors.Join(err, results[id])
+	}
+	return err
+}
+
+// confirm looks at all processes again: a replica may have arrived since the plan was made.
+func (c Cluster) confirm(ctx context.Context, id raft.PeerID) error {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if left := s.processes.Remaining(id); len(left) > 0 {
+		return fmt.Errorf("%s still has %d of the groups, such as %s", id, len(left), left[0])
+	}
+	return nil
+}

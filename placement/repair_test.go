@@ -1,0 +1,175 @@
+package placement_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// refuseOn makes the programs of some processes refuse every replica.
+func (f *fleet) refuseOn(ids ...raft.PeerID) {
+	f.BeforeReplica = func(id raft.PeerID, _ *node.Options, _ *rig.State) error {
+		if slices.Contains(ids, id) {
+			return errors.New("no room for it")
+		}
+		return nil
+	}
+}
+
+// holdUpOn makes the new state machines of a process wait before each command and restore.
+func (f *fleet) holdUpOn(slow raft.PeerID, wait func()) {
+	f.BeforeReplica = func(id raft.PeerID, _ *node.Options, s *rig.State) error {
+		if id == slow {
+			s.Before = wait
+		}
+		return nil
+	}
+}
+
+func TestZoneIsLostAndReplaced(t *testing.T) {
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.Zone = func(id raft.PeerID) string { return string(id[:1]) }
+		f.boot("a1", "a2", "b1", "b2", "c1", "c2")
+		f.found(2, "a1", "b1", "c1")
+		f.found(2, "a2", "b2", "c2")
+		f.Kill("c1", "c2")
+		settle()
+		settle()
+		f.run(f.Drain(t.Context(), "c1"))
+		f.run(f.Drain(t.Context(), "c2"))
+		f.boot("c3", "c4")
+		settle()
+		f.run(f.Rebalance(t.Context()))
+		f.requireWhole()
+		for g := range f.written {
+			require.Regexp(t, "^a.b.c.$", f.holders(g))
+		}
+		for _, id := range f.Running() {
+			require.Len(t, f.stored(id), 2)
+		}
+	})
+}
+
+func TestRebalanceStoresANewAddress(t *testing.T) {
+	for name, diskIsLost := range map[string]bool{"with its data": false, "empty": true} {
+		t.Run(name, func(t *testing.T) {
+			withEmptyFleet(t, func(t *testing.T, f *fleet) {
+				f.boot("a", "b", "c")
+				f.found(2, "a", "b", "c")
+				if f.Stop("c"); diskIsLost {
+					f.Wipe("c")
+				}
+				f.Addrs["c"] = "10.0.0.9:1"
+				f.Boot("c")
+				settle()
+				settle()
+				require.Regexp(t, "which a rebalance (stores|starts) first",
+					f.must(f.Drain(t.Context(), "a")).Skipped[0].Reason)
+				f.run(f.Rebalance(t.Context()))
+				f.requireWhole()
+			})
+		})
+	}
+}
+
+func TestTwoOfFiveProcessesSwapTheirAddresses(t *testing.T) {
+	withFleet(t, 0, func(t *testing.T, f *fleet) {
+		f.found(1, f.Running()...)
+		f.Stop("d", "e")
+		f.Addrs["d"], f.Addrs["e"] = "e:1", "d:1"
+		f.Boot("d", "e")
+		settle()
+		settle()
+		f.run(f.Rebalance(t.Context()))
+		f.Stop("a", "b")
+		f.write("g0")
+	})
+}
+
+func TestMoveWithoutProgressEnds(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		hang := make(chan struct{})
+		defer close(hang)
+		f.holdUpOn("d", func() { <-hang })
+		began := time.Now()
+		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
+		require.ErrorContains(t, err, "no progress for 30s")
+		require.ErrorContains(t, err, "d: has applied nothing")
+		require.Less(t, time.Since(began), 2*time.Minute)
+		require.Empty(t, f.Leader("g0").Status().Configuration.Learners)
+	})
+}
+
+func TestSlowMoveGoesOnWhileItMakesProgress(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		for range 8 {
+			f.write("g0")
+		}
+		f.holdUpOn("d", func() { time.Sleep(2 * time.Second) })
+		f.Patience = 6 * time.Second
+		f.run(f.Move(t.Context(), "g0", "a", "d"))
+		require.Equal(t, "bcd", f.holders("g0"))
+	})
+}
+
+func TestDrainWaitsOnlyOnceForATargetThatHangs(t *testing.T) {
+	withFleet(t, 4, func(t *testing.T, f *fleet) {
+		hang := make(chan struct{})
+		defer close(hang)
+		f.holdUpOn("d", func() { <-hang })
+		f.Parallel, f.Patience = 1, 5*time.Second
+		f.run(f.Drain(t.Context(), "a"))
+		require.Len(t, f.stored("e"), 4)
+		require.Len(t, f.stored("d"), 1, "its deletion waits for the state machine")
+	})
+}
+
+func TestPlanKnowsWhoIsFull(t *testing.T) {
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.BeforeHost = func(o *node.HostOptions) {
+			if o.ID == "small" {
+				o.MaxGroups = 1
+			}
+		}
+		f.boot("a", "b", "c", "large", "small")
+		f.found(2, "b", "c", "large")
+		f.found(2, "a", "b", "c")
+		plan := f.must(f.Drain(t.Context(), "a"))
+		require.Equal(t, 1, plan.Loads[4].ReplicasAfter)
+		f.run(plan, nil)
+		f.requireWhole()
+	})
+}
+
+func TestProcessThatRefusesIsPassedOver(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		f.refuseOn("d")
+		var moved []raft.PeerID
+		plan := f.must(f.Drain(t.Context(), "a"))
+		before := slices.Clone(plan.Steps)
+		require.NoError(t, f.Run(t.Context(), plan, func(p placement.Progress) {
+			if p.Phase == "" && p.Step.Kind == "move" {
+				moved = append(moved, p.Step.To)
+			}
+		}))
+		require.Equal(t, []raft.PeerID{"e", "e"}, moved)
+		require.Equal(t, before, plan.Steps, "the plan is the caller's")
+		f.requireWhole()
+
+		f.boot("x")
+		f.run(f.Replicate(t.Context(), 4))
+		require.Equal(t, "bcex", f.holders("g0"))
+		settle()
+		err := f.Run(t.Context(), f.must(f.Replicate(t.Context(), 5)), nil)
+		require.ErrorContains(t, err, "0 of 2 steps are done (failed: 2, not begun: 0)")
+		require.ErrorContains(t, err, "no room for it")
+	})
+}

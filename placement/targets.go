@@ -1,0 +1,115 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// targetError is the failure of a move or an addition that another target may not have.
+type targetError struct{ error }
+
+// Unwrap returns the cause.
+func (t targetError) Unwrap() error { return t.error }
+
+func blamesTarget(err error) bool { return errors.As(err, new(targetError)) }
+
+// targets is what the jobs of a run have learned about the processes that get replicas.
+type targets struct {
+	mu       sync.Mutex
+	replicas map[raft.PeerID]int // once the run has ended
+	stalled  []raft.PeerID       // a step has waited for them in vain
+}
+
+func newTargets(loads []Load) *targets {
+	t := &targets{replicas: map[raft.PeerID]int{}}
+	for _, l := range loads {
+		t.replicas[l.ID] = l.ReplicasAfter
+	}
+	return t
+}
+
+func (t *targets) noteStall(id raft.PeerID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.Contains(t.stalled, id) {
+		t.stalled = append(t.stalled, id)
+	}
+}
+
+func (t *targets) hasStalled(id raft.PeerID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.stalled, id)
+}
+
+// giveUp notes that the source of a step keeps its replica.
+func (t *targets) giveUp(s Step) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.replicas[s.From]++
+	t.replicas[s.To]--
+}
+
+// run takes the first of the job's steps, and passes over the targets that fail. The step is
+// changed to say what was tried last.
+func (j *job) run(ctx context.Context) error {
+	s := &j.steps[0]
+	var tried []raft.PeerID
+	if s.AnyTo && j.targets.hasStalled(s.To) {
+		j.redirect(ctx, tried) // or each group would wait for it in turn
+	}
+	for {
+		err := j.attempt(ctx, *s)
+		if !s.AnyTo || !blamesTarget(err) {
+			return err
+		}
+		if isTemporary(err) {
+			j.targets.noteStall(s.To)
+		}
+		failed := s.To
+		if tried = append(tried, failed); !j.redirect(ctx, tried) {
+			j.targets.giveUp(*s)
+			return err
+		}
+		j.phase("passing over " + string(failed) + ": " + err.Error())
+	}
+}
+
+// redirect gives the first step another target, and reports whether there is one.
+func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
+	var g *balance.Group
+	for range len(j.contacts) + 1 { // one of them knows the leader
+		if g, _ = j.inspect(ctx); g != nil {
+			break
+		}
+	}
+	if g == nil {
+		return false
+	}
+	t, s := j.targets, j.steps[0]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	except := slices.Concat(tried, t.stalled)
+	for _, later := range j.steps {
+		except = append(except, later.To)
+	}
+	to, ok := j.processes.Substitute(g, s.From, t.replicas, except)
+	if !ok {
+		return false
+	}
+	t.replicas[s.To]--
+	t.replicas[to]++
+	for i := range j.steps { // they may make the new replica the leader, or move it on
+		if later := &j.steps[i]; i == 0 || later.Kind == balance.StepTransfer && later.To == s.To {
+			later.To = to
+		} else if later.Kind == balance.StepMove && later.From == s.To {
+			later.From = to
+		}
+	}
+	return true
+}
