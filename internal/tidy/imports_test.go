@@ -54,7 +54,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
 	},
 	"internal/datadir": {
-		"internal/address",
+		"internal/address", "internal/notice",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
 	"internal/shard":  {"raft", "internal/core", "internal/apply", "logmanager"},
@@ -64,7 +64,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"node": {
-		"internal/backupfile",
+		"internal/backupfile", "internal/notice",
 		"internal/beat", "internal/address", "internal/health",
 		"raft", "internal/core",
 		"internal/engine", "internal/shard", "internal/vfs",
@@ -74,6 +74,7 @@ var mayImport = map[string][]string{
 	// fsm, rafttest and transport: only in tests
 	"admin": {
 		"internal/backupfile", "internal/balance", "internal/health", "internal/hosttest",
+		"internal/notice",
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
@@ -89,11 +90,14 @@ var mayImport = map[string][]string{
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes", "internal/shard", "internal/beat",
 	},
-	"internal/discovery": {"raft", "internal/address"},
-	"internal/policy":    {"raft", "internal/health"},
-	"internal/balance":   {"raft", "internal/health"},
+	"internal/discovery":      {"raft", "internal/address"},
+	"internal/policy":         {"raft", "internal/health"},
+	"internal/balance":        {"raft", "internal/health", "internal/notice"},
+	"internal/notice":         {"raft"},
+	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {
-		"raft", "internal/balance",
+		"raft", "internal/balance", "internal/notice",
+		"internal/hosttest/fleet",           // only in tests
 		"admin", "node", "fsm", "transport", // only in tests
 	},
 	"autopilot": {
