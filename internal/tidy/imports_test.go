@@ -35,6 +35,7 @@ var mayImport = map[string][]string{
 	"internal/format":          {"raft"},
 	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},
+	"internal/explore":         {"raft", "internal/core", "ballotbox", "logmanager", "replicator"},
 	"internal/beat":            {"raft"},
 	"internal/core": {
 		"raft", "internal/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",

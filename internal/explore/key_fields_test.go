@@ -1,0 +1,137 @@
+package explore
+
+import (
+	"reflect"
+	"slices"
+)
+
+// omission is a reason to leave fields out of keys. Of the states that differ only in such fields,
+// the search goes on from the first that it meets.
+type omission struct {
+	why    string
+	unless func(*machine) bool // nil: they are always left out
+	fields []string
+}
+
+var omissions = []omission{
+	{why: "it does not change during a search", fields: []string{
+		"explore.machine.options", "core.Core.o", "core.Core.times", "core.Core.rand",
+		"replicator.Progress.limits",
+	}},
+	{why: "it is an output, or is only reported", fields: []string{
+		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
+		"core.Core.readable", "core.Core.observer", "core.Core.refused", "core.Core.refusals",
+		"core.roleState.appendCommit",
+	}},
+	{why: "instants and the numbers of writes count from it", fields: []string{
+		"explore.machine.now", "core.Core.now", "explore.machine.written",
+	}},
+	{why: "it is a cache of the disk", fields: []string{
+		"logmanager.Tail.entries", "logmanager.Tail.bytes", "logmanager.Tail.released",
+		"logmanager.Tail.sizes",
+	}},
+	{why: "it is about the time of entries, which no check looks at", fields: []string{
+		"raft.Entry.Time", "raft.Entry.sum", "core.Core.groupClock",
+	}},
+	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
+		"core.Core.fresh", "core.leadership.inquiry", "replicator.Progress.Clock",
+		"replicator.Progress.Inquiry", "replicator.Progress.FreshClock",
+		"replicator.Progress.FreshIndex",
+	}},
+	{why: "no member changes its revision, address or description, or diverges", fields: []string{
+		"core.Core.speakers", "core.Core.learnedAddrs", "core.Core.searchAt", "core.Core.verifier",
+		"core.leadership.reports", "replicator.Progress.HasReplied",
+	}},
+	{why: "it counts probes, without end", fields: []string{
+		"core.leadership.lastProbe", "core.catchUp.probeBase", "replicator.Progress.firstProbe",
+		"replicator.Progress.lastProbe", "message.AppendEntries.Probe",
+		"message.AppendEntriesReply.Probe",
+	}},
+	{why: "it decides when to send again, and every conversation repeats what was lost",
+		fields: []string{
+			"replicator.Progress.Next", "replicator.Progress.window", "replicator.Progress.bytes",
+			"replicator.Progress.congestionWindow", "replicator.Progress.slowStartThreshold",
+			"replicator.Progress.probeInFlight", "replicator.Progress.probeEmpty",
+			"replicator.Progress.received", "replicator.Progress.movedAt",
+			"replicator.Progress.announcedCommit", "replicator.Progress.announcedEarly",
+			"core.leadership.announce", "core.leadership.committedAt",
+		}},
+	{why: "it measures how fast a link, a peer or a state machine is", fields: []string{
+		"core.leadership.replies", "core.Core.horizon", "core.Core.appliedAt", "core.detector.lateness",
+		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.gainedAt",
+		"core.catchUp.lapEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
+		"core.catchUp.movedAt", "core.leadership.waitingSince",
+	}},
+	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
+		"core.leaderless.hurries", "core.leaderless.hurriedFor", "core.leaderless.overtaken",
+		"core.leaderless.gaveWay", "core.leaderless.wasBlocked", "core.Core.blockage",
+		"core.candidacy.since", "core.detector.leader",
+	}},
+	{why: "it is a timer that is overdue whenever the clock has leapt",
+		unless: func(m *machine) bool { return m.options.leases },
+		fields: []string{"core.Core.detector", "core.candidacy.at"}},
+	{why: "it is left over from an election that has ended",
+		unless: func(m *machine) bool { return len(m.requests) > 0 },
+		fields: []string{"core.Core.ballot"}},
+	{why: "it is left over from pre-votes, and only the first election goes by those",
+		unless: func(m *machine) bool { return len(m.requests) > 0 && m.disk.stored().Last.Term == 0 },
+		fields: []string{"core.Core.previousBallot", "core.Core.founding"}},
+	{why: "every read waits for a round of its own, and no change or lease goes by earlier ones",
+		unless: func(m *machine) bool { return m.options.leases || m.changing },
+		fields: []string{"replicator.Progress.AnsweredRound"}},
+}
+
+// writeNumbers count from the last write that is finished. It does not matter how many came before.
+var writeNumbers = []string{
+	"core.Core.termSeq", "core.Core.leaseSeq", "core.Core.renewedSeq", "core.promise.seq",
+	"core.roleState.selfVote", "core.writing.seq", "logmanager.Tail.seq", "logmanager.mark.seq",
+	"logmanager.Write.Seq",
+}
+
+// The core compares the rounds of heartbeats that were answered with certain limits. These instants
+// are less than a grain apart, so the key also has the result of each comparison.
+var (
+	rounds = []string{"replicator.Progress.AnsweredRound", "replicator.Progress.LeasedRound"}
+	limits = []string{"core.change.askedIn", "core.leadership.released"}
+)
+
+// knownFields has the name of every field that an encoder was asked for.
+var knownFields = map[string]bool{}
+
+// fieldEncoder returns the encoder of a field; nil: it is always left out.
+func fieldEncoder(name string, t reflect.Type) encoder {
+	knownFields[name] = true
+	at := slices.IndexFunc(omissions, func(o omission) bool { return slices.Contains(o.fields, name) })
+	if at < 0 {
+		return valueEncoder(name, t)
+	}
+	needed := omissions[at].unless
+	if needed == nil {
+		return nil
+	}
+	encode := valueEncoder(name, t)
+	return func(k *keyWriter, v reflect.Value) {
+		if needed(k.of) {
+			encode(k, v)
+		}
+	}
+}
+
+func valueEncoder(name string, t reflect.Type) encoder {
+	switch {
+	case slices.Contains(writeNumbers, name):
+		return func(k *keyWriter, v reflect.Value) { k.number(v.Uint() - min(v.Uint(), k.of.written)) }
+	case slices.Contains(rounds, name):
+		return func(k *keyWriter, v reflect.Value) {
+			k.number(v.Uint())
+			k.rounds = append(k.rounds, v.Uint())
+		}
+	case slices.Contains(limits, name):
+		return func(k *keyWriter, v reflect.Value) {
+			if k.number(v.Uint()); v.Uint() != 0 {
+				k.limits = append(k.limits, v.Uint())
+			}
+		}
+	}
+	return encoderOf(t)
+}
