@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,10 +26,10 @@ const (
 	findsFile = "testdata/finds.txt"
 )
 
-// TestMutants proves that the simulator can fail: each defect is compiled in with an overlay,
-// without a hook in the code, and must be found.
+// TestMutants proves that the simulator and the exhaustive search can fail: each defect is compiled
+// in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := everyMutant()
+	list := slices.Concat(everyMutant(), searchMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -43,14 +42,20 @@ func TestMutants(t *testing.T) {
 		})
 		require.NotEmpty(t, list, "no mutant has this name")
 	}
-	findAll(t, list)
-}
-
-func findAll(t *testing.T, list []mutant) {
 	if raceFactor > 1 {
 		t.Skip("mutants are built without -race, so this would repeat the ordinary run")
 	}
-	programs, known := plant(t, list), readFinds(t)
+	t.Run("search", func(t *testing.T) { searchAll(t, list) })
+	list = slices.DeleteFunc(list, func(m mutant) bool { return m.isIn(searchMutants) })
+	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
+}
+
+func (m *mutant) isIn(list []mutant) bool {
+	return slices.ContainsFunc(list, func(other mutant) bool { return other.name == m.name })
+}
+
+func findAll(t *testing.T, list []mutant) {
+	programs, known := plant(t, ".", list, "-test.run", "TestSeed$", "-seed", "1"), readFinds(t)
 	var noting sync.Mutex
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
@@ -73,7 +78,7 @@ var (
 // find returns a seed or the name of a scenario in which the mutant violates an invariant.
 func (m *mutant) find(t *testing.T, program, known string) string {
 	search := "TestSeeds$"
-	if slices.ContainsFunc(everyScripted(), func(s mutant) bool { return s.name == m.name }) {
+	if m.isIn(everyScripted()) {
 		search = "TestScenario"
 	}
 	var out string
@@ -101,10 +106,8 @@ func runMutant(program, name, what string) (string, error) {
 	if strings.HasPrefix(what, "Test") {
 		args = []string{"-test.run", what, "-seeds", mutantSeeds}
 	}
-	cmd := exec.Command(program, append(args, "-stop-at-first", "-shrink=0", "-test.timeout=30m")...)
-	cmd.Env = append(os.Environ(), mutantGuard+"="+name)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	args = append(args, "-stop-at-first", "-shrink=0", "-test.timeout=30m")
+	return runPlanted(program, name, args...)
 }
 
 func readFinds(t *testing.T) map[string]string {

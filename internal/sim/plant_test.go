@@ -94,9 +94,12 @@ func detour(s source, f *ast.FuncDecl) string {
 	return "return " + call
 }
 
-// plant builds the simulator's tests with the mutants in them, and returns for each mutant the
-// program that has it. As many as possible share one.
-func plant(t *testing.T, list []mutant) map[string]func(*testing.T) string {
+// plant builds the tests of the package in dir with the mutants in them, and returns for each
+// mutant the program that has it. As many as possible share one, which must pass with the arguments
+// of trial while they are switched off.
+func plant(
+	t *testing.T, dir string, list []mutant, trial ...string,
+) map[string]func(*testing.T) string {
 	programs := map[string]func(*testing.T) string{}
 	files, inserts := map[string]string{}, map[string]map[int]string{}
 	var shared string
@@ -105,7 +108,7 @@ func plant(t *testing.T, list []mutant) map[string]func(*testing.T) string {
 		statements := detours(sound, broken)
 		if statements == nil {
 			programs[m.name] = func(t *testing.T) string {
-				return build(t, map[string]string{broken.path: broken.text})
+				return build(t, dir, map[string]string{broken.path: broken.text})
 			}
 			continue
 		}
@@ -125,15 +128,23 @@ func plant(t *testing.T, list []mutant) map[string]func(*testing.T) string {
 		}
 	}
 	if len(files) > 0 {
-		shared = build(t, files)
-		out, err := runMutant(shared, "none", "1")
+		shared = build(t, dir, files)
+		out, err := runPlanted(shared, "none", trial...)
 		require.NoError(t, err, "defects that are switched off must do nothing:\n%s", out)
 	}
 	return programs
 }
 
-// build compiles this package's tests with these texts in place of the files.
-func build(t *testing.T, files map[string]string) (program string) {
+// runPlanted runs a program of plant with one mutant switched on.
+func runPlanted(program, name string, args ...string) (string, error) {
+	cmd := exec.Command(program, args...)
+	cmd.Env = append(os.Environ(), mutantGuard+"="+name)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// build compiles a package's tests with these texts in place of the files.
+func build(t *testing.T, pkg string, files map[string]string) (program string) {
 	dir, replace := t.TempDir(), map[string]string{}
 	for path, text := range files {
 		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), "-", filepath.Base(path)))
@@ -141,10 +152,10 @@ func build(t *testing.T, files map[string]string) (program string) {
 	}
 	config, err := json.Marshal(struct{ Replace map[string]string }{replace})
 	require.NoError(t, err)
-	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sim.exe")
+	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "test.exe")
 	require.NoError(t, os.WriteFile(overlay, config, 0o600))
 	out, err := exec.Command("go", "test", "-c", "-o", program, "-overlay", overlay, "-vet=off",
-		"-ldflags=-s").CombinedOutput()
+		"-ldflags=-s", pkg).CombinedOutput()
 	require.NoError(t, err, "a mutant does not compile:\n%s", out)
 	return program
 }
@@ -153,7 +164,7 @@ func build(t *testing.T, files map[string]string) (program string) {
 // become stale.
 func TestMutantsFit(t *testing.T) {
 	named := map[string]bool{}
-	for _, m := range everyMutant() {
+	for _, m := range slices.Concat(everyMutant(), searchMutants) {
 		require.False(t, named[m.name], "two mutants are called %q", m.name)
 		named[m.name] = true
 		t.Run(m.name, func(t *testing.T) { m.patch(t) })

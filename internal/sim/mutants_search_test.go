@@ -1,0 +1,73 @@
+package sim
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// searched names the mutants that the exhaustive search must find, each with a small world of
+// internal/explore that shows it.
+var searched = map[string]string{
+	"a member votes twice in a term":                           "elections",
+	"a vote is granted without comparing logs":                 "elections",
+	"a promise is sent before its write is durable":            "unfinished_writes",
+	"the leader counts its own entry before it is durable":     "unfinished_writes",
+	"a vote from a lost log counts":                            "wiped_disk",
+	"an acknowledgement from a lost log counts":                "wiped_disk",
+	"a reply from a lost log confirms reads":                   "wiped_disk",
+	"a voter's directory is replaced in a single step":         "wiped_disk",
+	"what a lost log has acknowledged counts for the next one": "wiped_disk",
+	"a new incarnation is not stored":                          "rollback",
+	"a majority waits for voters that are gone":                "change",
+	"configurations are ordered by index alone":                "deposed_leader",
+	"a lost configuration is replaced by an older one":         "lost_snapshot",
+	"a member campaigns with a lost configuration":             "lost_snapshot",
+	"a voter forgets its promise when it restarts":             "leases",
+	"a lease outlives a transfer":                              "lease_transfer",
+}
+
+// searchMutants are those of them that the simulator is not asked to find.
+var searchMutants = []mutant{
+	{"a new incarnation is not stored", "logmanager/tail.go", [][2]string{
+		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
+	{"what a lost log has acknowledged counts for the next one", "internal/core/incarnation.go",
+		[][2]string{{"*p = *c.newProgress(p.ID)", ""}}},
+}
+
+var (
+	whichFinding = regexp.MustCompile(`FOUND: .*`)
+	whichReplay  = regexp.MustCompile(`go test \./internal/explore -v -run '(.*)' -steps '(.*)'`)
+)
+
+// searchAll runs the search with those of the mutants that it must find. The command that it prints
+// must show the same fault.
+func searchAll(t *testing.T, list []mutant) {
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return searched[m.name] == "" })
+	programs := plant(t, "../explore", list, "-test.run", "TestExplore$/^founding$")
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			t.Parallel()
+			program, world := programs[m.name](t), searched[m.name]
+			out, _ := runPlanted(program, m.name, "-test.run", "TestExplore$/^"+world+"$")
+			finding, replay := whichFinding.FindString(out), whichReplay.FindStringSubmatch(out)
+			require.NotEmpty(t, finding, "the search of %s does not find the defect:\n%s", world, out)
+			t.Logf("%s\n%s", finding, replay[2])
+
+			out, _ = runPlanted(program, m.name, "-test.run", replay[1], "-steps", replay[2])
+			require.Contains(t, out, finding, "the replay")
+		})
+	}
+}
+
+func TestSearchedMutantsExist(t *testing.T) {
+	for name := range searched {
+		m := mutant{name: name}
+		require.True(t, m.isIn(everyMutant()) || m.isIn(searchMutants), "no mutant is called %q", name)
+	}
+	for _, m := range searchMutants {
+		require.Contains(t, searched, m.name)
+	}
+}
