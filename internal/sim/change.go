@@ -102,7 +102,8 @@ func (o *operator) act() {
 func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 	conf := m.core.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)
-	return err != nil || c.majorityKeepsDirectories(m, target.Voters, nil)
+	return err != nil ||
+		!c.history.Excuse(witness.LostMajority, !c.majorityKeepsDirectories(m, target.Voters, nil))
 }
 
 // transferTarget draws a target for a transfer of leadership; empty: the leader chooses.

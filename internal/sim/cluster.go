@@ -48,6 +48,8 @@ type Cluster struct {
 	only     map[swarm.Fault]bool // nil: all faults may happen
 	// forgetful is a member with an older copy of its directory; nil: there is none.
 	forgetful  *forgetful
+	away       *member                 // cut off until the faults end; nil: none
+	unhealthy  []*member               // those that keep their faults in the degraded phase
 	disputed   map[claim]time.Duration // since when each has been wrong
 	entryTimes ceiling
 	// filter returns how often a message is delivered; scripts may set it.

@@ -19,6 +19,7 @@ func (c *Cluster) degraded() {
 		return
 	}
 	c.endFaults()
+	c.retire()
 	c.repair()
 	healthy := c.majority(swarm.NewStream(c.Seed, 7005))
 	if len(healthy) == 0 {
@@ -30,6 +31,7 @@ func (c *Cluster) degraded() {
 	}
 	d := &c.report.Degraded
 	*d = record.Degraded{}
+	began := c.now
 	for leads := c.leader(); d.Asked < servingTries; {
 		c.tryWrite()
 		if l := c.leader(); l != leads {
@@ -37,17 +39,20 @@ func (c *Cluster) degraded() {
 			d.Changed++
 		}
 	}
-	must := c.mustServe()
-	if c.hostileLearner() && c.swarm.Membership.Priorities {
-		// After each term that it ends, an unhealthy member may be elected for its priority, and lead
-		// for five of the ten election timeouts.
-		must -= servingTries / 3
+	must, changes := c.mustServe(d.Served), mostChanges
+	if c.history.Excuse(witness.HostileLearner, c.hostileLearner() && d.Changed > changes) {
+		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // for each term that it may end
+	}
+	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
+		// After each such term an unhealthy member may be elected for its priority, and lead for five of
+		// the ten election timeouts.
+		must = min(must, servingTries/3)
 	}
 	c.excuse(d.Served >= must)
 	c.check(d.Served >= must, "I38 a healthy majority serves",
 		"%d of %d writes were acknowledged; the healthy majority is %v%s", d.Served, d.Asked,
 		indexes(healthy), c.summary())
-	c.check(d.Changed <= mostChanges || c.hostileLearner(), "I38 a healthy majority serves",
+	c.check(d.Changed <= changes, "I38 a healthy majority serves",
 		"the leader changed %d times; the healthy majority is %v%s", d.Changed, indexes(healthy),
 		c.summary())
 }
@@ -71,7 +76,7 @@ func (c *Cluster) checkServing() {
 		c.tryWrite()
 	}
 	done := c.report.Degraded.Served - before.Served
-	c.check(done >= c.mustServe(), "I39 no vote, no power",
+	c.check(done >= c.mustServe(done), "I39 no vote, no power",
 		"%d of %d writes were acknowledged with a hostile learner%s", done, servingTries, c.summary())
 }
 
@@ -88,11 +93,24 @@ func (c *Cluster) silenceHostile() {
 
 // mustServe is how many of these writes must be acknowledged at once. A hostile learner may end a
 // leader's term once in ten election timeouts.
-func (c *Cluster) mustServe() int {
-	if c.hostileLearner() {
+func (c *Cluster) mustServe(served int) int {
+	const usual = servingTries * 9 / 10
+	if c.history.Excuse(witness.HostileLearner, served < usual && c.hostileLearner()) {
 		return servingTries * 2 / 3
 	}
-	return servingTries * 9 / 10
+	return usual
+}
+
+// prefersUnhealthy reports whether an unhealthy voter has a higher priority than a healthy one.
+func (c *Cluster) prefersUnhealthy(healthy []*member) bool {
+	conf := c.history.Members()
+	return slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
+		return slices.Contains(c.unhealthy, c.member(p.ID)) &&
+			slices.ContainsFunc(healthy, func(m *member) bool {
+				q, _ := conf.Peer(m.ID)
+				return q.Priority != raft.NeverLeader && q.Priority < p.Priority
+			})
+	})
 }
 
 // servingTries is how many writes a degraded cluster gets, two in each election timeout.
@@ -120,19 +138,20 @@ func (c *Cluster) tryWrite() {
 	c.runUntil(max(next, c.now))
 }
 
-// majority draws a smallest set of members that can decide, and of which one may lead, whatever
-// configuration comes into force. A member with a damaged snapshot is not healthy. The result is
-// empty if the others don't suffice.
+// majority draws a smallest set of members with which the group must work. The result is empty if
+// there is none.
 func (c *Cluster) majority(draw *swarm.Stream) []*member {
-	damaged := func(m *member) bool { return m.snapshots.Damaged() }
-	healthy := slices.DeleteFunc(slices.Clone(c.members), damaged)
-	if !c.canDecide(healthy) {
+	healthy := slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool {
+		return m.gone || !m.hasState()
+	})
+	if c.isNew() || !c.canDecide(healthy) {
 		return nil
 	}
 	for n := len(healthy); n > 1; n-- { // shuffle
 		i := draw.Pick(n)
 		healthy[i], healthy[n-1] = healthy[n-1], healthy[i]
 	}
+	c.putHelpersFirst(healthy)
 	for i := 0; i < len(healthy); {
 		if rest := slices.Delete(slices.Clone(healthy), i, i+1); c.canDecide(rest) {
 			healthy = rest
@@ -143,34 +162,27 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// canDecide reports whether the members suffice in every configuration that any member knows.
-func (c *Cluster) canDecide(healthy []*member) bool {
-	for _, x := range c.members {
-		for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk(), x.Status.Changing} {
-			if k == nil || len(k.Voters) == 0 {
-				continue
-			}
-			if !k.Founded() {
-				return false // the directories that count are not decided yet
-			}
-			has := func(id raft.PeerID) bool { // healthy, and with the directory that counts
-				m := c.member(id)
-				return slices.Contains(healthy, m) && witness.Listed(k, id) == m.Durable.Hard.Incarnation
-			}
-			after := raft.Configuration{Voters: k.Voters}
-			if !witness.Quorum(k, has) || !witness.Quorum(&after, has) ||
-				!slices.ContainsFunc(k.Voters, func(p raft.Peer) bool {
-					return has(p.ID) && p.Priority != raft.NeverLeader
-				}) {
-				return false
-			}
+// putHelpersFirst orders members so that it hurts most to lose the first ones: those that could
+// tell the member that was away what it has missed. That member itself comes last.
+func (c *Cluster) putHelpersFirst(list []*member) {
+	rank := func(m *member) int {
+		switch {
+		case m == c.away:
+			return 2
+		case c.away != nil && c.away.OnDisk().IsVoter(m.ID):
+			return 0
 		}
+		return 1
 	}
-	return true
+	slices.SortStableFunc(list, func(a, b *member) int { return rank(a) - rank(b) })
 }
 
-// breakOthers breaks links to and from unhealthy members, their disks and state machines, until the
-// cluster heals.
+func (c *Cluster) canDecide(healthy []*member) bool {
+	return c.suffice(func(m *member) bool { return slices.Contains(healthy, m) })
+}
+
+// breakOthers breaks links to and from unhealthy members, their disks and state machines, or
+// switches them off, until the cluster heals.
 func (c *Cluster) breakOthers(healthy []*member, draw *swarm.Stream) {
 	w, n := &c.swarm, len(c.members)
 	for _, l := range c.links {
@@ -188,8 +200,13 @@ func (c *Cluster) breakOthers(healthy []*member, draw *swarm.Stream) {
 	}
 	for _, m := range c.members {
 		disk, machine := draw.Chance(w.Rate[swarm.DeadDisk]), draw.Chance(w.Rate[swarm.DeadMachine])
-		when := draw.Wait(5 * w.Election)
+		when, off := draw.Wait(5*w.Election), draw.Chance(w.Rate[swarm.DeadMember])
 		if slices.Contains(healthy, m) {
+			continue
+		}
+		c.unhealthy = append(c.unhealthy, m)
+		if !m.gone && c.fire(swarm.DeadMember, m.Index, off) {
+			m.switchOff()
 			continue
 		}
 		c.after(when, func() {

@@ -2,14 +2,12 @@ package sim
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/vfs"
-	"github.com/jraft-go/jraft/raft"
 )
 
 // fire decides whether a fault that was drawn happens: its class must be on, and the fault not
@@ -55,6 +53,7 @@ func (c *Cluster) startFaults() {
 		{swarm.Break, c.breakSome}, {swarm.Lane, c.cutLane}, {swarm.Hang, c.hangOne},
 		{swarm.LoseDisk, c.loseDisk},
 		{swarm.Suspend, c.suspendOne}, {swarm.SetClock, c.setClockOf}, {swarm.Tune, c.tuneSome},
+		{swarm.Away, c.sendAway},
 	} {
 		c.schedule(swarm.NewStream(c.Seed, 4000+uint64(x.class)), x.class, x.run)
 	}
@@ -228,6 +227,16 @@ func (c *Cluster) lagOne(e *episode) {
 	}
 }
 
+// sendAway cuts off one voter until the faults end, if the others can go on without it.
+func (c *Cluster) sendAway(e *episode) {
+	m := c.pickMember(e)
+	if c.away == nil && c.history.Commit() > 1 && c.history.Members().IsVoter(m.ID) &&
+		c.isQuorum(c.history.Members(), func(x *member) bool { return x != m }) {
+		c.away = m
+		c.cutFor(never, []int{m.Index}, c.others(m.Index))
+	}
+}
+
 // crashInSnapshot arms a crash in the middle of the member's next step with a snapshot.
 func (c *Cluster) crashInSnapshot(e *episode) {
 	m := c.pickMember(e)
@@ -281,23 +290,10 @@ func (m *member) fails(err error) {
 	m.restartAfter(restart)
 }
 
-// mayDamage keeps damage to a minority, also of the voters: no protocol survives more. A voter that
-// lacks state can't lead, and if it has the longest log of a quorum nobody else can.
+// mayDamage reports whether the group must work without the member's state. A voter that lacks it
+// can't lead for long, and can give no snapshot to those that are behind.
 func (c *Cluster) mayDamage(m *member) bool {
-	damaged := 1
-	if c.swarm.Hostile.On {
-		damaged++
-	}
-	for _, x := range c.members {
-		if x != m && x.snapshots.Damaged() {
-			damaged++
-		}
-	}
-	return 2*damaged < min(len(c.members), len(m.OnDisk().Voters)) && c.survivesLossOf(m) &&
-		slices.ContainsFunc(c.history.Members().Voters, func(p raft.Peer) bool {
-			return p.ID != m.ID && p.Priority != raft.NeverLeader &&
-				!c.member(p.ID).snapshots.Damaged() // otherwise nobody could lead
-		})
+	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }
 
 // crashIfPoweredOff takes the member down if the error says that its file system has stopped, which

@@ -30,27 +30,18 @@ func (c *Cluster) group() []*member {
 // never is longer than any run.
 const never = 1000 * time.Hour
 
-// loseVoter takes one voter away for good, if the others suffice in every configuration that may
-// still come into force.
+// loseVoter takes one voter away for good, if the others suffice.
 func (c *Cluster) loseVoter() {
-	if !c.swarm.Membership.Lost {
+	if !c.swarm.Membership.Lost || c.isNew() {
 		return
 	}
-	draw := swarm.NewStream(c.Seed, 7002)
-	first := draw.Pick(len(c.members))
-	for i := range c.members {
-		m := c.members[(first+i)%len(c.members)]
-		votes, able := false, true
-		for _, x := range c.members {
-			for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk(), x.Status.Changing} {
-				if k != nil && len(k.Voters) > 0 {
-					votes = votes || k.IsVoter(m.ID)
-					able = able && c.electableWithout(k, m)
-				}
-			}
-		}
-		if votes && able {
+	first := swarm.NewStream(c.Seed, 7002).Pick(len(c.members))
+	order := slices.Concat(c.members[first:], c.members[:first])
+	c.putHelpersFirst(order)
+	for _, m := range order {
+		if c.history.Members().IsVoter(m.ID) && c.worksWithout(m) {
 			m.vanish()
+			c.report.Membership.Lost++
 			return
 		}
 	}
@@ -58,30 +49,23 @@ func (c *Cluster) loseVoter() {
 
 // vanish stops the member for good.
 func (m *member) vanish() {
-	m.crash(true, never)
+	m.switchOff()
 	m.gone = true
-	m.Life++ // so that nothing restarts it
 	m.note("is gone")
-	m.c.report.Membership.Lost++
 }
 
-// electableWithout reports whether the other voters are a quorum of k, also once k is no longer
-// joint, and each of them may lead. Otherwise the only voter with the last committed entries might
-// be one that must not.
-func (c *Cluster) electableWithout(k *raft.Configuration, gone *member) bool {
-	for _, p := range k.Members() {
-		if p.Priority == raft.NeverLeader {
-			return false
-		}
-	}
-	return c.quorumWithout(k, gone)
+// switchOff stops the member, and calls off any restart.
+func (m *member) switchOff() {
+	m.crash(true, never)
+	m.Life++
 }
 
 // repairMembership does what an operator would do once all is well again: wait for changes in
-// progress, correct addresses, remove lost members, and make one more change.
-func (c *Cluster) repairMembership() {
+// progress, correct addresses, remove lost members, and make one more change. It returns how long
+// the group has then waited for the highest priority to lead.
+func (c *Cluster) repairMembership() time.Duration {
 	if !c.swarm.Membership.Changes {
-		return
+		return 0
 	}
 	deadline := c.now + c.convergenceBound() + 20*c.swarm.Election
 	c.await("no change is in progress", func() bool {
@@ -97,9 +81,17 @@ func (c *Cluster) repairMembership() {
 		func(*raft.Configuration) []message.Edit {
 			return goal
 		})
+	c.await("one leader that all follow", c.allFollowLeader, c.now+c.convergenceBound())
+	return c.awaitBestLeader()
+}
+
+// awaitBestLeader returns how long it took until the highest priority led.
+func (c *Cluster) awaitBestLeader() time.Duration {
+	began := c.now
 	c.await("the highest priority leads, and all follow", func() bool {
 		return c.allFollowLeader() && c.bestLeads()
 	}, c.now+c.convergenceBound()+longestPause*c.swarm.Election)
+	return c.now - began
 }
 
 // longestPause is how many election timeouts a leader may keep its place before a voter of higher

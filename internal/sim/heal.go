@@ -21,7 +21,7 @@ func (c *Cluster) liveness() {
 	deadline := healed + c.convergenceBound()
 	c.await("one leader that all follow", c.allFollowLeader, deadline)
 	c.await("every voter counts", c.allVotersListed, deadline+4*c.swarm.Election)
-	c.repairMembership()
+	handover := c.repairMembership()
 	deadline = max(deadline, c.now+c.convergenceBound())
 	c.retryUntilAcked("a write is acknowledged", deadline, func() *op {
 		if l := c.leader(); l != nil {
@@ -42,17 +42,24 @@ func (c *Cluster) liveness() {
 	c.awaitLocalReads(deadline)
 	c.settleRestores(deadline)
 	c.await("all members agree and nothing is pending", c.allAgree, deadline)
-	c.report.Converged, c.report.Election = c.now-healed, c.swarm.Election
-	usual := c.convergenceBound() / usualShare
-	slow := c.swarm.Membership.Priorities || c.Protocol != nil // the protocol of others says less
-	c.check(c.report.Converged <= usual || slow, "I33 convergence is quick",
-		"it took %v after healing, other runs take less than %v", c.report.Converged, usual)
+	c.checkPace(c.now-healed, handover)
 	c.checkStability()
 	c.silenceHostile()
 	c.checkGreen()
 	c.checkTimeMoves()
 	c.checkCompaction()
 	c.checkEnd()
+}
+
+// checkPace requires that the cluster has converged in the usual time.
+func (c *Cluster) checkPace(took, handover time.Duration) {
+	h, usual := c.history, c.convergenceBound()/usualShare
+	if h.Excuse(witness.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
+		took -= handover
+	}
+	c.report.Converged, c.report.Election = took, c.swarm.Election
+	c.check(took <= usual || h.Excuse(witness.ForeignPace, c.Protocol != nil),
+		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
 // usualShare is how much faster than its bound the slowest of 20,000 clusters converges. The
@@ -80,6 +87,7 @@ func (c *Cluster) checkEnd() {
 func (c *Cluster) heal() {
 	c.endFaults()
 	c.loseVoter()
+	c.retire()
 	c.repair()
 }
 
@@ -95,6 +103,7 @@ func (c *Cluster) endFaults() {
 // repair ends lasting faults: links deliver, members run, disks and state machines respond.
 func (c *Cluster) repair() {
 	clear(c.disputed)
+	c.unhealthy = nil
 	for _, l := range c.links {
 		l.dead = [lanes]bool{}
 	}
@@ -165,18 +174,26 @@ func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 // errStateWithheld ends a run that has met a known limit.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// excuse ends the run if a group with databases stands still because of a restore: until that ends,
-// nobody can save the state that a voter needs to take part, and it can't end without that voter.
-// See docs/decisions/0013-state-that-is-kept.md.
+// excuse ends the run if a group with databases stands still because of a restore: until
+// that ends, nobody can save the state that a voter needs to take part, and it can't end without
+// that voter.
 func (c *Cluster) excuse(ok bool) {
 	l := c.leader()
 	if ok || l == nil {
 		return
 	}
+	needsState := func(p core.PeerStatus) bool { return p.State == "snapshot" && p.Snapshot.Mark }
 	var restoring *apply.RestoringError
 	_, err := l.snapshots.Applier.Pin(true)
-	needsState := func(p core.PeerStatus) bool { return p.State == "snapshot" && p.Snapshot.Mark }
-	if errors.As(err, &restoring) && slices.ContainsFunc(l.Status.Peers, needsState) {
+	if !errors.As(err, &restoring) || !slices.ContainsFunc(l.Status.Peers, needsState) {
+		return
+	}
+	takesPart := func(m *member) bool {
+		waits := func(p core.PeerStatus) bool { return p.ID == m.ID && needsState(p) }
+		return !slices.ContainsFunc(l.Status.Peers, waits) && !slices.Contains(c.unhealthy, m) &&
+			(m.host == nil || m.works())
+	}
+	if c.history.Excuse(witness.StateWithheld, !c.isQuorum(&l.Status.Configuration, takesPart)) {
 		panic(errStateWithheld)
 	}
 }
@@ -238,9 +255,7 @@ func (c *Cluster) checkStability() {
 		return
 	}
 	if c.swarm.Membership.Priorities { // a late message may have deposed the preferred leader
-		c.await("the highest priority leads, and all follow", func() bool {
-			return c.allFollowLeader() && c.bestLeads()
-		}, c.now+c.convergenceBound()+longestPause*c.swarm.Election)
+		c.awaitBestLeader()
 	}
 	l := c.leader()
 	c.check(l != nil, "I34 stable leadership", "a healthy cluster has no leader")

@@ -43,8 +43,8 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	case !disputed:
 		c.disputed[k] = c.now
 	default:
-		c.check(c.now-since <= c.verdictDelay(), truthfulVerdict, "for %v the verdict %s %s: %+v",
-			c.now-since, k.what, k.about, *v)
+		c.check(c.history.Excuse(witness.LateVerdict, c.now-since <= c.verdictDelay()), truthfulVerdict,
+			"for %v the verdict %s %s: %+v", c.now-since, k.what, k.about, *v)
 	}
 }
 

@@ -86,28 +86,15 @@ func (h *hostile) act() {
 	}
 	data := transport.Encode(nil, &msg)
 	l := c.links[h.m.Index*len(c.members)+to.Index]
-	l.send(data, control, func(data []byte) {
-		if h.mayForge(&msg) { // the receiver may have lost its disk in the meantime
-			l.deliver(data)
-		}
-	})
+	l.send(data, control, l.deliver)
 }
 
-// mayForge excludes messages that would do harm by right. Commands forwarded by a learner are
-// committed. A new machine without a configuration believes the first one that writes to it, and
-// has nothing to lose yet. Nor has a former only voter with an empty directory. A member whose
-// newest snapshot is damaged and whose log names no members is a known limit, described in
-// docs/SECURITY.md.
+// mayForge excludes messages that would do harm by right: those to a member that believes them, and
+// the commands of a learner, which are committed.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
-	if to.core == nil || !to.Configuration().Founded() || !to.Status.Configuration.Founded() {
+	if to.core == nil || h.c.history.Excuse(witness.BelievedStranger, to.believesStrangers()) {
 		return false
-	}
-	if len(to.Status.Configuration.Voters) == 1 && slices.Contains(to.Status.NoVote, to.ID) {
-		return false
-	}
-	if to.Status.Role == core.Learner && !to.Status.WasCurrent {
-		return false // it may be replaying old history, whose voters are gone
 	}
 	p, ok := msg.Body.(*message.Propose)
 	return !ok || !h.isMember() || slices.ContainsFunc(p.Commands, func(c message.Command) bool {

@@ -111,11 +111,13 @@ func (s *site) heal() {
 // healWithout heals all hosts but one, whatever the groups were doing.
 func (s *site) healWithout(h *host) {
 	s.repair()
+	able := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
+		m := g.members[h.index]
+		return !g.survivesLossOf(m) || !g.worksWithout(m)
+	})
 	s.begin(powerLoss, h.timekeeper())
 	s.elapse(s.first().inFlightTime())
-	s.awaitSleep(slices.DeleteFunc(s.able(), func(g *Cluster) bool {
-		return !g.survivesLossOf(g.members[h.index])
-	}))
+	s.awaitSleep(able)
 }
 
 // repair makes all machines, links and members work.

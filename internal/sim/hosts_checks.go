@@ -72,7 +72,7 @@ func (h *host) noteBeat(from *member, b *message.Beat) {
 	next := lastBeat{Beat: *b, ghostUntil: h.heard[from.ID].ghostUntil}
 	if t := from.host.beat; t == nil || t.Self().Run != b.Run {
 		next.ghostUntil = h.s.now + 2*h.s.election
-	} else if good && h.s.now >= next.ghostUntil {
+	} else if good && !from.c.history.Excuse(witness.LateBeat, h.s.now < next.ghostUntil) {
 		next.goodUntil = h.s.now + from.c.swarm.Limits.SuspicionTimeout*9/10
 	}
 	h.heard[from.ID] = next
@@ -143,23 +143,9 @@ func (s *site) working(g *Cluster) []*member {
 func (s *site) able() []*Cluster {
 	return slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
 		return slices.ContainsFunc(s.out, func(m *member) bool {
-			return m.c == g && (!g.quorumWithout(g.history.Members(), m) || g.aloneElectable(m))
+			return m.c == g && !g.worksWithout(m)
 		})
 	})
-}
-
-// aloneElectable reports whether some configuration that may be in force has no other voter that
-// may lead.
-func (c *Cluster) aloneElectable(m *member) bool {
-	others := func(p raft.Peer) bool { return p.ID != m.ID && p.Priority != raft.NeverLeader }
-	for _, x := range c.members {
-		for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk()} {
-			if k.Founded() && !slices.ContainsFunc(k.Voters, others) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // await runs until nothing is wrong with any of the groups, for some election timeouts at most.
@@ -173,6 +159,7 @@ func (s *site) await(
 			return
 		}
 		if g := groups[at]; s.now >= deadline {
+			g.excuse(false)
 			g.check(false, invariant, "%s after %v: %s%s", g.swarm.Limits.Group, limit, wrong(g),
 				g.summary())
 		}
@@ -213,7 +200,8 @@ func (s *site) lags(g *Cluster) string {
 // stirs says which working member is awake, has written to another in the last two election
 // timeouts, or has a timer although nobody is out. A member that can't sleep keeps its group awake.
 func (s *site) stirs(g *Cluster) string {
-	if slices.ContainsFunc(g.group(), func(m *member) bool { return m.host.sleepless }) {
+	sleepless := func(m *member) bool { return m.host.sleepless }
+	if g.history.Excuse(witness.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
@@ -221,7 +209,7 @@ func (s *site) stirs(g *Cluster) string {
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
 	for _, m := range s.working(g) {
-		if s.now-m.sentAt < 2*s.election && !asked {
+		if s.now-m.sentAt < 2*s.election && !g.history.Excuse(witness.NoSleep, asked) {
 			return fmt.Sprintf("m%d sent a message at %v", m.Index, m.sentAt)
 		}
 		if !m.Status.Asleep {
@@ -328,10 +316,12 @@ func (s *site) terms() []raft.Term {
 }
 
 // checkSpared is I94: no group has had an election because a member of another one has failed.
-func (s *site) checkSpared(before []raft.Term, failed *Cluster) {
+// Those whose highest priority did not lead before may hand over at any time.
+func (s *site) checkSpared(before []raft.Term, bestLed []*Cluster, failed *Cluster) {
 	for i, term := range s.terms() {
-		g := s.groups[i] // priorities may move leadership at any time
-		g.check(g == failed || term == before[i] || g.swarm.Membership.Priorities, failsAlone,
+		g := s.groups[i]
+		g.check(g == failed || term == before[i] ||
+			g.history.Excuse(witness.SlowHandover, !slices.Contains(bestLed, g)), failsAlone,
 			"%s moves from term %d to %d", g.swarm.Limits.Group, before[i], term)
 	}
 }

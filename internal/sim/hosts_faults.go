@@ -149,6 +149,9 @@ func (s *site) suffer(o outage, g *Cluster) {
 		m = group[swarm.Scale(u, len(group))]
 	}
 	terms := s.terms()
+	bestLed := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
+		return !g.bestLeads()
+	})
 	s.begin(o, m)
 	if !o.latent {
 		s.settle()
@@ -158,7 +161,7 @@ func (s *site) suffer(o outage, g *Cluster) {
 	}
 	s.checkVerdicts()
 	if o.local {
-		s.checkSpared(terms, g)
+		s.checkSpared(terms, bestLed, g)
 	}
 	s.repair()
 	s.settle()

@@ -39,42 +39,42 @@ func (m *member) loseDisk(first raft.Configuration, e *episode) {
 	m.c.report.Membership.DisksLost++
 	m.crash(true, m.c.restartAfter(e))
 	m.c.history.LostDisk(m.Member)
+	m.OtherPeers = m.OtherPeers || len(first.Voters) > 0 && first.Origin != m.c.first.Origin
 	m.disk.Replace(first)
 }
 
-// survivesLossOf reports whether the others can decide without the member, in every configuration
-// that may be in force somewhere.
+// survivesLossOf reports whether the others can decide without the member's data, also after they
+// have restarted.
 func (c *Cluster) survivesLossOf(m *member) bool {
-	blank := 1 // of the first voters, with m: a majority of them could found another group
+	h := c.history
+	blank, unaware := 1, false // of the first voters, with m
 	for _, v := range c.first.Voters {
 		if x := c.member(v.ID); x != m && !x.Configuration().Founded() {
-			blank++
+			blank, unaware = blank+1, unaware || !x.LostBefore()
 		}
 	}
-	if n := len(c.first.Voters); n > 1 && 2*blank > n {
-		return false // unless another voter objects in time: docs/decisions/0010-incarnations.md
-	}
-	for _, v := range c.first.Voters {
-		if x := c.member(v.ID); x != m && !x.Configuration().Founded() && !x.LostBefore() {
-			return false // it does not know the group yet, and could found another one with this member
-		}
-	}
-	if c.history.Commit() < 2 {
-		return false // the first leader may list directories that were lost after they voted for it
+	if n := len(c.first.Voters); c.isNew() || h.Excuse(witness.EarlyLoss, unaware) ||
+		h.Excuse(witness.SecondFounding, n > 1 && 2*blank > n) {
+		return false
 	}
 	for _, x := range c.members {
-		for _, k := range []*raft.Configuration{x.Configuration(), x.OnDisk()} {
-			if k.Founded() && !c.quorumWithout(k, m) {
-				return false
-			}
-		}
 		for _, voters := range x.Asked() { // which may be in force soon
-			if !c.majorityKeepsDirectories(x, voters, m) {
+			if h.Excuse(witness.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
 			}
 		}
 	}
-	return true
+	return c.areQuorum(func(x *member) bool { return x != m && x.undamaged() })
+}
+
+// isNew reports whether it is still open which directories count: the first leader lists those that
+// have voted for it.
+func (c *Cluster) isNew() bool {
+	return c.history.Excuse(witness.EarlyLoss, c.history.Commit() < 2)
+}
+
+func (m *member) undamaged() bool {
+	return !m.c.history.Excuse(witness.DamagedState, m.snapshots.Damaged())
 }
 
 // majorityKeepsDirectories reports whether a majority of the voters that a change asks for has the
@@ -91,20 +91,6 @@ func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 		}
 		return m != nil && m != without && (known == 0 || known == m.Durable.Hard.Incarnation)
 	})
-}
-
-// quorumWithout reports whether the other voters are a quorum of k, also once k is no longer joint.
-// Only those count that have the directory that k lists, and no damage that keeps them from
-// leading.
-func (c *Cluster) quorumWithout(k *raft.Configuration, gone *member) bool {
-	others := func(id raft.PeerID) bool {
-		m := c.member(id)
-		return m != gone && !m.gone && !m.snapshots.Damaged() &&
-			(c.forgetful == nil || m != c.forgetful.m) &&
-			(!k.Founded() || witness.Listed(k, id) == m.Durable.Hard.Incarnation)
-	}
-	after := raft.Configuration{Voters: k.Voters, Incarnations: k.Incarnations}
-	return witness.Quorum(k, others) && witness.Quorum(&after, others)
 }
 
 // allVotersListed reports whether every voter counts: those that lost their directory have caught

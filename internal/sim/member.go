@@ -33,6 +33,7 @@ type member struct {
 	gone       bool   // it never comes back
 
 	hostile *hostile // nil: it follows the protocol
+	assurance
 
 	translator Translator // nil: messages travel as they are
 	// It tells neither its applied index nor its wall clock: in this life, or in any.
@@ -206,6 +207,7 @@ func (m *member) boot() {
 		m.translator = m.c.Protocol(m.wire())
 	}
 	m.admin = admin{m: m}
+	m.assurance = assurance{m.c.now, map[raft.PeerID]time.Duration{}}
 	m.turn = turn{levels: decide.Levels{Room: decide.UnlimitedRoom}}
 	m.findWork()
 	m.Status = m.core.Status()
@@ -235,7 +237,6 @@ func (m *member) options() core.Options {
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// A hostile peer could pose as the old group of a lone founder.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
-	o.StrictMembership = o.StrictMembership || m.c.swarm.Hostile.On
 	return o
 }
 

@@ -121,13 +121,13 @@ var memberScripted = []mutant{
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
 		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
-		healthMutants, everyScripted())
+		healthMutants, machineMutants, everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
 	return slices.Concat(identityScripted,
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
-		pipelineScripted, programScripted, autopilotScripted, hostScripted,
+		pipelineScripted, programScripted, autopilotScripted, hostScripted, roomScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
 }

@@ -41,7 +41,7 @@ type forgetful struct {
 // then knows that the member had acknowledged more. Damaged directories are not copied, because a
 // copy does not record its damage.
 func (c *Cluster) putBackLater(m *member, e *episode) {
-	if m.core == nil || m.Hostile || m.translator != nil || m.snapshots.Damaged() ||
+	if m.core == nil || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
 		return
 	}
@@ -49,7 +49,7 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	c.after(time.Duration(e.sides[2]*5*float64(c.swarm.Election)), func() {
 		l := c.anyLeader(e.sides[3])
 		if !c.firing || l == nil || l == m || m.gone || m.core == nil || c.forgetful != nil ||
-			m.snapshots.Damaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
+			m.snapshots.EverDamaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
 			return
 		}
 		newest := m.copyDisk()
@@ -62,7 +62,8 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 // older copy of its directory has, and can do without it.
 func (m *member) remembersMoreOf(of *member, older *witness.Shadow) bool {
 	conf := &m.Status.Configuration
-	return witness.Listed(conf, of.ID) == older.Hard.Incarnation && m.c.quorumWithout(conf, of) &&
+	return witness.Listed(conf, of.ID) == older.Hard.Incarnation &&
+		m.c.isQuorum(conf, func(x *member) bool { return x != of && x.undamaged() }) &&
 		slices.ContainsFunc(m.Status.Peers, func(p core.PeerStatus) bool {
 			return p.ID == of.ID && p.Incarnation == older.Hard.Incarnation && p.Match > older.Last()
 		})
@@ -82,7 +83,8 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 		c.forgetful = nil
 		return true
 	}
-	return (to == f.leader || msg.From == f.leader.ID) && msg.Term == f.term
+	notices := (to == f.leader || msg.From == f.leader.ID) && msg.Term == f.term
+	return !c.history.Excuse(witness.UnnoticedRollback, !notices)
 }
 
 // endForgetting puts back the newest directory of a member that was rolled back, and has no

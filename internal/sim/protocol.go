@@ -46,11 +46,19 @@ func (m *member) hear(msg raft.Message) {
 	if m.core == nil || !m.c.reaches(m, &msg) {
 		return
 	}
-	what, nums := record.Describe(&msg, m.c.member(msg.From).Index)
+	from := m.c.member(msg.From)
+	if from.hostile != nil && !from.hostile.mayForge(&msg) { // much may have happened since it left
+		return
+	}
+	what, nums := record.Describe(&msg, from.Index)
 	m.note("recv "+what, nums...)
 	m.c.history.Hears(m.Member, &msg)
+	m.noteAssurance(&msg)
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
+	if from.hostile != nil {
+		m.feed() // while what mayForge has found still holds
+	}
 	m.arrived()
 }
 

@@ -256,10 +256,10 @@ func (s *totals) within(share float64) pace {
 }
 
 // requirePace is the part of I33 that no single cluster can show: one may be unlucky, but not half
-// of them.
+// of them. About 6 % of all clusters exceed usualMost, so of a hundred more than ten often do.
 func (s *totals) requirePace(t *testing.T, n int) {
 	t.Helper()
-	if n < 100 || t.Failed() {
+	if n < enoughSeeds || t.Failed() {
 		return
 	}
 	for _, what := range s.slow() {

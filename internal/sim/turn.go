@@ -62,6 +62,7 @@ func (m *member) fetchFailed(f decide.Fetched) {
 func (m *member) feed() {
 	wall := m.wallClock()
 	m.disturbed = false
+	m.ShortOfRoom = m.ShortOfRoom || m.levels.Room != decide.UnlimitedRoom
 	m.shown.raise(m.c.now, wall)
 	if err := m.machine.Feed(m.clock(), wall, &m.in, m.levels); err != nil {
 		m.fails(err)
@@ -103,6 +104,9 @@ func (m *member) observe(o *core.Output) {
 	m.inputs, m.received = 0, nil
 	m.c.history.Remembers(m.Member, m.core.Sizes())
 	m.countChanges(&before)
+	if m.Status.Role == core.Leader {
+		m.ledAt = m.c.now
+	}
 	if o.SituationChanged {
 		m.note("role "+m.Status.Role.String(), uint64(m.Status.Term))
 		m.admin.leaderChanged()

@@ -39,6 +39,7 @@ type Membership struct {
 	Moves       int // machines that changed their address
 	Unreachable int // messages to an address where nobody listens
 	Lost        int // voters lost for good
+	Retired     int // removed machines that were switched off
 	Unaware     int // removed members that don't know it at the end
 
 	DisksLost     int // members that restarted with an empty directory
@@ -62,7 +63,7 @@ func (m *Membership) all() []*int {
 		&m.CrashedCatchingUp, &m.CrashedJoint, &m.CrashedLast, &m.CrashedTransferring,
 		&m.Transferred, &m.NotTransferred, &m.TransferUnknown,
 		&m.CallChanged, &m.CallRefused, &m.CallUnknown, &m.CallTransferred, &m.CallsRepeated,
-		&m.Breaks, &m.Suspicions, &m.Moves, &m.Unreachable, &m.Lost, &m.Unaware,
-		&m.DisksLost, &m.LossesNoticed, &m.PutBack,
+		&m.Breaks, &m.Suspicions, &m.Moves, &m.Unreachable, &m.Lost, &m.Retired,
+		&m.Unaware, &m.DisksLost, &m.LossesNoticed, &m.PutBack,
 	}
 }

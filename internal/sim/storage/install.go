@@ -140,7 +140,7 @@ func (i *install) onPublished(err error) {
 	s.schedule.Covered(s.scheduleClock(), i.published, 0)
 	env.Note("installed", uint64(i.published.Last.Index))
 	env.Report.Snapshots.Installs++
-	env.History.Published(env.Member, i.published)
+	s.notePublished(i.published)
 	s.audit()
 	r, err := s.Files.Open(i.published.Last)
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,

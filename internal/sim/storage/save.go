@@ -193,7 +193,7 @@ func (v *save) published() {
 		env.Report.Snapshots.Marks++
 	}
 	env.Note("saved", uint64(v.meta.Last.Index))
-	env.History.Published(env.Member, v.meta)
+	s.notePublished(v.meta)
 	s.audit()
 	s.unreported = append(s.unreported, v.meta)
 	env.After(s.draw.Wait(env.Swarm.SnapshotTime), s.reportOldest)

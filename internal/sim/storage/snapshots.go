@@ -51,8 +51,10 @@ type Snapshots struct {
 	parked []func()
 	reply  []byte // the last one that was served
 
-	flips   []flip // the damage that was done to the snapshots
-	refused bool   // the member could not start
+	flips       []flip     // the damage that was done to the snapshots
+	refused     bool       // the member could not start
+	newest      raft.Index // of the snapshots that were published
+	damagedUpTo raft.Index // no later one is damaged
 
 	leftByTrial raft.Index // of the state that the last interrupted trial has left
 }
@@ -267,14 +269,14 @@ func (s *Snapshots) Damage() {
 	w := env.Swarm
 	hit := s.draw.Chance(w.Rate[swarm.Damage])
 	older, which, at, bit := s.draw.Chance(0.3), s.draw.Unit(), s.draw.Unit(), s.draw.Pick(8)
-	if !hit || s.onTrial() || !env.MayDamage() {
+	if !hit || !w.On[swarm.Damage] || s.onTrial() || !env.MayDamage() {
 		return
 	}
 	if s.base != nil && s.lost == nil && older {
 		if env.Fire(swarm.Damage, true) {
 			lost := s.base
 			s.newDatabase()
-			s.lost = lost
+			s.lost, s.damagedUpTo = lost, env.History.Commit()
 			env.Note("database lost")
 		}
 		return
@@ -312,11 +314,20 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 	s.env.check(err == nil, "disk", "m%d: flip a bit of %s: %v", s.env.Index, name, err)
 	left, _ := s.byteAt(name, at)
 	s.env.Note("flipped", uint64(at), uint64(bit))
-	s.flips = append(s.flips, flip{name, at, bit, left})
+	s.flips, s.damagedUpTo = append(s.flips, flip{name, at, bit, left}), s.env.History.Commit()
 }
 
-// Damaged reports whether a snapshot has a bit that was inverted, or the database was lost.
-func (s *Snapshots) Damaged() bool { return len(s.flips) > 0 || s.lost != nil }
+// EverDamaged reports whether a bit of a snapshot was inverted, or the database was lost.
+func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lost != nil }
+
+// Damaged reports whether that has happened, and no later snapshot has made up for it.
+func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
+
+// notePublished notes that a snapshot is durable, whether it was taken here or installed.
+func (s *Snapshots) notePublished(meta raft.SnapshotMeta) {
+	s.newest = max(s.newest, meta.Last.Index)
+	s.env.History.Published(s.env.Member, meta)
+}
 
 // Repair undoes the damage that keeps the member from starting, as an operator does who restores
 // the file from a copy.
@@ -360,7 +371,7 @@ func (s *Snapshots) ReadAll() {
 		if err == nil {
 			err = errors.Join(m.Restore(r), r.Close())
 		}
-		if errors.Is(err, raft.ErrCorrupt) && s.Damaged() {
+		if errors.Is(err, raft.ErrCorrupt) && s.EverDamaged() {
 			continue
 		}
 		s.env.check(err == nil, "I26 snapshot equivalence", "m%d: read %v: %v", s.env.Index, meta.Last,

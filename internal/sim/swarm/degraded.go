@@ -11,9 +11,10 @@ func (w *Swarm) drawDegraded(r *Stream) {
 		w.Span[c] = r.Between(w.Election/2, 12*w.Election)
 	}
 	w.Degraded = r.Chance(0.33) && w.Members > 2
-	for c := DeadLink; c <= DeadMachine; c++ {
+	for c := DeadLink; c <= DeadMember; c++ {
 		on := r.Chance(0.6)
 		w.On[c] = on && w.Degraded
 		w.Rate[c] = r.rate(0.1, 0.9)
 	}
+	w.Rate[DeadMember] = min(4*w.Rate[DeadMember], 1)
 }

@@ -19,6 +19,8 @@ func (w *Swarm) drawHostile(r *Stream) {
 		On: r.Chance(0.25) && !quiet, Learner: r.Chance(0.6), Removed: r.Chance(0.6),
 		Gap: r.Between(w.Heartbeat/4, 2*w.Election), Replays: r.rate(0.05, 0.5),
 	}
+	strict := r.Unit()
+	w.Limits.StrictMembership = strict < 0.1 || h.On && strict < 0.5
 	if !h.On {
 		h = Hostile{}
 	}

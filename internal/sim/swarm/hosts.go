@@ -59,7 +59,7 @@ func (w *Swarm) shareMachines(r *Stream, groups int) {
 	for _, c := range []Class{Delay, Duplicate, SlowApply} {
 		w.Span[c] = min(w.Span[c], 4*w.Election)
 	}
-	for _, c := range []Class{Suspend, SetClock, Forged} {
+	for _, c := range []Class{Away, Suspend, SetClock, Forged} {
 		w.On[c] = false
 	}
 	w.Hostile, w.LinkBytesPerSecond, w.SnapshotPadding, w.AuditRate = Hostile{}, 0, 0, 0

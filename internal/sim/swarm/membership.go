@@ -21,6 +21,7 @@ type Membership struct {
 	Moves      float64       // probability that a machine moves to its new address
 	Priorities bool
 	Lost       bool // a voter may be lost for good
+	Retires    bool // removed machines are switched off when the faults end
 }
 
 // Machines returns the number of machines, members or not.
@@ -51,11 +52,15 @@ func (w *Swarm) drawMembership(r *Stream) {
 		Moves: r.Unit(), Priorities: r.Chance(0.35), Lost: r.Chance(0.4),
 	}
 	m.Users = r.rate(0.2, 0.8)
+	m.Retires = r.Chance(0.6)
 	m.Spares = min(m.Spares, maxMachines-w.Members)
 	if !m.Changes {
 		m = Membership{}
 	}
 	w.Membership = m
+	away := r.Chance(0.4)
+	w.On[Away] = away && m.Changes && !quiet
+	w.Gap[Away], w.Span[Away] = w.Length/4, w.Election
 }
 
 // Priority draws a priority: mostly none, seldom that of a peer that must not lead.

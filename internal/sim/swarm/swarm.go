@@ -61,11 +61,13 @@ const (
 	SetClock // a wall clock is set forward or back
 	// An operator changes the timeouts and the snapshot policy of running members.
 	Tune
+	Away // with changes only: a voter is cut off until the faults end, and misses them
 	// Lasting faults, while a majority is healthy:
 	DeadLink    // a link delivers nothing in one direction
 	DeadLane    // the same, for entries only or for control messages only
 	DeadDisk    // no write to the log ends
 	DeadMachine // a state machine does not return
+	DeadMember  // it is switched off
 	// From a hostile machine, until the end:
 	Forged  // a false message
 	Classes // the number of classes
@@ -79,8 +81,8 @@ func (c Class) String() string {
 		"stall",
 		"write-error", "slow-apply", "corrupt", "wrong-reply", "snapshot-error", "damage", "lag",
 		"snap", "compact", "crash-in-snapshot", "restore", "bad-backup",
-		"break", "noticed", "lane", "hang", "lose-disk", "suspend", "set-clock", "tune",
-		"dead-link", "dead-lane", "dead-disk", "dead-machine", "forged"}[c]
+		"break", "noticed", "lane", "hang", "lose-disk", "suspend", "set-clock", "tune", "away",
+		"dead-link", "dead-lane", "dead-disk", "dead-machine", "dead-member", "forged"}[c]
 }
 
 // Lasting reports whether the fault lasts until the cluster heals.
@@ -308,7 +310,7 @@ func (w *Swarm) drawSnapshots(r *Stream) {
 // drawRestores makes commands large enough for the chunks of a backup.
 func (w *Swarm) drawRestores(r *Stream) {
 	quiet := w.On == [Classes]bool{}
-	on, bad, room := r.Chance(0.5), r.Chance(0.5), r.Number(80, 300)
+	on, bad, room := r.Chance(0.67), r.Chance(0.5), r.Number(80, 400)
 	w.On[Restore] = on && w.Snapshots && !quiet && w.SnapshotPadding == 0
 	w.On[BadBackup] = w.On[Restore] && bad
 	w.Gap[Restore] = r.Between(3*w.Election, 20*w.Election)

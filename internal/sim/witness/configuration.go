@@ -127,3 +127,28 @@ func (h *History) configurations(s *step) {
 		}
 	}
 }
+
+// Uncommitted returns the configurations in a member's log, on disk or not, that may still be
+// committed. None may in a log that contradicts what is committed.
+func (h *History) Uncommitted(m *Member) (list []*raft.Configuration) {
+	commit := h.Commit()
+	for _, s := range [...]*Shadow{&m.Current, &m.Durable} {
+		if commit > 0 && s.chain(commit) != h.committed[commit-1].chain {
+			continue
+		}
+		for c := s.inForce(s.Last()); c.Index > commit; c = s.inForce(c.Index - 1) {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// WasMember reports whether any committed configuration has the peer.
+func (h *History) WasMember(id raft.PeerID) bool {
+	for c := h.Members(); c.Index > 0; c = h.committed[c.Index-2].config {
+		if _, member := c.Peer(id); member || c.Index == 1 {
+			return member
+		}
+	}
+	return false
+}

@@ -8,11 +8,13 @@ type Excuse uint8
 // The excuses, in the order of that table.
 const (
 	LostMajority      Excuse = iota // I20, I25: reset.go. No majority of the disks is lost otherwise
-	EarlyLoss                       // no disk is lost before all first voters know the group
+	EarlyLoss                       // no voter fails for good before all first voters know the group
+	SecondFounding                  // a majority of the first voters is never empty at once
 	UnnoticedRollback               // a rolled-back member meets only the leader that can notice it
 	DamagedState                    // I38: such a member is not healthy. Only a minority is damaged
 	NobodyMayLead                   // I33, I38, I92: one of the healthy voters must be electable
 	UnfinishedChange                // I33, I38: they must be a quorum of the new voters, too
+	StrictMembers                   // I33, I38: and of outdated voters; removed machines keep running
 	StateWithheld                   // I33, I38, I92: the run ends
 	BelievedStranger                // I39: the hostile machine spares those that would believe it
 	HostileLearner                  // I34, I38, I39: elections, and fewer writes succeed at once
@@ -30,11 +32,13 @@ const (
 func (e Excuse) String() string {
 	return [Excuses]string{
 		LostMajority:      "A majority loses its data",
-		EarlyLoss:         "A disk is lost while the group is new",
+		EarlyLoss:         "A voter fails while the group is new",
+		SecondFounding:    "Empty members found a second group",
 		UnnoticedRollback: "A rollback goes unnoticed",
 		DamagedState:      "A snapshot is damaged",
 		NobodyMayLead:     "No running voter may lead",
 		UnfinishedChange:  "A change of the voters is unfinished",
+		StrictMembers:     "A strict member has missed a change",
 		StateWithheld:     "A restore withholds the state",
 		BelievedStranger:  "A non-member is believed",
 		HostileLearner:    "A learner is hostile",

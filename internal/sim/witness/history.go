@@ -19,12 +19,15 @@ type Member struct {
 	Durable Shadow      // as of the last write that is known to be on its disk
 	Status  core.Status // as of the last look
 
-	Hostile   bool                    // it sends what it likes
-	Lost      bool                    // its disk was damaged: others may report that it lost its log
-	mayRefuse bool                    // it was busy before its last step
-	replies   []*message.ProposeReply // the last ones that it sent
-	refusals  [256]bool               // the reasons in replies since it last had no command pending
-	proposals proposals
+	Hostile     bool                    // it sends what it likes
+	OtherPeers  bool                    // it was once started with other first peers
+	startedAs   uint64                  // its incarnation at its start
+	proposed    int64                   // bytes of commands, in this step
+	mostPending int64                   // in its last step, see step.mostPending
+	ShortOfRoom bool                    // its log was, at some time in this step
+	replies     []*message.ProposeReply // the last ones that it sent
+	refusals    [256]bool               // the reasons in replies since it last had no command pending
+	proposals   proposals
 
 	ballot         ballots
 	proved         proof
@@ -70,6 +73,7 @@ type History struct {
 	Databases bool // some state machines keep their state themselves
 
 	absent     []raft.PeerID        // the machines that some committed configuration lacks
+	forgetful  []raft.Incarnation   // the directories that have lost what they may have acknowledged
 	requests   []*Request           // by id - 1
 	calls      []*Call              // by number - 1
 	targets    []raft.Configuration // the configurations that somebody asked for
@@ -186,7 +190,7 @@ func (h *History) Observe(
 		m: m, out: out, received: received, singleInput: singleInput,
 		before: m.Status, after: after, config: m.Configuration(),
 	}
-	m.mayRefuse = !singleInput || h.full(m.Status.PendingBytes, h.limits.MaxCommandBytes)
+	m.mostPending = s.mostPending()
 	m.Status = after
 	h.leaderAppendOnly(s)
 	h.snapshotsMonotonic(s)
@@ -208,6 +212,7 @@ func (h *History) Observe(
 	h.bounds(s)
 	h.refusedForAReason(s)
 	h.claims(s)
+	m.proposed, m.ShortOfRoom = 0, false
 }
 
 // Sent runs the checkers on a message that leaves the core.
@@ -230,7 +235,7 @@ func (h *History) Durable(m *Member, w *logmanager.Write) {
 func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.recoveryIsPrefix(m, got, maybe)
 	got.reset = m.Durable.reset
-	m.Current, m.Durable = got, got.Copy()
+	m.Current, m.Durable, m.startedAs = got, got.Copy(), got.Hard.Incarnation
 	h.monotonicTerm(m)
 }
 

@@ -34,8 +34,8 @@ func (h *History) forwarded(msg *raft.Message) {
 // refusedForAReason is the part of I21 that callers notice: a command or a read is refused only for
 // a reason that exists, and a command counts as unknown only if the leader may have it.
 //
-// The reason is looked for in the member's status before and after the step. Where a step had
-// several inputs, or the leader may have refused, any reason is accepted.
+// The reason is looked for in the member's status before and after the step, in what came in during
+// the step, and in the replies of its leader.
 func (h *History) refusedForAReason(s *step) {
 	replied := s.noteRefusals()
 	for i := range s.out.Placed {
@@ -51,9 +51,11 @@ func (h *History) refusedForAReason(s *step) {
 		}
 	}
 	for _, r := range s.out.Reads {
-		busy := max(s.before.PendingReads, s.after.PendingReads) >= h.limits.MaxPendingReads
-		h.Check(r.Err == nil || !s.singleInput || s.changesLeader() || s.before.Leader == "" ||
-			errors.Is(r.Err, raft.ErrBusy) && busy, refusals,
+		reason := s.lacksLeader()
+		if errors.Is(r.Err, raft.ErrBusy) {
+			reason = s.mostReads() >= h.limits.MaxPendingReads
+		}
+		h.Check(r.Err == nil || reason, refusals,
 			"m%d refuses read %d with %v: leader %q, %d reads are pending", s.m.Index, r.ID, r.Err,
 			s.before.Leader, s.before.PendingReads)
 	}
@@ -66,28 +68,59 @@ func (s *step) changesLeader() bool {
 	return s.before.Situation != s.after.Situation || dropsLife
 }
 
+// lacksLeader reports whether the member had no leader at some time in the step. It forgets one
+// that refuses a read, and an older message may have it follow that one again.
+func (s *step) lacksLeader() bool {
+	refusesRead := func(msg *raft.Message) bool {
+		b, ok := msg.Body.(*message.ReadIndexReply)
+		return ok && b.Refused && msg.From == s.before.Leader
+	}
+	return s.before.Leader == "" || s.changesLeader() || slices.ContainsFunc(s.received, refusesRead)
+}
+
+// mostPending bounds the bytes of commands that were pending at any time in the step.
+func (s *step) mostPending() int64 {
+	most := s.before.PendingBytes + s.m.proposed
+	for i := range s.out.Write.Entries { // a leader's may have been forwarded to it
+		if s.before.Role == core.Leader || s.after.Role == core.Leader {
+			most += int64(s.out.Write.Entries[i].FrameBytes())
+		}
+	}
+	return max(most, s.after.PendingBytes)
+}
+
+// mostReads does that for reads. Each message may have brought one.
+func (s *step) mostReads() int {
+	if s.singleInput {
+		return max(s.before.PendingReads, s.after.PendingReads)
+	}
+	return max(s.before.PendingReads+len(s.received), s.after.PendingReads+len(s.out.Reads)-1)
+}
+
 // mayRefuse reports whether the error agrees with the state of the member.
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
-	if !s.singleInput || s.changesLeader() {
-		return true // several things happened
-	}
+	a, b := &s.before, &s.after
 	switch {
+	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
+		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
 	case errors.Is(err, raft.ErrBusy):
-		return h.full(s.before.PendingBytes, o.Bytes) || h.full(s.after.PendingBytes, o.Bytes)
+		return h.full(s.m.mostPending, 0) // that has the command itself
 	case errors.Is(err, raft.ErrNotAllowed):
-		return o.Chunk && !s.m.Configuration().IsVoter(s.m.ID)
+		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
 	case errors.Is(err, raft.ErrDiskFull):
-		return true // no status shows the free space, here or on a quorum
+		full := func(p core.PeerStatus) bool { return p.DiskFull }
+		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
 	case errors.Is(err, raft.ErrTransferring):
-		return s.before.Transferring != "" || s.after.Transferring != "" || s.after.LacksState
+		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
+			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()) // it began and ended
 	case errors.Is(err, raft.ErrTooLarge):
 		return o.Bytes > h.limits.MaxCommandBytes
 	case errors.Is(err, raft.ErrTermChanged):
-		return o.ExpectTerm != 0 && o.ExpectTerm != s.after.Term
+		return o.ExpectTerm != 0 && (o.ExpectTerm != a.Term || o.ExpectTerm != b.Term)
 	case errors.Is(err, raft.ErrNotLeader):
-		return (o.NoForward || h.limits.Foreign) && s.after.Role != core.Leader
+		return (o.NoForward || h.limits.Foreign) && !s.leads()
 	}
-	return s.before.Leader == ""
+	return s.lacksLeader()
 }
 
 // full reports whether the pending commands leave no room for one more of that size.
@@ -124,8 +157,8 @@ func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
 	}
 	largest := max(h.limits.MaxCommandBytes, CommandHead+h.valueBytes)
 	for _, r := range b.Refused {
-		h.Check(r != message.RefusedBusy || m.mayRefuse || h.full(m.Status.PendingBytes, largest),
-			refusals, "m%d replies to %s that it is busy, with only %d bytes pending", m.Index, msg.To,
+		h.Check(r != message.RefusedBusy || h.full(m.mostPending, largest), refusals,
+			"m%d replies to %s that it is busy, with only %d bytes pending", m.Index, msg.To,
 			m.Status.PendingBytes)
 	}
 }

@@ -62,6 +62,8 @@ func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMet
 		m.newestSnapshot)
 	h.Check(damaged || m.Durable.base <= i, "I27 snapshots never go back",
 		"m%d restarts with a log that begins after %d, and a snapshot at %d", m.Index, m.Durable.base, i)
+	if had := m.newestSnapshot; i < had && m.Durable.chain(had) != h.committed[had-1].chain {
+		h.forgets(m) // only the damaged snapshot had these entries
+	}
 	m.newestSnapshot, m.snapshots = i, []raft.LogID{meta.Last, passedOver.Last}
-	m.Lost = m.Lost || damaged
 }

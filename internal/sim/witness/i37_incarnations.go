@@ -3,6 +3,7 @@ package witness
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -38,10 +39,13 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 // LostDisk notes that a member's directory is gone. The votes and acknowledgements that it gave are
 // kept: they count as long as a configuration lists that directory.
 func (h *History) LostDisk(m *Member) {
+	if m.Durable.Hard.Incarnation == message.ForeignIncarnation { // so will the next one be
+		h.forgets(m)
+	}
 	former := *m
 	fresh := NewMember(m.Index, m.ID)
 	fresh.Life, fresh.former = m.Life, append(m.former, &former)
-	fresh.HoldsLease, fresh.Suspended = m.HoldsLease, m.Suspended
+	fresh.HoldsLease, fresh.Suspended, fresh.OtherPeers = m.HoldsLease, m.Suspended, m.OtherPeers
 	*m = *fresh
 }
 
@@ -49,6 +53,7 @@ func (h *History) LostDisk(m *Member) {
 func (h *History) PutBack(m *Member, older Shadow) {
 	h.LostDisk(m)
 	m.Current, m.Durable = older, older.Copy()
+	h.forgets(m)
 }
 
 // LostBefore reports whether the member has ever lost its directory.

@@ -10,6 +10,7 @@ type proposals struct {
 
 // Proposed notes that a command is given to its member's core.
 func (h *History) Proposed(o *Op) {
+	o.Member.proposed += int64(raft.FrameHead + o.Bytes)
 	o.Member.proposals.count++
 	o.turn = o.Member.proposals.count
 }

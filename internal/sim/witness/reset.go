@@ -27,6 +27,7 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 			"a reset of the peers on m%d keeps %d of %d committed entries, and m%d has more", m.Index, kept,
 			h.Commit(), x.Index)
 	}
+	h.Excuse(LostMajority, kept < h.Commit())
 	h.reset = &reset{m, target.Clone(), kept}
 	h.targets = append(h.targets, target.Clone())
 	h.committed = h.committed[:kept:kept]

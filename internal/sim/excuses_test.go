@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"go/ast"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/sim/witness"
+)
+
+// A checker excuses only what docs/ASSUMPTIONS.md tells users, and that page names no limit that
+// the simulator does not know.
+func TestExcusesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
+	require.NoError(t, err)
+	_, table, _ := strings.Cut(string(page), "\n## Known limits")
+	var rows, names []string
+	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(table, -1) {
+		rows = append(rows, row[1])
+	}
+	for e := range witness.Excuses {
+		names = append(names, e.String())
+	}
+	require.Equal(t, names, rows, "witness/excuses.go and the known limits in docs/ASSUMPTIONS.md")
+}
+
+// An excuse that no checker needs any longer leaves the list.
+func TestExcusesAreUsed(t *testing.T) {
+	used := map[string]bool{}
+	require.NoError(t, filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		file := parse(t, path, string(text))
+		for n := range ast.Preorder(file.syntax) {
+			if call, ok := n.(*ast.CallExpr); ok && strings.HasSuffix(file.of(call.Fun), ".Excuse") {
+				used[strings.TrimPrefix(file.of(call.Args[0]), "witness.")] = true
+			}
+		}
+		return err
+	}))
+	require.Len(t, used, int(witness.Excuses))
+}

@@ -1,0 +1,35 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/jraft-go/jraft/internal/sim/storage"
+)
+
+// The disks of all hosts fill up, and no group would take a snapshot by its policy. The hosts make
+// room by themselves: the group that has filled the log drops even its trailing entries.
+func TestScenarioHostsMakeRoom(t *testing.T) {
+	w := calmHosts(3)
+	for i := range w.Groups {
+		g := &w.Groups[i]
+		g.SegmentBytes, g.ValueBytes, g.Limits.TrailingEntries = 2048, 2048, 1000
+	}
+	playOnHosts(t, w, func(s *site) {
+		busy := s.first()
+		for range 10 {
+			busy.writeTo(busy.leader(), commands{n: 2, bytes: 1500})
+			s.elapse(s.election / 2)
+		}
+		filled := busy.history.Commit()
+		for _, h := range s.hosts {
+			h.volume.SetSpace(0)
+			h.volume.Reclaim()
+		}
+		s.elapse(notice * s.election)
+		for _, m := range busy.members {
+			busy.check(m.Status.First > filled, storage.Bounded,
+				"m%d keeps the entries from %d to %d on a full disk", m.Index, m.Status.First,
+				m.Status.Last.Index)
+		}
+	})
+}
