@@ -3,6 +3,9 @@ package explore
 import (
 	"fmt"
 	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // script is a series of moves, each as [move.String] names it.
@@ -73,4 +76,28 @@ func (e *explorer) confirm(p position, f *finding) (moves script, fault string) 
 		}
 	}
 	return moves, e.check(&p)
+}
+
+func TestEveryMoveIsReplayedByItsName(t *testing.T) {
+	w := &world{members: 3, prefix: founded + "a takes a command", terms: 2,
+		steps: times{arriveLate: 1, restart: 1}}
+	e := newExplorer(w)
+	p, err := e.begin()
+	require.NoError(t, err)
+	e.states.exact = true
+
+	for _, kind := range []string{"is late", "the late message"} {
+		from, names := p, map[string]bool{}
+		e.successors(&from, func(m move, next *position) {
+			require.False(t, names[m.String()], "two moves are called %q", m)
+			names[m.String()] = true
+			replayed, possible := e.named(&from, m.String())
+			require.True(t, possible, "%v", m)
+			require.Equal(t, next.situation, replayed.situation, "%v", m)
+			if strings.Contains(m.String(), kind) {
+				p = *next
+			}
+		})
+		require.NotEqual(t, from.situation, p.situation, "no move has %q", kind)
+	}
 }
