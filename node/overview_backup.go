@@ -15,16 +15,17 @@ import (
 // restore. Each has everything that its group acknowledged before the call, so each group needs a
 // leader. They are taken one after the other: the archive is no consistent cut across groups.
 //
-// Members that were removed from their group are left out. If another stored group does not run,
-// the error wraps [raft.ErrStopped]; if the state of a member has diverged, [raft.ErrDiverged].
-// After an error, what was written to w is useless.
+// Members that were removed from their group are left out, and so are deleted groups. If another
+// stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]; if
+// the state of a member has diverged, [raft.ErrDiverged]. After an error, what was written to w is
+// useless.
 func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return hostError("backup", raft.NotAppended, errNilWriter)
 	}
 	var groups []raft.GroupID
 	for g, n := range h.everyGroup() {
-		if n == nil || !n.Status().Removed {
+		if (n == nil || !n.Status().Removed) && !h.board().Deleted(g, h.knownLife(g)) {
 			groups = append(groups, g)
 		}
 	}
@@ -39,6 +40,10 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 				}
 				if err == nil {
 					_, err = n.Backup(ctx, w)
+				}
+				if err != nil && n.deleted() {
+					err = fmt.Errorf("%w: the group was deleted meanwhile; take the backup again",
+						raft.ErrStopped)
 				}
 				return err
 			})

@@ -123,6 +123,7 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	if err != nil {
 		return err
 	}
+	dropped, gone := t.dropDeleted(ctx, v)
 	unheard, mayHide := v.unheard()
 	if mayHide && !flags.partial {
 		return failed(fmt.Errorf("%s did not answer or were not named, so groups may be missing",
@@ -132,7 +133,10 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	for _, g := range v.groups {
 		groups = append(groups, g.Group)
 	}
-	if groups, err = without(groups, items(flags.except...)); err != nil {
+	except := slices.DeleteFunc(items(flags.except...), func(id string) bool {
+		return slices.Contains(dropped, raft.GroupID(id)) && !slices.Contains(groups, raft.GroupID(id))
+	})
+	if groups, err = without(groups, except); err != nil {
 		return err
 	}
 	clients, err := t.clientsOf(v, groups)
@@ -145,11 +149,22 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(groups)))()
-	err = backupfile.WriteArchive(ctx, io.MultiWriter(w, &m.bytes), v.Hosts[0].Cluster, groups,
-		func(ctx context.Context, g raft.GroupID, w io.Writer) error {
-			defer m.groups.Add(1)
-			return clients[g].download(ctx, flags.stale, w)
-		})
+	source := func(ctx context.Context, g raft.GroupID, w io.Writer) error {
+		defer m.groups.Add(1)
+		return clients[g].download(ctx, flags.stale, io.MultiWriter(w, &m.bytes))
+	}
+	if f, isFile := w.(backupfile.File); isFile {
+		err = backupfile.WriteArchiveFile(ctx, f, v.Hosts[0].Cluster, groups, source,
+			func(g raft.GroupID) bool {
+				if !gone(g) {
+					return false
+				}
+				fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", g)
+				return true
+			})
+	} else {
+		err = backupfile.WriteArchive(ctx, w, v.Hosts[0].Cluster, groups, source)
+	}
 	if err != nil {
 		return inContext(err)
 	}

@@ -51,6 +51,13 @@ type Source func(ctx context.Context, g raft.GroupID, w io.Writer) error
 func WriteArchive(
 	ctx context.Context, w io.Writer, cluster string, groups []raft.GroupID, source Source,
 ) error {
+	return writeArchive(ctx, w, cluster, groups, source, nil)
+}
+
+// writeArchive leaves out the groups that e says so of. Without e, any failure ends it.
+func writeArchive(
+	ctx context.Context, w io.Writer, cluster string, groups []raft.GroupID, source Source, e *editor,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var sources sync.WaitGroup
 	defer sources.Wait()
@@ -76,7 +83,14 @@ func WriteArchive(
 		for len(begun) < min(concurrency, len(groups)-i) {
 			begun = append(begun, begin(groups[i+len(begun)]))
 		}
-		if err := a.writeGroup(i, begun[0]); err != nil {
+		write := func() error { return a.writeGroup(i, begun[0]) }
+		var err error
+		if e == nil {
+			err = write()
+		} else {
+			err = e.writeOrUndo(&a, out, g, write)
+		}
+		if begun[0].Close(); err != nil {
 			return fmt.Errorf("group %s: %w", g, err)
 		}
 		begun = begun[1:]
@@ -84,7 +98,10 @@ func WriteArchive(
 	if err := a.tar.Close(); err != nil {
 		return err
 	}
-	return out.Flush()
+	if err := out.Flush(); err != nil || e == nil {
+		return err
+	}
+	return e.correctContents(a.Contents)
 }
 
 type archiveWriter struct {

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reports returns what the Hosts say to package placement. One that does not answer is left out.
+func (c *client) reports(ctx context.Context, v *hostsView) balance.Cluster {
+	c = c.forGroup("", c.addrs)
+	answers := make([]balance.Process, len(v.Hosts))
+	var asked sync.WaitGroup
+	for i, h := range v.Hosts {
+		asked.Go(func() { answers[i], _ = getJSON[balance.Process](ctx, c, h.addr, "/placement") })
+	}
+	asked.Wait()
+	all := balance.Cluster{}
+	for i, h := range v.Hosts {
+		all[raft.PeerID(h.ID)] = &answers[i]
+	}
+	return all
+}
+
+// dropDeleted takes the replicas of deleted groups out of a view. It returns their groups, and a
+// function that reports whether another group has been deleted since.
+func (c *client) dropDeleted(
+	ctx context.Context, v *hostsView,
+) (dropped []raft.GroupID, gone func(raft.GroupID) bool) {
+	reports := c.reports(ctx, v)
+	notices := reports.Notices()
+	for _, h := range v.Hosts {
+		deleted := map[raft.GroupID]bool{}
+		for _, g := range reports[raft.PeerID(h.ID)].Groups {
+			if notices.Deleted(g.ID, g.Life) {
+				deleted[g.ID], dropped = true, append(dropped, g.ID)
+			}
+		}
+		h.replicas = slices.DeleteFunc(h.replicas, func(r replica) bool { return deleted[r.Group] })
+	}
+	v.groups = nil
+	v.merge()
+	v.judge(nil)
+	return dropped, func(id raft.GroupID) bool {
+		at := slices.IndexFunc(v.groups, func(g *hostedGroup) bool { return g.Group == id })
+		life := v.groups[at].life()
+		if !notices.Deleted(id, life) {
+			notices = c.reports(ctx, v).Notices()
+		}
+		return notices.Deleted(id, life)
+	}
+}
+
+// life returns the life of the group; 0: it has none.
+func (g *hostedGroup) life() uint64 {
+	life, _ := strconv.ParseUint(g.Life, 16, 64)
+	return life
+}
