@@ -79,7 +79,7 @@ func newAddresses(d *drill) {
 	n1.raft, n2.raft, n3.raft = n2.raft, n1.raft, g.members["n4"].raft
 
 	d.steps = map[string]func(){
-		"start all members with their directories, and the new addresses in --peers": func() {
+		"start all members with their directories, and the new addresses in --peers or --seeds": func() {
 			g.peers = fmt.Sprintf(",n1=%s,n2=%s,n3=%s", n1.raft, n2.raft, n3.raft)
 			g.start("n1", "n2", "n3")
 			g.has("n3", "color", "red")

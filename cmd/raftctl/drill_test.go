@@ -98,6 +98,7 @@ type drill struct {
 	dir    string            // where commands run
 
 	background func(command string)
+	autopilot  bool // the first peers are seeds
 }
 
 // patience is how long a command may take to show what the guide says.
@@ -147,6 +148,10 @@ func (d *drill) shell(command string, want []string) {
 			addrVariable+"="+strings.Join(d.asked(), ","))
 		out, err := c.CombinedOutput()
 		cancel()
+		if d.autopilot && strings.Contains(string(out), "when the other change is complete") {
+			require.True(d, time.Now().Before(end), "%s", out)
+			continue // as the guide says
+		}
 		missing := ""
 		if len(want) == 0 && err != nil {
 			missing = "success"
@@ -284,6 +289,10 @@ func (g *processes) launch(id string) {
 	m := g.members[id]
 	args := []string{"member", "--id", id, "--peers", g.peers[1:], "--addr", m.raft, "--http", m.http,
 		"--dir", g.data(id)}
+	if g.autopilot {
+		seeds := regexp.MustCompile(`n\d=`).ReplaceAllString(g.peers[1:], "")
+		args = append(args, "--peers=", "--seeds", seeds, "--admit=n*")
+	}
 	args = append(args, g.flags...)
 	if g.secure {
 		args = append(args, "--tls", filepath.Join(g.dir, "tls", id))

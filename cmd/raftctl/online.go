@@ -18,7 +18,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
 		t.verifyCommand(), t.groupsCommand(),
 		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
-		t.deleteGroupCommand(),
+		t.deleteGroupCommand(), t.bootstrapCommand(),
 	}
 	for _, c := range all {
 		c.GroupID = online

@@ -36,8 +36,8 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: kv}}
 ---
-# Members with empty volumes wait for the group, and never found a second one. The ConfigMap
-# kv-first-start overrides that: create it for the first start, and delete it then (see README.md).
+# Members with empty volumes wait for the group, and never found a second one. Found the first with
+# raftctl bootstrap (see README.md). A ConfigMap kv-first-start with BOOTSTRAP=true overrides this.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: kv}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// bootstrapTime is the default of --timeout. The order lasts for as long as the command waits.
+const bootstrapTime = time.Minute
+
+func (t *tool) bootstrapCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "bootstrap", Short: "Found a new group, once, on machines with an autopilot",
+		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
+		Long: `Machines with an autopilot and BootstrapNever wait for their group, and never found one by
+themselves. This command has them found it. Name the addresses of all machines: it does nothing if
+one of them knows of a group, and fails if one does not answer.`,
+		RunE: action(func(ctx context.Context, _ []string) error { return t.bootstrap(ctx) }),
+	}
+	do := t.limited(c).RunE
+	c.Flags().Lookup("timeout").Usage = "give up after this time (default 1m)"
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if t.timeout == 0 {
+			t.timeout = bootstrapTime
+		}
+		return do(c, args)
+	}
+	return c
+}
+
+func (t *tool) bootstrap(ctx context.Context) error {
+	v, err := t.look(ctx)
+	if err != nil {
+		return err
+	}
+	for _, s := range v.Answers {
+		if len(s.Members) > 0 {
+			return t.print(s, "nothing to do: the group exists. Members: "+s.names())
+		}
+	}
+	for _, s := range v.Answers {
+		if !s.Seeking {
+			return failed(fmt.Errorf("%s does not wait for a group to be founded: it is starting, has "+
+				"heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
+		}
+	}
+	if silent := slices.Sorted(maps.Keys(v.Silent)); len(silent) > 0 {
+		return failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
+			v.Silent[silent[0]]), "start it; if you know that it has no data, leave its address out")
+	}
+	s, raw, err := call(ctx, &t.client, request{path: "/bootstrap"},
+		func(s status) bool { return s.ID != "" && !s.Starting })
+	if err != nil {
+		return err
+	}
+	if len(s.Members) == 0 {
+		return t.print(raw, "done. There is a group, and "+s.ID+" is joining it")
+	}
+	return t.print(raw, "done. Members: "+s.names())
+}

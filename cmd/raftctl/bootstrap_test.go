@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// launch starts a machine that waits for an order to found a group of two, and returns its URL.
+func launch(t *testing.T, network *transport.Network, id raft.PeerID) string {
+	p, err := autopilot.Launch(t.Context(), node.Options{
+		ID: id, Dir: t.TempDir(), StateMachine: &text{}, Transport: network.Transport(peerOf(id).Addr),
+		ElectionTimeout: 200 * time.Millisecond, Bootstrap: node.BootstrapNever,
+		Logger: slog.New(slog.DiscardHandler),
+	}, autopilot.Options{Seeds: []string{"n1:7000"}, Expect: 2, Admit: autopilot.AdmitAll})
+	require.NoError(t, err)
+	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
+	server := httptest.NewServer(admin.PilotHandler(p, everybody))
+	t.Cleanup(func() {
+		server.Close()
+		_ = p.Stop(context.Background())
+	})
+	return server.URL
+}
+
+func awaitMembers(t *testing.T, want string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var out strings.Builder
+		run(t.Context(), []string{"members"}, &out, &out)
+		require.Contains(c, out.String(), want)
+	}, time.Minute, 20*time.Millisecond)
+}
+
+func TestBootstrap(t *testing.T) {
+	network := transport.NewNetwork(1)
+	first := launch(t, network, "n1")
+	t.Setenv(addrVariable, first)
+	awaitMembers(t, "autopilot of n1: no seed knows of a group")
+	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "no machine that answers is a member")
+	require.Contains(t, ctl(t, exitFailed, "transfer"), "the member does not run yet")
+	require.Contains(t, ctl(t, exitUnknown, "bootstrap", "--timeout=1s"), "there is no group yet")
+
+	second := launch(t, network, "n2")
+	t.Setenv(addrVariable, second+","+first)
+	awaitMembers(t, "autopilot of n2: no seed knows of a group")
+	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) })
+	require.Contains(t, ctl(t, exitFailed, "bootstrap", "--addr", first+","+broken), "may have a group")
+	require.Equal(t, "done. Members: n1 (voter), n2 (voter)\n", ctl(t, 0, "bootstrap"))
+	awaitMembers(t, "the group has 2 voters and should have 3")
+	require.Contains(t, ctl(t, 0, "bootstrap"), "nothing to do: the group exists")
+}
