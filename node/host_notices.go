@@ -129,6 +129,14 @@ func (k keeper) Expect(g raft.GroupID, life uint64) {
 	}
 }
 
+// Restored implements notice.Keeper.
+func (k keeper) Restored(g raft.GroupID) int64 {
+	if n, ok := k.Group(g); ok {
+		return n.inbox.restored.Load()
+	}
+	return 0
+}
+
 // OnDeletion implements notice.Keeper.
 func (k keeper) OnDeletion(f func(raft.GroupID) error) {
 	k.mu.Lock()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member"
@@ -13,7 +14,8 @@ import (
 // inbox is how all other goroutines reach the member. They append under a lock that is never held
 // for long, and a turn takes everything at once.
 type inbox struct {
-	budget *engine.Budget // for the messages of all members
+	budget   *engine.Budget // for the messages of all members
+	restored atomic.Int64   // see countedSnapshot
 
 	mu     sync.Mutex
 	slot   *engine.Slot // nil: the member gets no turns yet
@@ -164,6 +166,9 @@ func (in *inbox) InstallProgress(last raft.LogID, bytes int64) {
 
 // InstallEnded implements snapshotter.Listener.
 func (in *inbox) InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (taken bool) {
+	if reader != nil {
+		reader = countedSnapshot{reader, &in.restored}
+	}
 	end := member.InstallEnd{Meta: meta, Reader: reader}
 	return in.accept(func(w *work) { w.Installed = append(w.Installed, end) }) == nil
 }

@@ -34,8 +34,8 @@ type Cluster struct {
 	// Parallel is how many groups Run changes at a time. Default 4.
 	Parallel int
 	// Patience is how long a step may go without progress: without an entry that the new replica
-	// applies, or a byte of a snapshot that it receives. Raise it if your state machine needs longer
-	// to save or to restore a snapshot. Default 30 s.
+	// applies, or a byte of a snapshot that it receives or restores. Raise it if your state machine
+	// pauses for longer, or the leader's needs longer to save a snapshot. Default 30 s.
 	Patience time.Duration
 }
 

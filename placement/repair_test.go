@@ -1,7 +1,9 @@
 package placement_test
 
 import (
+	"bytes"
 	"errors"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -117,6 +119,50 @@ func TestSlowMoveGoesOnWhileItMakesProgress(t *testing.T) {
 		f.Patience = 6 * time.Second
 		f.run(f.Move(t.Context(), "g0", "a", "d"))
 		require.Equal(t, "bcd", f.holders("g0"))
+	})
+}
+
+// enlarge gives each group a snapshot of that size, and no log to catch up from.
+func (f *fleet) enlarge(size int) {
+	for g := range f.written {
+		for piece := range slices.Chunk(bytes.Repeat([]byte("x"), size), 512<<10) {
+			require.NoError(f.t, f.Apply(g, string(piece)))
+		}
+		for range 3 {
+			f.write(g)
+		}
+		settle()
+		for _, id := range f.Holders(g) {
+			_, err := f.Member(id, g).Snapshot(f.t.Context())
+			require.NoError(f.t, err)
+		}
+	}
+	settle()
+}
+
+func TestRestoreIsProgressWhileItReads(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.enlarge(64 << 10)
+		f.holdUpOn("d", func() { time.Sleep(2 * time.Second) })
+		f.Patience = 6 * time.Second
+		began := time.Now()
+		f.run(f.Move(t.Context(), "g0", "a", "d"))
+		require.Greater(t, time.Since(began), 2*f.Patience)
+	})
+}
+
+func TestLongCopyWaitsForItsTurnWhileOthersAdvance(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("copies large snapshots: set JRAFT_LONG=1")
+	}
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.boot("a", "b", "c")
+		f.found(4, "a", "b", "c")
+		f.enlarge(4 << 20)
+		f.BeforeHost = func(o *node.HostOptions) { o.SnapshotBytesPerSecond = 1 << 20 }
+		f.boot("d")
+		f.Patience = 6 * time.Second
+		f.run(f.Drain(t.Context(), "a"))
 	})
 }
 

@@ -147,13 +147,13 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 	if err := j.post(ctx, id, "placement/start", q, &c); err != nil {
 		return false, err
 	}
-	advanced := c.Index > j.reached.Index || c.Bytes > j.reached.Bytes
-	if j.reached = c; advanced {
-		j.progressed = time.Now()
-	}
+	advanced := j.noteProgress(id, c)
 	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
 	if c.Total > 0 {
 		where = fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total)
+	}
+	if c.Restored > 0 && c.Bytes == c.Total && c.Index == 0 {
+		where = fmt.Sprintf("restoring the snapshot: %d bytes", c.Restored)
 	}
 	switch {
 	case c.Joined:
@@ -163,6 +163,23 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		return false, nil
 	}
 	return false, cmp.Or[error](g.CheckTarget(id), temporary{fmt.Errorf("%s is %s", id, where)})
+}
+
+// noteProgress reports whether a new replica has come further since the last report.
+func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
+	before := j.reached
+	if j.reached = c; c.Bytes > before.Bytes {
+		j.targets.noteCopy(id)
+	}
+	if c.Index > before.Index || c.Bytes > before.Bytes || c.Restored > before.Restored {
+		j.progressed = time.Now()
+		return true
+	}
+	// A Host copies a few snapshots at a time. This one's turn comes while those before it advance.
+	if at := j.targets.lastCopy(id); c.Bytes < c.Total && at.After(j.progressed) {
+		j.progressed = at
+	}
+	return false
 }
 
 // readdress stores a member's new address, and waits until the leader hears it there. All addresses

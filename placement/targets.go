@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/raft"
@@ -21,16 +22,29 @@ func blamesTarget(err error) bool { return errors.As(err, new(targetError)) }
 // targets is what the jobs of a run have learned about the processes that get replicas.
 type targets struct {
 	mu       sync.Mutex
-	replicas map[raft.PeerID]int // once the run has ended
-	stalled  []raft.PeerID       // a step has waited for them in vain
+	replicas map[raft.PeerID]int       // once the run has ended
+	stalled  []raft.PeerID             // a step has waited for them in vain
+	copied   map[raft.PeerID]time.Time // when they were last seen to receive bytes of a snapshot
 }
 
 func newTargets(loads []Load) *targets {
-	t := &targets{replicas: map[raft.PeerID]int{}}
+	t := &targets{replicas: map[raft.PeerID]int{}, copied: map[raft.PeerID]time.Time{}}
 	for _, l := range loads {
 		t.replicas[l.ID] = l.ReplicasAfter
 	}
 	return t
+}
+
+func (t *targets) noteCopy(id raft.PeerID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.copied[id] = time.Now()
+}
+
+func (t *targets) lastCopy(id raft.PeerID) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.copied[id]
 }
 
 func (t *targets) noteStall(id raft.PeerID) {

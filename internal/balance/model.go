@@ -76,6 +76,8 @@ type CatchUp struct {
 	Index  raft.Index `json:"applied"`
 	Bytes  int64      `json:"installing_bytes,omitempty"`
 	Total  int64      `json:"snapshot_bytes,omitempty"`
+	// Restored is how much of the snapshots that it has installed its state machine has read.
+	Restored int64 `json:"restored_bytes,omitempty"`
 }
 
 // Incoming reports whether the member is the target of an unfinished move.

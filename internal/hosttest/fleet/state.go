@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"encoding/json"
+	"io"
 	"slices"
 	"sync"
 
@@ -11,7 +12,7 @@ import (
 
 // State is a state machine that keeps all its commands.
 type State struct {
-	// Before, if set, is called before each command and each restore, which it may hold up.
+	// Before, if set, is called before each command and each read of a snapshot, to hold them up.
 	Before func()
 
 	mu       sync.Mutex
@@ -25,18 +26,18 @@ func (s *State) Commands() []string {
 	return slices.Clone(s.commands)
 }
 
-func (s *State) change(f func()) {
+func (s *State) wait() {
 	if s.Before != nil {
 		s.Before()
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f()
 }
 
 // Apply implements fsm.StateMachine.
 func (s *State) Apply(e raft.Entry) any {
-	s.change(func() { s.commands = append(s.commands, string(e.Data)) })
+	s.wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.commands = append(s.commands, string(e.Data))
 	return nil
 }
 
@@ -49,7 +50,20 @@ func (s *State) Snapshot() (fsm.Saver, error) {
 // Restore implements fsm.StateMachine.
 func (s *State) Restore(r fsm.SnapshotReader) error {
 	var commands []string
-	err := json.NewDecoder(r).Decode(&commands)
-	s.change(func() { s.commands = commands })
+	err := json.NewDecoder(heldUp{r, s}).Decode(&commands)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.commands = commands
 	return err
+}
+
+type heldUp struct {
+	io.Reader
+	by *State
+}
+
+// Read implements io.Reader.
+func (h heldUp) Read(p []byte) (int, error) {
+	h.by.wait()
+	return h.Reader.Read(p)
 }
