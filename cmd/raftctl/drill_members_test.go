@@ -33,6 +33,10 @@ var drills = map[string]func(*drill){
 	"A member belongs to another group":           importedMember,
 	"The first member has founded a second group": secondFounding,
 	"All addresses have changed":                  newAddresses,
+
+	"Hosts are replaced":       replacedHosts,
+	"A Host has a new address": readdressedHost,
+	"A group is to be deleted": deletedGroup,
 }
 
 func lostMachine(d *drill) {

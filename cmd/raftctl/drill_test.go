@@ -140,6 +140,8 @@ func (d *drill) follow() {
 func (d *drill) shell(command string, want []string) {
 	d.Helper()
 	again, seen := command == "raftctl members", 0
+	// These skip a group that is in an election, and say that they may be repeated.
+	repeatable := regexp.MustCompile(`^raftctl (drain|rebalance)\b`).MatchString(command)
 	for end := time.Now().Add(patience); ; {
 		ctx, cancel := context.WithTimeout(d.Context(), patience)
 		c := exec.CommandContext(ctx, "sh", "-c", command)
@@ -172,7 +174,7 @@ func (d *drill) shell(command string, want []string) {
 			return
 		}
 		seen = 0
-		if !again || time.Now().After(end) {
+		if !again && !repeatable || time.Now().After(end) {
 			require.Failf(d, "not what the guide says", "$ %s\n%s%v\nit lacks: %s", command, out, err,
 				missing)
 		}
