@@ -55,7 +55,15 @@ func ctlUntil(t *testing.T, code int, text string, args ...string) {
 	}
 }
 
-func TestHostsOnline(t *testing.T) {
+func long(t *testing.T) {
+	t.Helper()
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("waits for Hosts in real time: set JRAFT_LONG=1")
+	}
+}
+
+func TestLongHostsOnline(t *testing.T) {
+	long(t)
 	c := threeHosts(t, "first")
 	servers := serveHosts(t, c)
 	ctlUntil(t, 0, "3 groups of cluster shop, 3 ok", "members", "--check")
@@ -88,7 +96,8 @@ func TestHostsOnline(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
 }
 
-func TestBackupOfHostsAndTheWayBack(t *testing.T) {
+func TestLongBackupOfHostsAndTheWayBack(t *testing.T) {
+	long(t)
 	t.Chdir(t.TempDir())
 	old := threeHosts(t, "old")
 	servers := serveHosts(t, old)
@@ -123,7 +132,8 @@ func TestBackupOfHostsAndTheWayBack(t *testing.T) {
 	require.Equal(t, "old ..old Aold a", states())
 }
 
-func TestBackupOfTooFewHostsIsRefused(t *testing.T) {
+func TestLongBackupOfTooFewHostsIsRefused(t *testing.T) {
+	long(t)
 	t.Chdir(t.TempDir())
 	c := hosttest.New(t, "n1", "n2", "n3")
 	c.Found("shared", "n1", "n2", "n3")
@@ -146,7 +156,8 @@ func TestLostReplicaIsNotTakenForADeadProcess(t *testing.T) {
 	require.Contains(t, v.Problems, "group a: n3: not heard")
 }
 
-func TestBackupPicksNoSideOfASplitGroup(t *testing.T) {
+func TestLongBackupPicksNoSideOfASplitGroup(t *testing.T) {
+	long(t)
 	t.Chdir(t.TempDir())
 	c := hosttest.New(t, "n1", "n2", "n3")
 	for id, g := range map[raft.PeerID]raft.GroupID{"n1": "twice", "n2": "twice", "n3": "once"} {

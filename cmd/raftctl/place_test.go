@@ -63,7 +63,8 @@ func placedHost(
 	return h, server.URL
 }
 
-func TestPlacement(t *testing.T) {
+func TestLongPlacement(t *testing.T) {
+	long(t)
 	net := transport.NewNetwork(1)
 	a, first := placedHost(t, net, "a", "g1", "g2")
 	b, second := placedHost(t, net, "b")
