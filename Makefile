@@ -14,7 +14,7 @@ verify: ## what CI runs, with fewer seeds
 	go mod tidy -diff
 	SEEDS=200 .ci/run
 
-nightly: ## fresh seeds, every fuzzer, and builds for other platforms
+nightly: ## fresh seeds, large searches, fuzzers, and builds for other platforms
 	.ci/run nightly
 
 fmt: ## list files that are not formatted

@@ -59,7 +59,7 @@ step_race() {
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(tidy|sim|invariant|core|enumerate)' code=0
+    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(tidy|sim|invariant|core|enumerate|explore)' code=0
     "${race[@]}" $(go list ./... | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
         $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u | grep -Ev "$pure") || code=1
@@ -68,7 +68,8 @@ step_race() {
 
 # The long tests that also run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
-    ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow)
+    ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow HostsOnline Placement
+    BackupOfHostsAndTheWayBack BackupOfTooFewHostsIsRefused BackupPicksNoSideOfASplitGroup)
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
 
@@ -148,6 +149,8 @@ step_seeds() {
 
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
+step_explore() { go test -count=1 -vet=off ./internal/explore -run TestExploreLarge -large -timeout 0 -v; }
+
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
 
 # The steps of .ci/run quick are parts of those above.
@@ -160,7 +163,7 @@ step_somemutants() {
     local files
     files=$(changed_files)
     files=$(grep '\.go$' <<<"$files" | paste -s -d , -) || skip 'no Go file has changed'
-    gotest ./internal/sim -run 'TestMutants$' -mutants "$files" -timeout 0
+    gotest ./internal/sim -run 'TestMutants$' -mutants all -mutants-in "$files" -timeout 0
 }
 
 step_somemodules() {

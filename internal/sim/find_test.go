@@ -16,6 +16,8 @@ import (
 var (
 	mutantsFlag = flag.String("mutants", "",
 		"which mutants TestMutants runs: first, all, or those with this text in their name")
+	filesFlag = flag.String("mutants-in", "",
+		"of those, only the mutants of these `files`: paths from the root, with commas")
 	noteFlag = flag.Bool("note-finds", false, "write to "+findsFile+" what found each mutant")
 )
 
@@ -41,6 +43,13 @@ func TestMutants(t *testing.T) {
 			return !strings.Contains(m.name, *mutantsFlag)
 		})
 		require.NotEmpty(t, list, "no mutant has this name")
+	}
+	if *filesFlag != "" {
+		files := strings.Split(*filesFlag, ",")
+		list = slices.DeleteFunc(list, func(m mutant) bool { return !slices.Contains(files, m.file) })
+		if len(list) == 0 {
+			t.Skip("none of these files has a mutant")
+		}
 	}
 	if raceFactor > 1 {
 		t.Skip("mutants are built without -race, so this would repeat the ordinary run")
