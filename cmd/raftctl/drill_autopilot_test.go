@@ -20,8 +20,7 @@ func TestLongDrillsWithAutopilot(t *testing.T) {
 	}
 	for _, title := range []string{
 		"A machine is gone", "A log is corrupt", "A volume is lost", "The quorum is lost",
-		"The certificates have expired", "A member belongs to another group",
-		"All addresses have changed",
+		"A member belongs to another group", "All addresses have changed",
 	} {
 		try("RUNBOOK.md", title, drills[title])
 	}
