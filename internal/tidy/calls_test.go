@@ -9,7 +9,8 @@ import (
 // mayPanic lists the functions outside internal/invariant that may panic, each with the reason.
 // Input and I/O are never one.
 var mayPanic = allowance{
-	"contrib/hashicorp/raft/raft.go:Raft.crashOn":     "its programs expect a failure to end them",
+	"contrib/hashicorp/raft.go:Raft.crashOn":          "its programs expect a failure to end them",
+	"contrib/hashicorp/machine.go:abandon":            "Apply can't say otherwise that it did nothing",
 	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
 	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
 	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",

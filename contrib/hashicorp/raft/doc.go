@@ -10,5 +10,6 @@
 // [Raft.Node] returns the member underneath, which adds commands on followers, linearizable reads,
 // and the page and API of package admin.
 //
-// docs/FROM_HASHICORP.md has the steps, and lists what behaves differently.
+// The names here are those of package [github.com/jraft-go/jraft/contrib/hashicorp], which
+// documents them. docs/FROM_HASHICORP.md has the steps, and lists what behaves differently.
 package raft

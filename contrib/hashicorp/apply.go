@@ -1,0 +1,108 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// Apply replicates a command. Only the leader accepts it. While too many commands are pending, it
+// blocks for up to timeout, or without a limit if that is 0; the error is then [ErrEnqueueTimeout].
+//
+// After [ErrLeadershipLost] and [ErrRaftShutdown] the command may still be applied. After
+// [ErrNotLeader], [ErrLeadershipTransferInProgress] and [ErrEnqueueTimeout] it will not.
+func (r *Raft) Apply(cmd []byte, timeout time.Duration) ApplyFuture {
+	return r.submit(&Log{Data: cmd}, timeout)
+}
+
+// ApplyLog is [Raft.Apply] for the Data and Extensions of log.
+func (r *Raft) ApplyLog(log Log, timeout time.Duration) ApplyFuture {
+	return r.submit(&Log{Data: log.Data, Extensions: log.Extensions}, timeout)
+}
+
+// Barrier appends an entry that the state machine does not see. Its future completes when all
+// entries before it are applied. Timeout and errors are those of [Raft.Apply].
+func (r *Raft) Barrier(timeout time.Duration) Future {
+	return r.submit(&Log{Type: LogBarrier}, timeout)
+}
+
+func (r *Raft) submit(l *Log, timeout time.Duration) *future {
+	ctx, cancel := enqueueContext(timeout)
+	defer cancel()
+	if l.Type == LogBarrier {
+		metrics.count("barrier")
+	} else {
+		metrics.count("apply")
+	}
+	f := newFuture()
+	r.Node().SubmitWait(ctx, packCommand(l), func(result node.Result, err error) {
+		f.index, f.response = uint64(result.Index), result.Value
+		if errors.Is(err, context.DeadlineExceeded) {
+			f.finish(ErrEnqueueTimeout)
+		} else {
+			f.finish(r.theirError(err))
+		}
+	}, node.NoForward())
+	return f
+}
+
+func enqueueContext(timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout <= 0 {
+		return context.Background(), func() {}
+	}
+	return context.WithTimeout(context.Background(), timeout)
+}
+
+// VerifyLeader confirms with a quorum that this member leads. It also waits until the state machine
+// has applied what was committed before the call.
+func (r *Raft) VerifyLeader() Future {
+	metrics.count("verify_leader")
+	s, err := r.leading()
+	if err != nil {
+		return finished(err)
+	}
+	return async(func() error {
+		ctx, cancel := r.tenure(s, 0)
+		defer cancel()
+		_, err := r.Node().Read(ctx)
+		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
+			return ErrLeadershipLost // another leader may have confirmed the read
+		}
+		return r.theirError(err)
+	})
+}
+
+// leading returns the status, and an error unless this member leads.
+func (r *Raft) leading() (node.Status, error) {
+	s := r.Node().Status()
+	switch r.stateOf(&s) {
+	case Shutdown:
+		return s, ErrRaftShutdown
+	case Leader:
+		return s, nil
+	}
+	return s, ErrNotLeader
+}
+
+// tenure returns a context that ends a grace period after the leadership in s does. Calls of the
+// node would otherwise wait for the next leader, however long that takes.
+func (r *Raft) tenure(s node.Status, grace time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(r.life)
+	go func() {
+		defer cancel()
+		for e := range r.Node().Events(ctx) {
+			if e.Status.Role != node.Leader || e.Status.Term != s.Term {
+				break
+			}
+		}
+		select {
+		case <-time.After(grace):
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}

@@ -1,0 +1,113 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/fsm"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// Config.RestoreCommittedLogs came with hashicorp/raft 1.8. This package also builds with 1.7, so
+// it looks for that field at run time, and the names here are not aliases.
+
+// ErrIncompatibleLogStore is the error of [NewRaft] if Config.RestoreCommittedLogs is set, and the
+// store is not a [CommitTrackingLogStore].
+var ErrIncompatibleLogStore = errors.New("raft: Config.RestoreCommittedLogs is set, but the " +
+	"LogStore is not a CommitTrackingLogStore")
+
+// CommitTrackingLogStore is a [LogStore] that also keeps a commit index, for
+// Config.RestoreCommittedLogs.
+type CommitTrackingLogStore interface {
+	LogStore
+	// StageCommitIndex sets the index that the next StoreLogs writes, atomically with its entries.
+	StageCommitIndex(index uint64) error
+	// GetCommitIndex returns the last index that was written; 0: there is none.
+	GetCommitIndex() (uint64, error)
+}
+
+// InmemCommitTrackingStore is a [CommitTrackingLogStore] in memory, for tests.
+type InmemCommitTrackingStore struct {
+	*InmemStore
+	commit atomic.Uint64
+}
+
+// NewInmemCommitTrackingStore returns an empty store.
+func NewInmemCommitTrackingStore() *InmemCommitTrackingStore {
+	return &InmemCommitTrackingStore{InmemStore: NewInmemStore()}
+}
+
+// StageCommitIndex implements [CommitTrackingLogStore].
+func (s *InmemCommitTrackingStore) StageCommitIndex(index uint64) error {
+	s.commit.Store(index)
+	return nil
+}
+
+// GetCommitIndex implements [CommitTrackingLogStore].
+func (s *InmemCommitTrackingStore) GetCommitIndex() (uint64, error) { return s.commit.Load(), nil }
+
+// restoreCommittedLogs returns that field; it is not valid with hashicorp/raft 1.7.
+func restoreCommittedLogs(c *Config) reflect.Value {
+	return reflect.ValueOf(c).Elem().FieldByName("RestoreCommittedLogs")
+}
+
+// trackCommits honors Config.RestoreCommittedLogs from now on.
+func (r *Raft) trackCommits() error {
+	if field := restoreCommittedLogs(r.config.Load()); !field.IsValid() || !field.Bool() {
+		return nil
+	}
+	store, ok := r.logs.logs.(CommitTrackingLogStore)
+	if !ok {
+		return ErrIncompatibleLogStore
+	}
+	r.RestoreCommittedLogs = true
+	r.logs.appending = func(last *Log) error {
+		commit := r.machine.ahead.Load()
+		if n := r.Node(); n != nil {
+			s := n.Status()
+			commit = max(commit, min(uint64(s.Applied), r.LastIndex()))
+			if uint64(s.LastTerm) == last.Term { // or else the member may have replaced these entries
+				commit = max(commit, uint64(s.Commit))
+			}
+		}
+		return store.StageCommitIndex(min(commit, last.Index))
+	}
+	return nil
+}
+
+// replayCommitted applies what the store knows to be committed, before the member starts. It leaves
+// a restore, and all after it, to the member.
+func (r *Raft) replayCommitted() error {
+	commit, err := r.logs.logs.(CommitTrackingLogStore).GetCommitIndex()
+	if err != nil {
+		return fmt.Errorf("read the commit index: %w", err)
+	}
+	m := r.machine
+	batcher, batches := m.forNode().(fsm.BatchApplier)
+	m.members = r.snapshots.current().Configuration
+	for i := jraft.Index(m.ahead.Load() + 1); uint64(i) <= commit && i <= r.lastStored(); i++ {
+		switch e, err := r.logs.entry(i); {
+		case err != nil:
+			return err
+		case e.Kind == jraft.EntryRestore:
+			return nil
+		case e.Kind == jraft.EntryConfiguration:
+			c, _ := jraft.DecodeConfiguration(e.Index, e.Data) // Load has decoded it
+			m.OnConfiguration(c)
+		case e.Kind == jraft.EntryCommand && batches:
+			var b fsm.Batch
+			b.Reset([]jraft.Entry{e})
+			if err := batcher.ApplyBatch(&b); err != nil {
+				return err
+			}
+		case e.Kind == jraft.EntryCommand:
+			m.Apply(e)
+		}
+		m.ahead.Store(uint64(i))
+	}
+	return nil
+}

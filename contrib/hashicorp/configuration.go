@@ -1,0 +1,101 @@
+//go:build go1.26
+
+package raft
+
+//lint:file-ignore SA1019 Staging is deprecated there, and means just what is needed here.
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// These are message.PortableLife and message.ForeignIncarnation. This package can't import internal
+// ones, because it is also built under the path of hashicorp/raft.
+const (
+	portableLife       = 1
+	foreignIncarnation = 1
+)
+
+// opaquePort makes host:port of an address that has another form, as those of [InmemTransport] do.
+const opaquePort = ":opaque"
+
+func peerAddr(a ServerAddress) string {
+	if a == "" {
+		return "" // invalid in both libraries
+	}
+	host, port, err := net.SplitHostPort(string(a))
+	if err == nil && host != "" && port != "" && !strings.HasSuffix(string(a), opaquePort) {
+		return string(a)
+	}
+	return url.QueryEscape(string(a)) + opaquePort
+}
+
+func serverAddress(addr string) ServerAddress {
+	if escaped, ok := strings.CutSuffix(addr, opaquePort); ok {
+		if plain, err := url.QueryUnescape(escaped); err == nil {
+			return ServerAddress(plain)
+		}
+	}
+	return ServerAddress(addr)
+}
+
+// ourConfiguration translates a configuration of hashicorp/raft. Each member does that by itself,
+// and must get the same result however much of the log it has. So life and incarnations are
+// constants and the origin stays unknown: a takeover continues a group, and never founds one.
+func ourConfiguration(index uint64, c Configuration) (jraft.Configuration, error) {
+	ours := jraft.Configuration{Index: jraft.Index(index), Life: portableLife}
+	for _, s := range c.Servers {
+		p := jraft.Peer{ID: jraft.PeerID(s.ID), Addr: peerAddr(s.Address)}
+		if s.Suffrage == Staging {
+			p.Priority = stagingPriority
+		}
+		if s.Suffrage != Voter {
+			ours.Learners = append(ours.Learners, p)
+			continue
+		}
+		ours.Voters = append(ours.Voters, p)
+		ours.Incarnations = append(ours.Incarnations,
+			jraft.Incarnation{ID: p.ID, Number: foreignIncarnation})
+	}
+	return ours, ours.Validate()
+}
+
+// theirConfiguration returns the servers, sorted by id. A joint configuration becomes its target.
+func theirConfiguration(c jraft.Configuration) Configuration {
+	var servers []Server
+	for suffrage, peers := range [...][]jraft.Peer{Voter: c.Voters, Nonvoter: c.Learners} {
+		for _, p := range peers {
+			s := Server{
+				Suffrage: ServerSuffrage(suffrage), ID: ServerID(p.ID), Address: serverAddress(p.Addr),
+			}
+			if s.Suffrage == Nonvoter && p.Priority == stagingPriority {
+				s.Suffrage = Staging
+			}
+			servers = append(servers, s)
+		}
+	}
+	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
+	return Configuration{Servers: servers}
+}
+
+// sameServers reports whether hashicorp/raft would see no difference.
+func sameServers(a, b jraft.Configuration) bool {
+	return slices.Equal(theirConfiguration(a).Servers, theirConfiguration(b).Servers)
+}
+
+// decodeConfiguration is [DecodeConfiguration] with an error in place of the panic.
+func decodeConfiguration(l *Log) (jraft.Configuration, error) {
+	var c Configuration
+	if err := codec.NewDecoderBytes(l.Data, &codec.MsgpackHandle{}).Decode(&c); err != nil {
+		return jraft.Configuration{}, fmt.Errorf("%w: %w", jraft.ErrCorrupt, err)
+	}
+	return ourConfiguration(l.Index, c)
+}

@@ -1,0 +1,97 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// commandMark begins a command of ours that stands for more than data: its type, the length of
+	// its extensions in 4 bytes, the extensions and the data follow. It is sent, but never stored.
+	commandMark = "\x00jraft/log\xf1\x9c\x07\xd4\x5e\x01"
+	commandHead = len(commandMark) + 1 + 4
+
+	// configurationMark begins the extensions of a stored entry that has one of our configurations.
+	configurationMark = "jraft/configuration\x00"
+
+	// logRestore is the type of the entries that carry a backup. To skip them would make members
+	// differ, so it is a type that hashicorp/raft refuses to apply.
+	logRestore LogType = 128
+)
+
+// packCommand returns the command for an entry. A plain one is its own data, so that callers of
+// [Raft.Node] need no encoding.
+func packCommand(l *Log) []byte {
+	if l.Type == LogCommand && len(l.Extensions) == 0 &&
+		!bytes.HasPrefix(l.Data, []byte(commandMark)) {
+		return l.Data
+	}
+	head := append([]byte(commandMark), byte(l.Type))
+	head = binary.LittleEndian.AppendUint32(head, uint32(len(l.Extensions)))
+	return slices.Concat(head, l.Extensions, l.Data)
+}
+
+// newLog returns a command with a copy of the entry's data: stores and state machines may keep it,
+// and some change it.
+func newLog(e *jraft.Entry) *Log {
+	l := &Log{Index: uint64(e.Index), Term: uint64(e.Term), AppendedAt: e.Time}
+	l.Data = append(l.Data, e.Data...)
+	return l
+}
+
+// unpackCommand undoes packCommand.
+func unpackCommand(e *jraft.Entry) *Log {
+	l := newLog(e)
+	if len(l.Data) < commandHead || !bytes.HasPrefix(l.Data, []byte(commandMark)) {
+		return l
+	}
+	head, body := l.Data[len(commandMark):], l.Data[commandHead:]
+	kind, n := LogType(head[0]), binary.LittleEndian.Uint32(head[1:])
+	if uint64(n) <= uint64(len(body)) && (kind == LogCommand || kind == LogBarrier) {
+		l.Type, l.Extensions, l.Data = kind, append(l.Extensions, body[:n]...), body[n:]
+	}
+	return l
+}
+
+// configurationLog returns the stored form of the entry with c. Leaders also append configurations
+// that change no server, for instance to open their term: these are no-ops for hashicorp/raft.
+func configurationLog(e *jraft.Entry, c, before jraft.Configuration) *Log {
+	l := newLog(e)
+	l.Type, l.Data, l.Extensions = LogNoop, nil, append([]byte(configurationMark), e.Data...)
+	if !sameServers(before, c) {
+		l.Type, l.Data = LogConfiguration, EncodeConfiguration(theirConfiguration(c))
+	}
+	return l
+}
+
+// ourEntry translates a stored entry, whichever library has written it.
+func ourEntry(l *Log) (jraft.Entry, error) {
+	e := jraft.Entry{Term: jraft.Term(l.Term), Index: jraft.Index(l.Index), Time: l.AppendedAt}
+	switch ours, marked := bytes.CutPrefix(l.Extensions, []byte(configurationMark)); {
+	case l.Type == LogCommand, l.Type == LogBarrier:
+		e.Kind, e.Data = jraft.EntryCommand, packCommand(l)
+	case l.Type == logRestore:
+		e.Kind, e.Data = jraft.EntryRestore, l.Data
+	case l.Type != LogNoop && l.Type != LogConfiguration:
+		return e, fmt.Errorf("%w: entry %d has type %v; run the library that wrote it, with "+
+			"ProtocolVersion 3, until a snapshot covers it", jraft.ErrFormat, l.Index, l.Type)
+	case marked:
+		e.Kind, e.Data = jraft.EntryConfiguration, ours
+	case l.Type == LogNoop:
+		e.Kind = jraft.EntryNoop
+	default:
+		c, err := decodeConfiguration(l)
+		if err != nil {
+			return e, fmt.Errorf("the configuration in entry %d: %w", l.Index, err)
+		}
+		e.Kind, e.Data = jraft.EntryConfiguration, jraft.EncodeConfiguration(c)
+	}
+	e.Encode(make([]byte, 0, jraft.FrameHead+len(e.Data)))
+	return e, nil
+}

@@ -1,0 +1,84 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"errors"
+	"io"
+
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// future is the result of any call. Its fields are set before done is closed.
+type future struct {
+	done     chan struct{}
+	err      error
+	index    uint64
+	response any
+}
+
+func newFuture() *future { return &future{done: make(chan struct{})} }
+
+func finished(err error) *future { return newFuture().finish(err) }
+
+func async(call func() error) *future {
+	f := newFuture()
+	go func() { f.finish(call()) }()
+	return f
+}
+
+func (f *future) finish(err error) *future {
+	f.err = err
+	close(f.done)
+	return f
+}
+
+func (f *future) Error() error  { <-f.done; return f.err }
+func (f *future) Index() uint64 { <-f.done; return f.index }
+func (f *future) Response() any { <-f.done; return f.response }
+
+type configurationFuture struct{ members jraft.Configuration }
+
+func (configurationFuture) Error() error                   { return nil }
+func (f configurationFuture) Index() uint64                { return uint64(f.members.Index) }
+func (f configurationFuture) Configuration() Configuration { return theirConfiguration(f.members) }
+
+type snapshotFuture struct {
+	Future
+	store SnapshotStore
+	id    string
+}
+
+func (f *snapshotFuture) Open() (*SnapshotMeta, io.ReadCloser, error) {
+	if err := f.Error(); err != nil {
+		return nil, nil, err
+	}
+	return f.store.Open(f.id)
+}
+
+// futureFunc does its work when it is awaited.
+type futureFunc func() error
+
+func (f futureFunc) Error() error { return f() }
+
+// theirError returns the error value of hashicorp/raft for an error of the member, if there is one.
+// Programs retry after [ErrNotLeader], so that is only for calls that have had no effect.
+func (r *Raft) theirError(err error) error {
+	if err == nil {
+		return nil
+	}
+	is := func(target error) bool { return errors.Is(err, target) }
+	switch outcome := jraft.OutcomeOf(err); {
+	case r.life.Err() != nil, is(jraft.ErrFailed):
+		return ErrRaftShutdown
+	case is(jraft.ErrTransferring) && outcome == jraft.NotAppended:
+		return ErrLeadershipTransferInProgress
+	case is(jraft.ErrNotLeader), is(jraft.ErrNoLeader), is(jraft.ErrLeadershipLost),
+		is(jraft.ErrTransferring), is(jraft.ErrRemoved), is(jraft.ErrStopped), jraft.IsTimeout(err):
+		if outcome == jraft.NotAppended {
+			return ErrNotLeader
+		}
+		return ErrLeadershipLost
+	}
+	return err
+}

@@ -1,0 +1,377 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/logmanager"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// logStore is a [logmanager.Store] on the program's stores. After each single call of theirs, both
+// libraries can start from them.
+type logStore struct {
+	logs      LogStore
+	stable    StableStore
+	snapshot  func() jraft.SnapshotMeta // the newest one
+	appending func(last *Log) error     // nil: nothing to do before StoreLogs
+	appended  func(logs []*Log, begun time.Time)
+	log       *slog.Logger
+
+	maxCommandBytes int
+	use             atomic.Int32 // unwritten, written or sealed
+
+	stored      storedEntries
+	deleting    sync.RWMutex  // a Read must not see entries from before and after a truncation
+	base        atomic.Uint64 // the entry before the first one
+	lastRestore atomic.Uint64 // the newest entry of type logRestore
+
+	// Only Load and Write use these.
+	preloaded      *logmanager.Stored
+	hard           jraft.HardState
+	configurations []jraft.Configuration // that may come into force again, oldest first; not empty
+	obsolete       bool                  // none of the stored entries belongs to the log
+	restoring      bool                  // the log was last reported to have entries of a restore
+	failure        error
+}
+
+const (
+	unwritten = iota
+	written
+	sealed
+)
+
+var errSealed = errors.New("this member restarts to found its group")
+
+// seal refuses writes until the next Load, unless there has been one. A node applies nothing before
+// its term is stored, so one with an empty, sealed store can be replaced without a trace.
+func (s *logStore) seal() bool { return s.use.CompareAndSwap(unwritten, sealed) }
+
+// Load returns what preload has read.
+func (s *logStore) Load(jraft.GroupID) (logmanager.Stored, error) {
+	if stored := s.preloaded; stored != nil {
+		s.preloaded = nil
+		return *stored, nil
+	}
+	return s.load()
+}
+
+// preload reads the log for the next Load, and returns the newest configuration.
+func (s *logStore) preload() (jraft.Configuration, error) {
+	stored, err := s.load()
+	if err != nil {
+		return jraft.Configuration{}, fmt.Errorf("raft: load the log: %w", err)
+	}
+	s.preloaded = &stored
+	return s.configurations[len(s.configurations)-1], nil
+}
+
+// load reads the whole log, and writes nothing.
+func (s *logStore) load() (stored logmanager.Stored, err error) {
+	s.use.Store(unwritten)
+	if s.hard, err = loadHardState(s.stable); err != nil {
+		return stored, err
+	}
+	snapshot := s.snapshot()
+	if stored, err = s.scan(snapshot.Last); err != nil {
+		return stored, err
+	}
+	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term { // only a snapshot was put here
+		stored.HardState.Term, stored.HardState.Vote = stored.Last.Term, ""
+	}
+	s.base.Store(uint64(stored.Base.Index))
+	s.stored.reset(stored.Base.Index, stored.Last.Index, stored.Runs)
+	s.obsolete = stored.Last == stored.Base
+	s.configurations = []jraft.Configuration{snapshot.Configuration}
+	for _, e := range stored.Configurations {
+		c, err := jraft.DecodeConfiguration(e.Index, e.Data)
+		if err != nil {
+			return stored, err
+		}
+		s.configurations = append(s.configurations, c)
+	}
+	return stored, nil
+}
+
+// scan finds the entries that belong to the log, from the last one backward. When hashicorp/raft
+// installs a snapshot, it may leave older entries: before a gap, or of a deposed leader.
+func (s *logStore) scan(snapshot jraft.LogID) (logmanager.Stored, error) {
+	empty := logmanager.Stored{Base: snapshot, Last: snapshot}
+	last, err := s.logs.LastIndex()
+	if err != nil || jraft.Index(last) < snapshot.Index {
+		return empty, err
+	}
+	found := empty
+	for i := jraft.Index(last); i > snapshot.Index; i-- {
+		e, err := s.entry(i)
+		switch {
+		case errors.Is(err, ErrLogNotFound):
+			return empty, fmt.Errorf("%w: entry %d is missing, and the snapshot ends with entry %d; "+
+				"remove this member, empty its stores, and add it again", jraft.ErrCorrupt, i, snapshot.Index)
+		case err != nil:
+			return empty, err
+		case e.Term < snapshot.Term:
+			return empty, nil
+		case e.Kind == jraft.EntryConfiguration:
+			found.Configurations = append(found.Configurations, e)
+		}
+		if i == jraft.Index(last) {
+			found.Last = e.ID()
+		}
+		s.prepend(&found, &e)
+	}
+	s.scanTrailing(&found)
+	slices.Reverse(found.Runs)
+	slices.Reverse(found.Configurations)
+	return found, nil
+}
+
+// scanTrailing extends the log to entries that the snapshot covers. They only spare followers an
+// install, so the first one that is unreadable or of another term ends them. Entries of the
+// snapshot's own term are certainly its history (§5.3, Log Matching). Older ones may never have
+// been committed, if hashicorp/raft has installed an earlier snapshot over them.
+func (s *logStore) scanTrailing(found *logmanager.Stored) {
+	e, err := s.entry(found.Base.Index)
+	if err != nil || e.ID() != found.Base {
+		return
+	}
+	for e.Index > 0 {
+		var before jraft.Entry
+		if e.Index > 1 {
+			if before, err = s.entry(e.Index - 1); err != nil || before.Term != e.Term {
+				return
+			}
+		}
+		s.prepend(found, &e)
+		found.Base, e = before.ID(), before
+	}
+}
+
+// prepend adds an entry to runs that are ordered newest first.
+func (s *logStore) prepend(found *logmanager.Stored, e *jraft.Entry) {
+	if e.Kind == jraft.EntryRestore {
+		s.lastRestore.CompareAndSwap(0, uint64(e.Index))
+	}
+	if n := len(found.Runs); n > 0 && found.Runs[n-1].Term == e.Term {
+		found.Runs[n-1].First = e.Index
+	} else {
+		found.Runs = append(found.Runs, logmanager.Run{First: e.Index, Term: e.Term})
+	}
+}
+
+func (s *logStore) entry(i jraft.Index) (jraft.Entry, error) {
+	var l Log
+	if err := s.logs.GetLog(uint64(i), &l); err != nil {
+		return jraft.Entry{}, fmt.Errorf("read entry %d: %w", i, err)
+	}
+	e, err := ourEntry(&l)
+	if e.Kind == jraft.EntryCommand && len(e.Data) > s.maxCommandBytes { // it could not be sent
+		err = fmt.Errorf("%w: entry %d has %d bytes: raise Options.MaxCommandBytes on all members",
+			jraft.ErrTooLarge, i, len(e.Data))
+	}
+	return e, err
+}
+
+func (s *logStore) Read(
+	_ jraft.GroupID, lo, hi jraft.Index, maxBytes int, dst []jraft.Entry,
+) ([]jraft.Entry, error) {
+	s.deleting.RLock()
+	defer s.deleting.RUnlock()
+	first, last, err := s.bounds()
+	if err != nil {
+		return dst, err
+	}
+	if uint64(lo) < first || last == 0 {
+		return dst, jraft.ErrCompacted
+	}
+	for i := lo; i <= min(hi, jraft.Index(last)); i++ {
+		e, err := s.entry(i)
+		if err != nil {
+			return dst, err
+		}
+		if maxBytes -= e.FrameBytes(); maxBytes < 0 && i > lo {
+			break
+		}
+		dst = append(dst, e)
+	}
+	return dst, nil
+}
+
+func (s *logStore) bounds() (first, last uint64, err error) {
+	if first, err = s.logs.FirstIndex(); err == nil {
+		last, err = s.logs.LastIndex()
+	}
+	return first, last, err
+}
+
+func (s *logStore) Write(batch []logmanager.Write) error {
+	if s.use.CompareAndSwap(unwritten, written); s.use.Load() == sealed {
+		return errSealed
+	}
+	for len(batch) > 0 && s.failure == nil {
+		n := 1 // writes that only append share the sync of the one before them
+		for n < len(batch) && batch[n].HardState == nil && batch[n].Reset.Index == 0 &&
+			batch[n].Truncate == 0 {
+			n++
+		}
+		if s.failure = s.prepare(&batch[0]); s.failure == nil {
+			s.failure = s.append(batch[:n])
+		}
+		for _, w := range batch[:n] {
+			s.base.Store(max(s.base.Load(), uint64(w.Compact), uint64(w.Reset.Index)))
+		}
+		if s.failure == nil {
+			s.reportWayBack()
+		}
+		batch = batch[n:]
+	}
+	return s.failure
+}
+
+// reportWayBack logs when entries of a restore have come into the log, and when they are gone.
+func (s *logStore) reportWayBack() {
+	was := s.restoring
+	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
+	case s.restoring && !was:
+		s.log.Warn("raft: the log has entries of a restore: don't go back to hashicorp/raft now")
+	case was && !s.restoring:
+		s.log.Warn("raft: the entries of the restore are gone: this member can go back to hashicorp/raft")
+	}
+}
+
+// prepare carries out the parts of a write that come before its entries.
+func (s *logStore) prepare(w *logmanager.Write) error {
+	if w.HardState != nil {
+		if err := saveHardState(s.stable, s.hard, *w.HardState); err != nil {
+			return fmt.Errorf("store term and vote: %w", err)
+		}
+		s.hard = *w.HardState
+	}
+	const end = ^jraft.Index(0)
+	if w.Reset.Index > 0 || s.obsolete {
+		snapshot := s.snapshot()
+		if snapshot.Last != w.Reset && w.Reset.Index > 0 {
+			snapshot.Configuration = jraft.Configuration{} // unknown, so the next one is stored in full
+		}
+		s.obsolete, s.configurations = false, []jraft.Configuration{snapshot.Configuration}
+		base := max(w.Reset.Index, jraft.Index(s.base.Load()))
+		s.stored.reset(base, base, nil)
+		return s.delete(0, end)
+	}
+	if w.Truncate == 0 {
+		return nil
+	}
+	for n := len(s.configurations) - 1; n > 0 && s.configurations[n].Index >= w.Truncate; n-- {
+		s.configurations = s.configurations[:n]
+	}
+	s.stored.truncate(w.Truncate)
+	return s.delete(w.Truncate, end)
+}
+
+// append stores the entries of the writes, and then compacts.
+func (s *logStore) append(writes []logmanager.Write) error {
+	var logs []*Log
+	var compact jraft.Index
+	for _, w := range writes {
+		for i := range w.Entries {
+			l, err := s.theirLog(&w.Entries[i])
+			if err != nil {
+				return err
+			}
+			logs = append(logs, l)
+		}
+		compact = max(compact, w.Compact)
+	}
+	if len(logs) > 0 {
+		if err := s.store(logs); err != nil {
+			return fmt.Errorf("store %d entries from %d on: %w", len(logs), logs[0].Index,
+				explainSealed(err))
+		}
+	}
+	if compact == 0 {
+		return nil
+	}
+	for len(s.configurations) > 1 && s.configurations[1].Index <= compact {
+		s.configurations = s.configurations[1:]
+	}
+	defer metrics.since(time.Now(), "compactLogs")
+	s.stored.compact(compact)
+	return s.delete(0, compact)
+}
+
+func (s *logStore) store(logs []*Log) error {
+	begun := time.Now()
+	if s.appending != nil {
+		if err := s.appending(logs[len(logs)-1]); err != nil {
+			return err
+		}
+	}
+	if err := s.logs.StoreLogs(logs); err != nil {
+		return err
+	}
+	s.stored.add(logs)
+	s.appended(logs, begun)
+	return nil
+}
+
+// explainSealed adds the remedy to a raft-wal error that persists across restarts. That store
+// refuses all appends after a crash between sealing a segment and recording the next one. Only
+// deleting its last entry would help, and this member may have acknowledged that.
+func explainSealed(err error) error {
+	if err.Error() != "segment is sealed" { // compare the text, to avoid importing raft-wal
+		return err
+	}
+	return fmt.Errorf("%w: raft-wal can't recover from a crash while it changed segments; "+
+		"remove this member, empty its stores, and add it again", err)
+}
+
+// theirLog returns the stored form of the next entry.
+func (s *logStore) theirLog(e *jraft.Entry) (l *Log, err error) {
+	switch e.Kind {
+	case jraft.EntryCommand:
+		l = unpackCommand(e)
+	case jraft.EntryConfiguration:
+		c, err := jraft.DecodeConfiguration(e.Index, e.Data)
+		if err != nil {
+			return nil, err
+		}
+		l = configurationLog(e, c, s.configurations[len(s.configurations)-1])
+		s.configurations = append(s.configurations, c)
+	case jraft.EntryNoop:
+		l = newLog(e)
+		l.Type = LogNoop
+	case jraft.EntryRestore:
+		l = newLog(e)
+		l.Type = logRestore
+		s.lastRestore.Store(l.Index)
+	default:
+		err = fmt.Errorf("%w: entry %d has kind %d, which the stores of hashicorp/raft can't hold",
+			jraft.ErrFormat, e.Index, e.Kind)
+	}
+	return l, err
+}
+
+// delete removes those of the entries from lo to hi that exist.
+func (s *logStore) delete(lo, hi jraft.Index) error {
+	s.deleting.Lock()
+	defer s.deleting.Unlock()
+	first, last, err := s.bounds()
+	first, last = max(first, uint64(lo), 1), min(last, uint64(hi))
+	if err == nil && first <= last {
+		err = s.logs.DeleteRange(first, last)
+	}
+	if err != nil {
+		return fmt.Errorf("delete entries %d to %d: %w", first, last, err)
+	}
+	return nil
+}
+
+// Close leaves the stores open: they belong to the program.
+func (*logStore) Close() error { return nil }

@@ -1,0 +1,198 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/fsm"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// machine is the program's [FSM] as an [fsm.StateMachine]. It keeps two rules of hashicorp/raft
+// that a member does not have:
+//
+//   - An entry is in the LogStore before it is applied.
+//   - A snapshot is restored before the member relies on it. So the state can be ahead of the
+//     member, and what the member then applies is skipped.
+type machine struct {
+	fsm       FSM
+	maxBatch  int
+	logs      *logStore
+	snapshots *snapshotStore
+	log       *slog.Logger
+	halt      chan struct{} // closed once the node is ending
+
+	changed atomic.Bool   // since the start
+	ahead   atomic.Uint64 // the last entry that got into the state without the member
+	leads   atomic.Uint64 // the term that this member leads; 0: none
+
+	mu      sync.Mutex // held during calls of the FSM, and for the following
+	applied jraft.Index
+	failed  *storedSnapshot // its Restore has failed, so the state is unknown
+	trial   trial
+
+	// Only the member's applier uses these.
+	restored bool // the next configuration is that of a snapshot
+	members  jraft.Configuration
+}
+
+// abandon ends a call of an ending member, which can't wait any longer and must not return as if it
+// had applied something. The member recovers the panic, and has no use for another cause.
+func abandon() { panic(ErrRaftShutdown) }
+
+// awaitStored returns when a committed entry is in the LogStore.
+func (m *machine) awaitStored(id jraft.LogID) {
+	if !m.logs.stored.await(m.halt, func() bool { return m.logs.stored.has(id) }) {
+		abandon()
+	}
+}
+
+// has reports whether the state has an entry already.
+func (m *machine) has(i jraft.Index) bool { return uint64(i) <= m.ahead.Load() }
+
+func (m *machine) Apply(e jraft.Entry) any {
+	m.awaitStored(e.ID())
+	m.lockSound()
+	defer m.mu.Unlock()
+	if l := m.admit(&e); l != nil {
+		defer metrics.since(time.Now(), "fsm", "apply")
+		return m.fsm.Apply(l)
+	}
+	return nil
+}
+
+// admit notes that an entry is applied, and returns it if the FSM is to get it.
+func (m *machine) admit(e *jraft.Entry) *Log {
+	m.changed.Store(true)
+	if m.applied = e.Index; m.has(e.Index) {
+		return nil
+	}
+	if uint64(e.Term) == m.leads.Load() && !e.Time.IsZero() {
+		metrics.since(e.Time, "commitTime")
+	}
+	if l := unpackCommand(e); l.Type == LogCommand {
+		return l
+	}
+	return nil
+}
+
+// OnConfiguration passes on the configurations that are stored as [LogConfiguration].
+func (m *machine) OnConfiguration(c jraft.Configuration) {
+	changed := !m.restored && !sameServers(m.members, c)
+	m.members, m.restored = c, false
+	store, stores := m.fsm.(ConfigurationStore)
+	batcher, batches := m.fsm.(BatchingFSM)
+	if !changed || !stores && !batches || m.has(c.Index) {
+		return
+	}
+	l := m.awaitConfiguration(c)
+	m.lockSound()
+	defer m.mu.Unlock()
+	m.changed.Store(true)
+	switch m.applied = c.Index; {
+	case m.has(c.Index):
+	case batches:
+		applyBatch(batcher, []*Log{l})
+	default:
+		defer metrics.since(time.Now(), "fsm", "store_config")
+		store.StoreConfiguration(uint64(c.Index), theirConfiguration(c))
+	}
+}
+
+// awaitConfiguration returns the entry of a committed configuration once it is in the LogStore.
+func (m *machine) awaitConfiguration(c jraft.Configuration) *Log {
+	var e jraft.Entry
+	if !m.logs.stored.await(m.halt, func() bool {
+		var err error
+		if e, err = m.logs.entry(c.Index); err != nil || e.Kind != jraft.EntryConfiguration {
+			return m.has(c.Index) // a snapshot may have replaced the log
+		}
+		stored, _ := jraft.DecodeConfiguration(e.Index, e.Data)
+		return sameServers(stored, c) || m.has(c.Index)
+	}) {
+		abandon()
+	}
+	return &Log{
+		Index: uint64(c.Index), Term: uint64(e.Term), AppendedAt: e.Time,
+		Type: LogConfiguration, Data: EncodeConfiguration(theirConfiguration(c)),
+	}
+}
+
+func (m *machine) Snapshot() (fsm.Saver, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failed != nil {
+		return nil, fmt.Errorf("%w: the state machine has yet to restore a snapshot", jraft.ErrBusy)
+	}
+	begun := time.Now()
+	defer metrics.since(begun, "fsm", "snapshot")
+	s, err := m.fsm.Snapshot()
+	return saver{s, begun}, err
+}
+
+type saver struct {
+	FSMSnapshot
+	begun time.Time
+}
+
+// Save hands Persist the very sink of the program's store, whose type it may know, and closes that
+// before the state is released.
+func (s saver) Save(_ context.Context, to fsm.SnapshotWriter) error {
+	defer metrics.since(s.begun, "snapshot", "takeSnapshot")
+	w, begun := to.(*snapshotWriter), time.Now()
+	if err := s.Persist(w.sink); err != nil {
+		return err
+	}
+	metrics.since(begun, "snapshot", "persist")
+	return w.close()
+}
+
+// forNode returns the machine with the optional interfaces that its FSM calls for.
+func (m *machine) forNode() fsm.StateMachine {
+	if batcher, ok := m.fsm.(BatchingFSM); ok {
+		return batchMachine{m, batcher}
+	}
+	return m
+}
+
+// batchMachine is the machine for a [BatchingFSM].
+type batchMachine struct {
+	*machine
+	batcher BatchingFSM
+}
+
+func (m batchMachine) ApplyBatch(b *fsm.Batch) error {
+	m.awaitStored(b.Entries[len(b.Entries)-1].ID())
+	m.lockSound()
+	defer m.mu.Unlock()
+	logs, places := make([]*Log, 0, len(b.Entries)), make([]int, 0, len(b.Entries))
+	for i := range b.Entries {
+		if l := m.admit(&b.Entries[i]); l != nil {
+			logs, places = append(logs, l), append(places, i)
+		}
+	}
+	for batch := range slices.Chunk(logs, m.maxBatch) {
+		results := applyBatch(m.batcher, batch)
+		if len(results) != len(batch) {
+			return fmt.Errorf("ApplyBatch returned %d results for %d entries", len(results), len(batch))
+		}
+		for i, result := range results {
+			b.SetResult(places[i], result)
+		}
+		places = places[len(batch):]
+	}
+	return nil
+}
+
+func applyBatch(to BatchingFSM, logs []*Log) []any {
+	defer metrics.since(time.Now(), "fsm", "applyBatch")
+	metrics.sample(float32(len(logs)), "fsm", "applyBatchNum")
+	return to.ApplyBatch(logs)
+}

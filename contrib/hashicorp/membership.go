@@ -1,0 +1,179 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// GetConfiguration returns the newest configuration, committed or not, sorted by id.
+func (r *Raft) GetConfiguration() ConfigurationFuture {
+	return configurationFuture{r.Node().Status().Configuration}
+}
+
+// AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server gets its
+// vote only after it has caught up, and the call waits for that. A server that is silent for a
+// second, and for three heartbeats, is added as [Staging] instead, and gets its vote later.
+//
+// Like all changes it needs the leader, and fails if prevIndex is not 0 and the servers have
+// changed since that index. It blocks for up to timeout while another change is in progress.
+func (r *Raft) AddVoter(
+	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
+) IndexFuture {
+	p := jraft.Peer{ID: jraft.PeerID(id), Addr: peerAddr(address)}
+	return r.change(prevIndex, timeout, func(c *changer) error {
+		if c.members.IsVoter(p.ID) {
+			return c.make(node.SetAddr(p.ID, p.Addr))
+		}
+		return c.addVoter(p)
+	})
+}
+
+// AddNonvoter adds a server without a vote. Of a known server it only changes the address.
+func (r *Raft) AddNonvoter(
+	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
+) IndexFuture {
+	p := jraft.Peer{ID: jraft.PeerID(id), Addr: peerAddr(address)}
+	return r.change(prevIndex, timeout, func(c *changer) error {
+		if _, known := c.members.Peer(p.ID); known {
+			return c.make(node.SetAddr(p.ID, p.Addr))
+		}
+		return c.make(node.AddLearner(p))
+	})
+}
+
+// RemoveServer removes a server, if there is one. That takes a majority of the present voters, and
+// of those that stay. A leader that removes itself shuts down if Config.ShutdownOnRemove is set.
+func (r *Raft) RemoveServer(id ServerID, prevIndex uint64, timeout time.Duration) IndexFuture {
+	return r.change(prevIndex, timeout, func(c *changer) error {
+		return c.make(node.Remove(jraft.PeerID(id)))
+	})
+}
+
+// DemoteVoter takes the vote from a server, if it has one, under the rules of [Raft.RemoveServer].
+func (r *Raft) DemoteVoter(id ServerID, prevIndex uint64, timeout time.Duration) IndexFuture {
+	return r.change(prevIndex, timeout, func(c *changer) error {
+		switch id := jraft.PeerID(id); {
+		case c.members.IsVoter(id):
+			return c.make(node.Demote(id))
+		case isStaging(&c.members, id):
+			return c.make(node.SetPriority(id, 0))
+		}
+		return c.make(node.Promote(c.members.Voters[0].ID)) // changes nothing, but checks prevIndex
+	})
+}
+
+// AddPeer fails with [ErrUnsupportedProtocol], as it does in protocol version 3.
+//
+// Deprecated: Use [Raft.AddVoter].
+func (r *Raft) AddPeer(ServerAddress) Future { return finished(ErrUnsupportedProtocol) }
+
+// RemovePeer fails with [ErrUnsupportedProtocol], as it does in protocol version 3.
+//
+// Deprecated: Use [Raft.RemoveServer].
+func (r *Raft) RemovePeer(ServerAddress) Future { return finished(ErrUnsupportedProtocol) }
+
+// edit makes the changes of a call.
+type edit func(*changer) error
+
+// changer makes changes one after the other, while this member leads.
+type changer struct {
+	raft    *Raft
+	ctx     context.Context
+	members jraft.Configuration // after the last change
+	ifIndex jraft.Index
+}
+
+func (c *changer) make(parts ...node.Change) error { return c.makeUntil(c.ctx, parts...) }
+
+func (c *changer) makeUntil(ctx context.Context, parts ...node.Change) error {
+	for parts = append(parts, node.IfIndex(c.ifIndex)); ; pause(ctx) {
+		members, err := c.raft.Node().ChangePeers(ctx, parts...)
+		if err == nil {
+			c.members, c.ifIndex = members, members.Index
+		}
+		if !errors.Is(err, jraft.ErrChangeInProgress) || ctx.Err() != nil { // of an earlier leader
+			return err
+		}
+	}
+}
+
+func (r *Raft) change(prevIndex uint64, timeout time.Duration, e edit) IndexFuture {
+	ctx, cancel := enqueueContext(timeout)
+	defer cancel()
+	select {
+	case r.changing <- struct{}{}:
+	case <-ctx.Done():
+		return finished(ErrEnqueueTimeout)
+	}
+	f := newFuture()
+	go func() {
+		index, err := r.changeNow(jraft.Index(prevIndex), e)
+		<-r.changing
+		f.index = uint64(index)
+		f.finish(err)
+	}()
+	return f
+}
+
+func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
+	s, err := r.leading()
+	if err != nil {
+		return 0, err
+	}
+	if s.TransferTarget != "" {
+		return 0, ErrLeadershipTransferInProgress
+	}
+	n, conf := r.Node(), r.config.Load()
+	ctx, cancel := r.tenure(s, conf.HeartbeatTimeout) // the change itself may end the leadership
+	defer cancel()
+	changes := &changer{r, ctx, s.Configuration, prevIndex}
+	if err := e(changes); err != nil {
+		return 0, r.theirError(err)
+	}
+	c := changes.members
+	// The status lags a little, and the caller expects to find the change there.
+	for ; ctx.Err() == nil; pause(ctx) {
+		now := n.Status()
+		if now.Configuration.Index >= c.Index && (c.IsVoter(s.ID) || now.Role != node.Leader) {
+			break
+		}
+	}
+	if !c.IsVoter(s.ID) && conf.ShutdownOnRemove {
+		r.Shutdown()
+	}
+	return c.Index, nil
+}
+
+// LeadershipTransfer hands leadership to the voter that is most up to date.
+func (r *Raft) LeadershipTransfer() Future { return r.transfer("") }
+
+// LeadershipTransferToServer hands leadership to a voter, which is found by its id.
+func (r *Raft) LeadershipTransferToServer(id ServerID, _ ServerAddress) Future {
+	if id == "" || id == r.config.Load().LocalID {
+		return finished(fmt.Errorf("raft: can't transfer leadership to %q: need another voter", id))
+	}
+	return r.transfer(jraft.PeerID(id))
+}
+
+func (r *Raft) transfer(to jraft.PeerID) Future {
+	s, err := r.leading()
+	if err != nil {
+		return finished(err)
+	}
+	return async(func() error {
+		ctx, cancel := r.tenure(s, r.config.Load().ElectionTimeout)
+		defer cancel()
+		_, err := r.Node().TransferLeadership(ctx, to)
+		for err == nil && r.CurrentTerm() == uint64(s.Term) && ctx.Err() == nil {
+			pause(ctx)
+		}
+		return r.theirError(err)
+	})
+}

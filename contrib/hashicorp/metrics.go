@@ -1,0 +1,112 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"time"
+
+	armon "github.com/armon/go-metrics"
+	gometrics "github.com/hashicorp/go-metrics"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// emitter is the global sink of one of the two packages named go-metrics. Its methods add "raft" to
+// the front of a name.
+type emitter struct {
+	incrCounter, addSample, setGauge func(name []string, value float32)
+	measureSince                     func(name []string, start time.Time)
+}
+
+// metrics is the sink that hashicorp/raft would use in this build: 1.8 uses that of hashicorp, and
+// 1.7 that of armon unless the build tag hashicorpmetrics is set.
+var metrics = func() emitter {
+	if hashicorpMetrics || restoreCommittedLogs(new(Config)).IsValid() {
+		return emitter{
+			gometrics.IncrCounter, gometrics.AddSample, gometrics.SetGauge, gometrics.MeasureSince,
+		}
+	}
+	return emitter{armon.IncrCounter, armon.AddSample, armon.SetGauge, armon.MeasureSince}
+}()
+
+func metricName(parts []string) []string {
+	return append(append(make([]string, 0, 1+len(parts)), "raft"), parts...)
+}
+
+func (e *emitter) count(name ...string)                  { e.incrCounter(metricName(name), 1) }
+func (e *emitter) sample(value float32, name ...string)  { e.addSample(metricName(name), value) }
+func (e *emitter) gauge(value float32, name ...string)   { e.setGauge(metricName(name), value) }
+func (e *emitter) since(start time.Time, name ...string) { e.measureSince(metricName(name), start) }
+
+func milliseconds(d time.Duration) float32 { return float32(d.Milliseconds()) }
+
+// roleMetrics counts the changes of role that the events of a node show.
+type roleMetrics struct {
+	state  RaftState
+	term   jraft.Term
+	leader bool // one was known
+}
+
+func (m *roleMetrics) note(state RaftState, s *node.Status) {
+	was := *m
+	*m = roleMetrics{state, s.Term, s.Leader.ID != ""}
+	if state == Leader && was.state != Candidate && was.term != s.Term {
+		metrics.count("state", "candidate") // the election was over before it could be seen
+	}
+	switch {
+	case state == was.state && (state != Leader || was.term == s.Term):
+	case state == Leader:
+		metrics.count("state", "leader")
+	case state == Candidate:
+		metrics.count("state", "candidate")
+	case state == Follower:
+		metrics.count("state", "follower")
+	}
+	switch lost := was.leader && !m.leader && was.term == s.Term && state != Shutdown; {
+	case lost && was.state != Leader:
+		metrics.count("transition", "heartbeat_timeout")
+	case lost && s.Configuration.IsVoter(s.ID):
+		metrics.count("transition", "leader_lease_timeout")
+	}
+}
+
+// logAgeInterval is the time between two reads of the oldest entry.
+const logAgeInterval = 10 * time.Second
+
+// runMetrics emits what no event causes.
+func (r *Raft) runMetrics() {
+	var logAgeAt time.Time
+	for {
+		select {
+		case <-time.After(r.config.Load().HeartbeatTimeout):
+		case <-r.life.Done():
+			return
+		}
+		s := r.Node().Status()
+		if r.stateOf(&s) == Candidate { // each round counts
+			metrics.count("state", "candidate")
+		}
+		if s.Role != node.Leader {
+			continue
+		}
+		metrics.gauge(float32(len(s.Configuration.Voters)+len(s.Configuration.Learners)), "peers")
+		for _, p := range s.Peers {
+			if s.Configuration.IsVoter(p.ID) {
+				metrics.sample(milliseconds(p.LastHeard), "leader", "lastContact")
+			}
+		}
+		if time.Since(logAgeAt) >= logAgeInterval {
+			logAgeAt = time.Now()
+			metrics.gauge(milliseconds(r.oldestLogAge(s.First)), "leader", "oldestLogAge")
+		}
+	}
+}
+
+func (r *Raft) oldestLogAge(first jraft.Index) time.Duration {
+	var l Log
+	if r.logs.logs.GetLog(uint64(first), &l) != nil || l.AppendedAt.IsZero() {
+		return 0
+	}
+	return time.Since(l.AppendedAt)
+}

@@ -1,0 +1,5 @@
+//go:build go1.26 && (!hashicorpmetrics || armonmetrics)
+
+package raft
+
+const hashicorpMetrics = false

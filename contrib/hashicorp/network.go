@@ -1,0 +1,284 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	jraft "github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/transport/grpctransport"
+)
+
+// NetworkTransport connects members by gRPC on a [StreamLayer]. It serves one [Raft], also when it
+// is embedded in another type, or wrapped as a [Transport].
+//
+// It does not speak the protocol of hashicorp/raft: the methods that would send its calls return
+// [errors.ErrUnsupported]. [Raft] calls only AppendEntries, and only that of a wrapper.
+type NetworkTransport struct {
+	unsupportedCalls
+	// TimeoutScale has no effect, because snapshots travel in chunks that each have their own time.
+	TimeoutScale int
+
+	config   NetworkTransportConfig
+	received chan RPC
+	closing  chan struct{}
+	ids      sync.Map // address to ServerID, for the ServerAddressProvider
+	conns    sync.Map // of *trackedConn
+
+	mu   sync.Mutex
+	grpc *grpctransport.Transport // nil before NewRaft
+}
+
+// NewNetworkTransportWithConfig returns a transport on config.Stream. Timeout bounds dialing. There
+// is no pool to size, and the transport logs to the logger of its [Raft] unless it has its own.
+func NewNetworkTransportWithConfig(config *NetworkTransportConfig) *NetworkTransport {
+	return &NetworkTransport{
+		TimeoutScale: DefaultTimeoutScale, config: *config,
+		received: make(chan RPC), closing: make(chan struct{}),
+	}
+}
+
+// NewNetworkTransportWithLogger is short for [NewNetworkTransportWithConfig].
+func NewNetworkTransportWithLogger(
+	stream StreamLayer, maxPool int, timeout time.Duration, logger hclog.Logger,
+) *NetworkTransport {
+	return NewNetworkTransportWithConfig(
+		&NetworkTransportConfig{Stream: stream, MaxPool: maxPool, Timeout: timeout, Logger: logger})
+}
+
+// NewNetworkTransport is short for [NewNetworkTransportWithConfig].
+func NewNetworkTransport(
+	stream StreamLayer, maxPool int, timeout time.Duration, logOutput io.Writer,
+) *NetworkTransport {
+	return NewNetworkTransportWithLogger(stream, maxPool, timeout, networkLogger(logOutput))
+}
+
+func networkLogger(w io.Writer) hclog.Logger {
+	if w == nil {
+		return nil
+	}
+	return hclog.New(&hclog.LoggerOptions{Name: "raft-net", Output: w})
+}
+
+// LocalAddr returns the address of the stream layer.
+func (t *NetworkTransport) LocalAddr() ServerAddress {
+	return ServerAddress(t.config.Stream.Addr().String())
+}
+
+// Consumer is for types that embed the transport to see what a follower receives. It yields an
+// [AppendEntriesRequest] with Term, Entries and LeaderCommitIndex when entries have been stored,
+// and one without entries every Config.CommitTimeout. To drop or change them has no effect.
+func (t *NetworkTransport) Consumer() <-chan RPC { return t.received }
+
+// CloseStreams closes all connections, for instance to use new certificates. Members reconnect.
+func (t *NetworkTransport) CloseStreams() {
+	for c := range t.conns.Range {
+		_ = c.(*trackedConn).Close() // it may be broken already
+	}
+}
+
+// IsShutdown reports whether the transport is closed.
+func (t *NetworkTransport) IsShutdown() bool {
+	select {
+	case <-t.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close closes the stream layer and all connections. It always returns nil: programs often close
+// their listener first.
+func (t *NetworkTransport) Close() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.IsShutdown() {
+		return nil
+	}
+	if close(t.closing); t.grpc != nil {
+		_ = t.grpc.Close()
+	} else {
+		_ = t.config.Stream.Close()
+	}
+	return nil
+}
+
+// hasNetwork is the transport, or a type that embeds it.
+type hasNetwork interface{ network() *NetworkTransport }
+
+func (t *NetworkTransport) network() *NetworkTransport { return t }
+
+// listen starts gRPC, unless an earlier NewRaft has.
+func (t *NetworkTransport) listen(maxBytes int, log *slog.Logger) (namingTransport, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.IsShutdown() {
+		return namingTransport{}, ErrTransportShutdown
+	}
+	if t.grpc != nil {
+		return namingTransport{t.grpc, t}, nil
+	}
+	if t.config.Logger != nil {
+		log = slog.New(logHandler{t.config.Logger})
+	}
+	var err error
+	t.grpc, err = grpctransport.Listen(peerAddr(t.LocalAddr()),
+		grpctransport.WithListener(trackingListener{t.config.Stream, t}),
+		grpctransport.WithDialer(t.dial), grpctransport.WithLogger(log),
+		grpctransport.WithMaxMessageBytes(maxBytes),
+		grpctransport.WithQueueBytes(max(2*maxBytes, grpctransport.DefaultQueueBytes)))
+	return namingTransport{t.grpc, t}, err
+}
+
+// namingTransport notes who is expected at each address, because a dialer is not told.
+type namingTransport struct {
+	*grpctransport.Transport
+	network *NetworkTransport
+}
+
+func (t namingTransport) note(addr string, id jraft.PeerID) {
+	if t.network.config.ServerAddressProvider != nil {
+		t.network.ids.Store(addr, ServerID(id))
+	}
+}
+
+func (t namingTransport) Send(addr string, msgs []jraft.Message) {
+	if len(msgs) > 0 {
+		t.note(addr, msgs[0].To)
+	}
+	t.Transport.Send(addr, msgs)
+}
+
+func (t namingTransport) KeepConnected(group jraft.GroupID, peers []jraft.Peer) {
+	for _, p := range peers {
+		t.note(p.Addr, p.ID)
+	}
+	t.Transport.KeepConnected(group, peers)
+}
+
+// resolve asks the [ServerAddressProvider]. If that does not know, the configuration counts.
+func (t *NetworkTransport) resolve(addr string) ServerAddress {
+	if id, ok := t.ids.Load(addr); ok {
+		if provided, err := t.config.ServerAddressProvider.ServerAddr(id.(ServerID)); err == nil {
+			return provided
+		}
+	}
+	return serverAddress(addr)
+}
+
+// dial returns when ctx ends, although a stream layer can't be interrupted.
+func (t *NetworkTransport) dial(ctx context.Context, addr string) (net.Conn, error) {
+	conns, errs := make(chan net.Conn), make(chan error, 1)
+	go func() {
+		c, err := t.config.Stream.Dial(t.resolve(addr), cmp.Or(t.config.Timeout, transport.MaxCallTime))
+		if err != nil {
+			errs <- err
+			return
+		}
+		select {
+		case conns <- c:
+		case <-ctx.Done():
+			_ = c.Close() // it was never used
+		}
+	}()
+	select {
+	case c := <-conns:
+		return t.track(c), nil
+	case err := <-errs:
+		return nil, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// trackedConn is a connection that CloseStreams can find.
+type trackedConn struct {
+	net.Conn
+	all *sync.Map
+}
+
+func (t *NetworkTransport) track(c net.Conn) net.Conn {
+	tracked := &trackedConn{c, &t.conns}
+	t.conns.Store(tracked, nil)
+	return tracked
+}
+
+func (c *trackedConn) Close() error {
+	c.all.Delete(c)
+	return c.Conn.Close()
+}
+
+// acceptPause is the time between a failed Accept and the next.
+const acceptPause = 50 * time.Millisecond
+
+type trackingListener struct {
+	net.Listener
+	transport *NetworkTransport
+}
+
+// Accept outlasts errors: a stream layer may return that of one client's TLS handshake.
+func (l trackingListener) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err == nil {
+			return l.transport.track(c), nil
+		}
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		}
+		select {
+		case <-l.transport.closing:
+			return nil, err
+		case <-time.After(acceptPause):
+		}
+	}
+}
+
+// unsupportedCalls completes a [Transport] that does not speak the protocol of hashicorp/raft.
+type unsupportedCalls struct{}
+
+var errTheirProtocol = fmt.Errorf("raft: %w: this transport does not speak the protocol of "+
+	"hashicorp/raft", errors.ErrUnsupported)
+
+func (unsupportedCalls) EncodePeer(_ ServerID, addr ServerAddress) []byte { return []byte(addr) }
+
+func (unsupportedCalls) DecodePeer(b []byte) ServerAddress { return ServerAddress(b) }
+
+func (unsupportedCalls) AppendEntriesPipeline(ServerID, ServerAddress) (AppendPipeline, error) {
+	return nil, errTheirProtocol
+}
+
+func (unsupportedCalls) RequestVote(
+	ServerID, ServerAddress, *RequestVoteRequest, *RequestVoteResponse,
+) error {
+	return errTheirProtocol
+}
+
+func (unsupportedCalls) RequestPreVote(
+	ServerID, ServerAddress, *RequestPreVoteRequest, *RequestPreVoteResponse,
+) error {
+	return errTheirProtocol
+}
+
+func (unsupportedCalls) TimeoutNow(
+	ServerID, ServerAddress, *TimeoutNowRequest, *TimeoutNowResponse,
+) error {
+	return errTheirProtocol
+}
+
+func (unsupportedCalls) InstallSnapshot(
+	ServerID, ServerAddress, *InstallSnapshotRequest, *InstallSnapshotResponse, io.Reader,
+) error {
+	return errTheirProtocol
+}

@@ -1,0 +1,237 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// Observation is something that has happened to a member.
+type Observation struct {
+	Raft *Raft
+	// Data is a [RaftState], [LeaderObservation], [PeerObservation], [FailedHeartbeatObservation] or
+	// [ResumedHeartbeatObservation]. Requests for votes are not reported.
+	Data any
+}
+
+// FilterFn reports whether an observer wants an observation.
+type FilterFn func(o *Observation) bool
+
+// Observer sends observations to a channel, see [Raft.RegisterObserver].
+type Observer struct {
+	to                chan Observation
+	waits             bool
+	wants             FilterFn
+	observed, dropped atomic.Uint64
+}
+
+// NewObserver returns an observer for all that filter accepts, or for everything if that is nil.
+// While the channel is full, observations are dropped unless blocking is set. A blocked observer
+// delays the other observers, [Raft.LeaderCh] and Config.NotifyCh, but not the member.
+func NewObserver(channel chan Observation, blocking bool, filter FilterFn) *Observer {
+	return &Observer{to: channel, waits: blocking, wants: filter}
+}
+
+// GetNumObserved returns how many observations were sent.
+func (o *Observer) GetNumObserved() uint64 { return o.observed.Load() }
+
+// GetNumDropped returns how many observations found the channel full.
+func (o *Observer) GetNumDropped() uint64 { return o.dropped.Load() }
+
+func (o *Observer) send(r *Raft, data any) {
+	observation := Observation{r, data}
+	if o.wants != nil && !o.wants(&observation) || o.to == nil {
+		return
+	}
+	if offer(o.to, observation, o.waits, r.life.Done()) {
+		o.observed.Add(1)
+	} else {
+		o.dropped.Add(1)
+	}
+}
+
+// offer sends a value if there is room. Otherwise it may wait, until stop is closed.
+func offer[T any](to chan<- T, value T, wait bool, stop <-chan struct{}) bool {
+	select {
+	case to <- value:
+		return true
+	default:
+		if !wait {
+			return false
+		}
+	}
+	select {
+	case to <- value:
+		return true
+	case <-stop:
+		return false
+	}
+}
+
+type observers struct {
+	started atomic.Pointer[time.Time]
+	wake    chan struct{}
+
+	mu     sync.Mutex // held while sending, so that a channel may be closed after its deregistration
+	told   map[*Observer]view
+	newest view
+}
+
+// RegisterObserver adds an observer. A member may have a leader before NewRaft has returned, so one
+// that is added within Config.HeartbeatTimeout of the start is also told what it has missed.
+func (r *Raft) RegisterObserver(o *Observer) {
+	all := &r.observers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if _, known := all.told[o]; known {
+		return
+	}
+	if all.told == nil {
+		all.told = map[*Observer]view{}
+	}
+	if all.told[o] = all.newest; time.Since(*all.started.Load()) < r.config.Load().HeartbeatTimeout {
+		all.told[o] = view{}
+		signal(all.wake)
+	}
+}
+
+// DeregisterObserver removes an observer. Nothing is sent to it afterwards.
+func (r *Raft) DeregisterObserver(o *Observer) {
+	r.observers.mu.Lock()
+	defer r.observers.mu.Unlock()
+	delete(r.observers.told, o)
+}
+
+// LeaderCh receives true when this member begins to lead, and false when it ends. It holds only the
+// newest value, so a slow reader may get the same one twice.
+func (r *Raft) LeaderCh() <-chan bool { return r.leaderCh }
+
+// view is what observers are told about.
+type view struct {
+	state  RaftState
+	leader LeaderObservation
+	leads  jraft.Term                   // 0: this member does not lead
+	peers  []Server                     // of a leader
+	silent []FailedHeartbeatObservation // those of them that don't answer
+}
+
+func (r *Raft) viewOf(s node.Status) view {
+	v := view{state: r.stateOf(&s), leader: r.leaderOf(&s)}
+	if v.state != Leader {
+		return v
+	}
+	v.leads = s.Term
+	v.peers = slices.DeleteFunc(theirConfiguration(s.Configuration).Servers,
+		func(p Server) bool { return p.ID == ServerID(s.ID) })
+	for _, p := range s.Peers {
+		if id := ServerID(p.ID); v.has(id) && p.LastHeard > r.config.Load().HeartbeatTimeout/2 {
+			v.silent = append(v.silent,
+				FailedHeartbeatObservation{PeerID: id, LastContact: time.Now().Add(-p.LastHeard)})
+		}
+	}
+	return v
+}
+
+func (v *view) has(id ServerID) bool {
+	return slices.ContainsFunc(v.peers, func(p Server) bool { return p.ID == id })
+}
+
+// since returns the observations that lead to v. Silent peers are reported again each time.
+func (v *view) since(old view) (news []any) {
+	if v.state != old.state {
+		news = append(news, v.state)
+	}
+	if v.leader != old.leader {
+		news = append(news, v.leader)
+	}
+	for _, p := range v.peers {
+		if !old.has(p.ID) {
+			news = append(news, PeerObservation{Peer: p})
+		}
+	}
+	for _, p := range old.peers {
+		if !v.has(p.ID) && v.state == Leader {
+			news = append(news, PeerObservation{Peer: p, Removed: true})
+		}
+	}
+	for _, was := range old.silent {
+		same := func(f FailedHeartbeatObservation) bool { return f.PeerID == was.PeerID }
+		if v.has(was.PeerID) && !slices.ContainsFunc(v.silent, same) {
+			news = append(news, ResumedHeartbeatObservation{PeerID: was.PeerID})
+		}
+	}
+	for _, f := range v.silent {
+		news = append(news, f)
+	}
+	return news
+}
+
+// runObservers reports what has changed: after each event of the node, and from time to time.
+func (r *Raft) runObservers() {
+	r.workers.Go(func() {
+		var roles roleMetrics
+		metrics.count("state", "follower")
+		for ; r.life.Err() == nil; pause(r.life) { // the node may be replaced
+			for e := range r.Node().Events(r.life) {
+				r.noteLeadership(&e.Status)
+				roles.note(r.stateOf(&e.Status), &e.Status)
+				signal(r.observers.wake)
+			}
+		}
+	})
+	for old := (view{}); old.state != Shutdown; {
+		select {
+		case <-r.observers.wake:
+		case <-time.After(r.config.Load().HeartbeatTimeout / 4):
+		case <-r.life.Done():
+		}
+		v := r.viewOf(r.Node().Status())
+		r.observe(v)
+		if v.leads != old.leads && old.leads != 0 {
+			r.notify(false)
+		}
+		if v.leads != old.leads && v.leads != 0 {
+			r.notify(true)
+		}
+		old = v
+	}
+}
+
+func (r *Raft) noteLeadership(s *node.Status) {
+	if s.Role == node.Leader {
+		r.machine.leads.Store(uint64(s.Term))
+	} else if r.machine.leads.Load() != 0 {
+		r.ledUntil.Store(new(time.Now()))
+		r.machine.leads.Store(0)
+	}
+}
+
+func (r *Raft) observe(v view) {
+	all := &r.observers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.newest = v
+	for o, old := range all.told {
+		for _, data := range v.since(old) {
+			o.send(r, data)
+		}
+		all.told[o] = v
+	}
+}
+
+func (r *Raft) notify(leads bool) {
+	select {
+	case <-r.leaderCh:
+	default:
+	}
+	r.leaderCh <- leads
+	if c := r.config.Load().NotifyCh; c != nil {
+		offer(c, leads, true, r.life.Done())
+	}
+}

@@ -1,0 +1,317 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
+)
+
+const (
+	group                  = "default"
+	defaultMaxCommandBytes = 64 << 20
+	messageOverhead        = 2 << 20 // a message has room for a command, or for a snapshot's chunk
+)
+
+// Options are the settings that [Config] has no field for. Use the same on all members.
+type Options struct {
+	// Cluster names the cluster. Members refuse to talk to those of another one.
+	Cluster string
+	// MaxCommandBytes is the size of the largest command, also of those that are in the log already.
+	// Default 64 MiB.
+	MaxCommandBytes int
+}
+
+// Raft is a running member, with the methods of the type of the same name in hashicorp/raft. They
+// may be called concurrently.
+//
+// If the member fails, because its state machine panics or a store returns an error, the process
+// ends with a panic: programs of hashicorp/raft have no other way to learn of it.
+type Raft struct {
+	// RestoreCommittedLogs is the setting of that name, which hashicorp/raft has since 1.8.
+	RestoreCommittedLogs bool
+
+	options   Options
+	log       *slog.Logger
+	machine   *machine
+	logs      *logStore
+	snapshots *snapshotStore
+	carrier   Transport // the program's
+	transport transport.Transport
+	tunnel    *tunnel    // nil: there is none
+	tap       chan<- RPC // to a wrapper of the NetworkTransport; nil: there is none
+
+	mu     sync.Mutex // held while the node is replaced, tuned or stopped
+	node   atomic.Pointer[node.Node]
+	config atomic.Pointer[Config]
+
+	changing  chan struct{} // holds a token during a membership change
+	reloaded  chan struct{}
+	observers observers
+	leaderCh  chan bool
+	ledUntil  atomic.Pointer[time.Time]
+
+	life    context.Context // ends with Shutdown
+	end     context.CancelFunc
+	workers sync.WaitGroup
+	stopped Future // nil before Shutdown
+}
+
+// NewRaft starts a member on stores that are empty, or that either library has written. It changes
+// nothing in them if it returns an error. A warning names the settings that have no effect here.
+func NewRaft(conf *Config, fsm FSM, logs LogStore, stable StableStore, snaps SnapshotStore,
+	trans Transport,
+) (*Raft, error) {
+	return NewRaftWithOptions(conf, fsm, logs, stable, snaps, trans, Options{})
+}
+
+// NewRaftWithOptions is [NewRaft] with settings that hashicorp/raft does not have.
+func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore,
+	snaps SnapshotStore, trans Transport, o Options,
+) (*Raft, error) {
+	if err := checkConfig(conf); err != nil {
+		return nil, err
+	}
+	o.MaxCommandBytes = cmp.Or(o.MaxCommandBytes, defaultMaxCommandBytes)
+	r := &Raft{
+		options: o, log: newLogger(conf), carrier: trans, leaderCh: make(chan bool, 1),
+		changing: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
+		observers: observers{wake: make(chan struct{}, 1)},
+	}
+	r.config.Store(new(*conf))
+	r.snapshots = &snapshotStore{store: snaps, stable: stable, trans: trans, owner: snapshot.Options{
+		Cluster: o.Cluster, Group: group, Peer: jraft.PeerID(conf.LocalID), Logger: r.log,
+	}}
+	r.logs = &logStore{logs: logs, stable: stable, maxCommandBytes: o.MaxCommandBytes,
+		snapshot: r.snapshots.current, appended: r.noteAppended, log: r.log}
+	r.machine = &machine{fsm: fsm, maxBatch: conf.MaxAppendEntries, logs: r.logs,
+		snapshots: r.snapshots, log: r.log, halt: make(chan struct{})}
+	r.snapshots.state, r.snapshots.lastRestore = r.machine, &r.logs.lastRestore
+	if err := r.trackCommits(); err != nil {
+		return nil, err
+	}
+	interrupted, err := r.machine.start(conf.NoSnapshotRestoreOnStart)
+	if err == nil {
+		err = r.snapshots.rewind(r.logs)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("raft: %w", err)
+	}
+	r.life, r.end = context.WithCancel(context.Background())
+	if err = r.connect(); err == nil {
+		err = r.startNode(interrupted)
+	}
+	if err != nil {
+		r.end()
+		return nil, errors.Join(err, r.release())
+	}
+	r.warnOfUnused(nil)
+	r.workers.Go(r.runObservers)
+	r.workers.Go(r.runSnapshots)
+	r.workers.Go(r.runStaging)
+	r.workers.Go(r.runMetrics)
+	return r, nil
+}
+
+func checkConfig(c *Config) error {
+	switch err := ValidateConfig(c); {
+	case err != nil:
+		return err
+	case c.ProtocolVersion != ProtocolVersionMax:
+		return fmt.Errorf("raft: Config.ProtocolVersion is %d, need 3: upgrade the group with "+
+			"hashicorp/raft first", c.ProtocolVersion)
+	case c.PreVoteDisabled:
+		return errors.New("raft: Config.PreVoteDisabled is set, but members always use pre-votes")
+	}
+	return jraft.PeerID(c.LocalID).Validate()
+}
+
+func (r *Raft) connect() error {
+	maxBytes := r.options.MaxCommandBytes + messageOverhead
+	network, wrapped := findNetwork(r.carrier)
+	if network == nil {
+		r.tunnel = newTunnel(r.carrier, maxBytes, r.log)
+		r.tunnel.listen()
+		r.transport = r.tunnel
+		return nil
+	}
+	direct, err := network.listen(maxBytes, r.log)
+	if err != nil {
+		return err
+	}
+	if r.transport = direct; wrapped {
+		r.tunnel = newTunnel(r.carrier, maxBytes, r.log)
+		r.transport = throughWrapper{direct, r.tunnel}
+	}
+	if calls := r.carrier.Consumer(); calls != network.received {
+		r.startTap(network.received, calls)
+	}
+	return nil
+}
+
+// otherAddress returns this member at the address of its transport, if the configuration has
+// another one. With hashicorp/raft nobody dials a leader, so that one may never have worked. A
+// member tries both with peers that don't answer.
+func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
+	self := jraft.Peer{ID: jraft.PeerID(r.config.Load().LocalID), Addr: r.transport.Addr()}
+	listed, ok := members.Peer(self.ID)
+	host, _, _ := net.SplitHostPort(self.Addr)
+	valid := (&jraft.Configuration{Voters: []jraft.Peer{self}}).Validate() == nil
+	if !ok || listed.Addr == self.Addr || !valid || net.ParseIP(host).IsUnspecified() {
+		return nil
+	}
+	return []jraft.Peer{self}
+}
+
+// startNode starts a member on the stores. Interrupted says that the last one ended during a trial.
+func (r *Raft) startNode(interrupted bool) error {
+	members, err := r.logs.preload()
+	if err == nil && r.RestoreCommittedLogs {
+		err = r.replayCommitted()
+	}
+	if err == nil && interrupted {
+		err = r.logs.stable.SetUint64([]byte(keyTrial), 0)
+	}
+	if err != nil {
+		return err
+	}
+	conf := r.config.Load()
+	t := tuning(conf)
+	n, err := node.Start(node.Options{
+		ID: jraft.PeerID(conf.LocalID), Cluster: r.options.Cluster, Group: group,
+		StateMachine: r.machine.forNode(), Store: r.logs, Snapshots: r.snapshots,
+		Transport: r.transport, Peers: r.otherAddress(&members),
+		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
+		SuspicionTimeout: t.SuspicionTimeout, Snapshot: t.Snapshot,
+		MaxCommandBytes: r.options.MaxCommandBytes, Logger: r.log,
+	})
+	if err != nil {
+		return err
+	}
+	r.node.Store(n)
+	r.observers.started.Store(new(time.Now()))
+	r.workers.Go(func() {
+		<-n.Done()
+		r.crashOn(n.Err())
+		r.mu.Lock()
+		replaced := r.Node() != n
+		r.mu.Unlock()
+		if !replaced {
+			r.Shutdown() // the program may have stopped the node itself
+		}
+	})
+	return nil
+}
+
+func (r *Raft) crashOn(fault error) {
+	if fault != nil && r.life.Err() == nil && !errors.Is(fault, errSealed) {
+		panic(fmt.Errorf("raft: member %s has failed: %w", r.config.Load().LocalID, fault))
+	}
+}
+
+// Node returns the member underneath. Its Apply works on followers and takes the same commands,
+// its Read is linearizable, and admin.Handler serves it to browsers and raftctl. It refuses what
+// hashicorp/raft could not read afterwards: sessions, and changes of several voters at once.
+//
+// [Raft.BootstrapCluster] replaces the node of a member without data, so call Node after that.
+func (r *Raft) Node() *node.Node { return r.node.Load() }
+
+// BootstrapCluster founds a group on a member without data. On any other the error is
+// [ErrCantBootstrap]. It is enough to call it on one voter; all that do must give the same servers.
+func (r *Raft) BootstrapCluster(configuration Configuration) Future {
+	return finished(r.bootstrap(configuration))
+}
+
+func (r *Raft) bootstrap(c Configuration) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	conf, s := r.config.Load(), r.Node().Status()
+	switch first, err := ourConfiguration(1, c); {
+	case r.life.Err() != nil:
+		return ErrRaftShutdown
+	case !first.IsVoter(s.ID):
+		return ErrNotVoter
+	case err != nil:
+		return err
+	case s.Term > 0 || s.Last > 0:
+		return ErrCantBootstrap
+	case !r.logs.seal(): // a leader has been faster
+		return ErrCantBootstrap
+	}
+	err := r.Node().Stop(context.Background())
+	if err == nil {
+		err = BootstrapCluster(conf, r.logs.logs, r.logs.stable, r.snapshots.store, r.carrier, c)
+	}
+	r.crashOn(r.startNode(false))
+	return err
+}
+
+// Shutdown stops the member, without handing leadership over. The Error method of the future waits
+// until stores and state machine are no longer used, and closes the transport.
+func (r *Raft) Shutdown() Future {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopped != nil {
+		return r.stopped
+	}
+	r.end()
+	n := r.Node()
+	_ = n.Stop(r.life) // with a context that has ended, it only begins to stop
+	close(r.machine.halt)
+	released := async(func() error { return errors.Join(n.Stop(context.Background()), r.release()) })
+	r.stopped = futureFunc(sync.OnceValue(func() error {
+		err := released.Error()
+		if c, ok := r.carrier.(WithClose); ok {
+			_ = c.Close() // the program may have done so
+		}
+		return err
+	}))
+	return r.stopped
+}
+
+// release ends all that runs beside the node.
+func (r *Raft) release() (err error) {
+	r.workers.Wait()
+	if r.tunnel != nil {
+		err = r.tunnel.Close()
+	}
+	return errors.Join(err, r.snapshots.Close())
+}
+
+// noteAppended reports entries that the LogStore has taken.
+func (r *Raft) noteAppended(logs []*Log, begun time.Time) {
+	if logs[0].Term == r.machine.leads.Load() {
+		metrics.since(begun, "leader", "dispatchLog")
+		metrics.gauge(float32(len(logs)), "leader", "dispatchNumLogs")
+	} else {
+		metrics.since(begun, "rpc", "appendEntries", "storeLogs")
+	}
+	r.showReceived(logs)
+}
+
+// pause is the wait between two looks at what changes within milliseconds, and has no event.
+func pause(ctx context.Context) {
+	select {
+	case <-time.After(2 * time.Millisecond):
+	case <-ctx.Done():
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

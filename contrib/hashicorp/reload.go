@@ -1,0 +1,54 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// tuning translates timeouts and retention. HeartbeatTimeout is for how long a follower tolerates a
+// silent leader. Snapshots are left to runSnapshots.
+func tuning(c *Config) node.Tuning {
+	timeout := max(c.HeartbeatTimeout, 10*time.Millisecond)
+	return node.Tuning{
+		ElectionTimeout: timeout, SuspicionTimeout: timeout, HeartbeatInterval: timeout / 10,
+		Snapshot: node.SnapshotPolicy{
+			Bytes: -1, Keep: 1, TrailingBytes: -1, BytesPerSecond: -1,
+			TrailingEntries: cmp.Or(int(min(c.TrailingLogs, math.MaxInt32)), -1),
+		},
+	}
+}
+
+// ReloadableConfig returns the settings that [Raft.ReloadConfig] changes.
+func (r *Raft) ReloadableConfig() ReloadableConfig {
+	c := r.config.Load()
+	return ReloadableConfig{
+		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout,
+		SnapshotInterval: c.SnapshotInterval, SnapshotThreshold: c.SnapshotThreshold,
+		TrailingLogs: c.TrailingLogs,
+	}
+}
+
+// ReloadConfig replaces all of these settings. They are in force when it returns nil.
+func (r *Raft) ReloadConfig(rc ReloadableConfig) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := *r.config.Load()
+	c.HeartbeatTimeout, c.ElectionTimeout = rc.HeartbeatTimeout, rc.ElectionTimeout
+	c.SnapshotInterval, c.SnapshotThreshold = rc.SnapshotInterval, rc.SnapshotThreshold
+	c.TrailingLogs = rc.TrailingLogs
+	if err := checkConfig(&c); err != nil {
+		return err
+	}
+	if err := r.Node().Tune(tuning(&c)); err != nil {
+		return r.theirError(err)
+	}
+	old := r.config.Swap(&c)
+	r.warnOfUnused(unusedSettings(old, r.carrier))
+	signal(r.reloaded)
+	return nil
+}

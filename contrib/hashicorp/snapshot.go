@@ -1,0 +1,89 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// Snapshot takes a snapshot and compacts the log. The error is [ErrNothingNewToSnapshot] if the
+// state machine has been given nothing since the start.
+func (r *Raft) Snapshot() SnapshotFuture {
+	f := &snapshotFuture{store: r.snapshots.store}
+	f.Future = async(func() error {
+		if r.life.Err() == nil && !r.machine.changed.Load() {
+			return ErrNothingNewToSnapshot
+		}
+		r.snapshots.setOutdated(true) // programs change their state outside the log, too
+		defer r.snapshots.setOutdated(false)
+		meta, err := r.Node().Snapshot(r.life)
+		for err == nil && !r.compacted(meta.Last.Index) && r.life.Err() == nil {
+			pause(r.life)
+		}
+		switch f.id = r.snapshots.currentID(); {
+		case errors.Is(err, ErrNothingNewToSnapshot): // of the state machine
+			return ErrNothingNewToSnapshot
+		case err != nil && r.life.Err() != nil:
+			return ErrRaftShutdown
+		}
+		return err
+	})
+	return f
+}
+
+// compacted reports whether the member has dealt with a snapshot, and the store has followed.
+func (r *Raft) compacted(snapshot jraft.Index) bool {
+	s := r.Node().Status()
+	return s.Snapshot.Last.Index >= snapshot && r.logs.base.Load()+1 >= uint64(s.First)
+}
+
+// runSnapshots takes snapshots by the rules of [Config], and after a restore.
+func (r *Raft) runSnapshots() {
+	interval := r.config.Load().SnapshotInterval
+	vary := func() <-chan time.Time { // so that members don't take theirs together
+		return time.After(max(interval, interval+rand.N(interval)))
+	}
+	due, tick := vary(), time.Tick(100*time.Millisecond)
+	for {
+		select {
+		case <-r.life.Done():
+			return
+		case <-tick:
+			r.dropRestore()
+		case <-r.reloaded:
+			if now := r.config.Load().SnapshotInterval; now != interval {
+				interval = now
+				due = vary()
+			}
+		case <-due:
+			s := r.Node().Status()
+			if covered := s.Snapshot.Last.Index; s.Applied > covered &&
+				uint64(s.Last-covered) >= r.config.Load().SnapshotThreshold {
+				_, _ = r.Node().Snapshot(r.life) // the node logs a failure
+			}
+			due = vary()
+		}
+	}
+}
+
+// dropRestore removes the entries of a restore from the log, which reopens the way back.
+func (r *Raft) dropRestore() {
+	last, n := r.logs.lastRestore.Load(), r.Node()
+	if last <= r.logs.base.Load() || uint64(n.Status().Applied) < last {
+		return
+	}
+	if uint64(r.snapshots.current().Last.Index) < last {
+		if _, err := n.Snapshot(r.life); err != nil {
+			return // the restore is not complete, or the node has logged why
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	usual, none := n.Tuning(), n.Tuning()
+	none.Snapshot.TrailingEntries = -1
+	_, _ = n.Tune(none), n.Tune(usual) // they fail only if the member has ended
+}

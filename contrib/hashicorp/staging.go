@@ -1,0 +1,111 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// Programs may add a voter before it runs. A vote for a server that is down would cost the group
+// one of the failures that it tolerates, or its quorum. So the server is added as [Staging], which
+// has no vote, and whoever leads when it has caught up promotes it.
+
+// stagingPriority marks a learner as [Staging].
+const stagingPriority = math.MaxInt32
+
+// joinPatience is the least time that a new voter is silent before it is added as [Staging].
+const joinPatience = time.Second
+
+var errSilent = errors.New("the new voter does not answer")
+
+func isStaging(c *jraft.Configuration, id jraft.PeerID) bool {
+	p, _ := c.Peer(id)
+	return p.Priority == stagingPriority
+}
+
+// addVoter gives a server that is not a voter its vote, now or later.
+func (c *changer) addVoter(p jraft.Peer) error {
+	vote := []node.Change{node.Add(p)}
+	wish := node.AddLearner(jraft.Peer{ID: p.ID, Addr: p.Addr, Priority: stagingPriority})
+	if c.members.IsLearner(p.ID) {
+		if err := c.make(node.SetAddr(p.ID, p.Addr)); err != nil {
+			return err
+		}
+		vote, wish = promotion(&c.members, p.ID), node.SetPriority(p.ID, stagingPriority)
+	}
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
+	go func() {
+		if c.raft.awaitSilence(ctx, p.ID) {
+			cancel(errSilent)
+		}
+	}()
+	err := c.makeUntil(ctx, vote...)
+	if err != nil && c.ctx.Err() == nil && jraft.OutcomeOf(err) == jraft.NotAppended &&
+		(context.Cause(ctx) == errSilent || errors.Is(err, jraft.ErrCatchUp)) {
+		return c.make(wish)
+	}
+	return err
+}
+
+// awaitSilence reports whether a server without a vote falls silent before ctx ends.
+func (r *Raft) awaitSilence(ctx context.Context, id jraft.PeerID) bool {
+	for tick := time.Tick(joinPatience / 10); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return false
+		}
+		s := r.Node().Status()
+		if !s.Configuration.IsVoter(id) && slices.ContainsFunc(s.Peers, func(p node.PeerStatus) bool {
+			return p.ID == id && p.LastHeard > max(joinPatience, r.heartbeats(3))
+		}) {
+			return true
+		}
+	}
+}
+
+func promotion(c *jraft.Configuration, id jraft.PeerID) []node.Change {
+	if isStaging(c, id) {
+		return []node.Change{node.Promote(id), node.SetPriority(id, 0)}
+	}
+	return []node.Change{node.Promote(id)}
+}
+
+// promoteStaging promotes a server that is [Staging] and has caught up, if this member leads.
+func (r *Raft) promoteStaging() {
+	s := r.Node().Status()
+	for _, p := range s.Peers {
+		if !isStaging(&s.Configuration, p.ID) || p.Match < s.Configuration.Index ||
+			p.LastHeard > r.heartbeats(3) {
+			continue
+		}
+		_ = r.change(uint64(s.Configuration.Index), 0, func(c *changer) error {
+			return c.make(promotion(&c.members, p.ID)...)
+		}).Error() // the next look tries again
+		return
+	}
+}
+
+// runStaging is the leader's look for servers to promote.
+func (r *Raft) runStaging() {
+	for tick := time.Tick(100 * time.Millisecond); ; {
+		select {
+		case <-tick:
+			r.promoteStaging()
+		case <-r.life.Done():
+			return
+		}
+	}
+}
+
+func (r *Raft) heartbeats(n int) time.Duration {
+	return time.Duration(n) * tuning(r.config.Load()).HeartbeatInterval
+}

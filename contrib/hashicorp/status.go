@@ -1,0 +1,128 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// State returns the role of this member. A nonvoter is a [Follower].
+func (r *Raft) State() RaftState { return r.stateOf(new(r.Node().Status())) }
+
+func (r *Raft) stateOf(s *node.Status) RaftState {
+	switch {
+	case r.life.Err() != nil:
+		return Shutdown
+	case s.Role == node.Leader:
+		return Leader
+	case s.Role == node.Candidate, s.Role == node.PreCandidate:
+		return Candidate
+	}
+	return Follower
+}
+
+// LeaderWithID returns the leader. Both are empty if none is known.
+func (r *Raft) LeaderWithID() (ServerAddress, ServerID) {
+	leader := r.leaderOf(new(r.Node().Status()))
+	return leader.LeaderAddr, leader.LeaderID
+}
+
+func (r *Raft) leaderOf(s *node.Status) LeaderObservation {
+	if r.life.Err() != nil || s.Leader.Addr == "" {
+		return LeaderObservation{}
+	}
+	addr := serverAddress(s.Leader.Addr)
+	return LeaderObservation{Leader: addr, LeaderAddr: addr, LeaderID: ServerID(s.Leader.ID)}
+}
+
+// Leader returns the address of the leader, see [Raft.LeaderWithID].
+func (r *Raft) Leader() ServerAddress {
+	addr, _ := r.LeaderWithID()
+	return addr
+}
+
+// LastContact returns when this follower last heard a leader, or was the leader itself.
+func (r *Raft) LastContact() time.Time { return r.lastContact(new(r.Node().Status())) }
+
+func (r *Raft) lastContact(s *node.Status) time.Time {
+	if r.machine.leads.Load() != 0 && s.Role != node.Leader { // the event is on its way
+		return time.Now()
+	}
+	if led := r.ledUntil.Load(); led != nil && led.After(s.LeaderContact) {
+		return *led
+	}
+	return s.LeaderContact
+}
+
+// lastStored returns the newest entry in the program's stores.
+func (r *Raft) lastStored() jraft.Index {
+	return max(r.logs.stored.lastIndex(), r.snapshots.current().Last.Index)
+}
+
+// storedStatus is the status without entries that are still on their way to the LogStore, and with
+// those that the state machine has got without the member.
+func (r *Raft) storedStatus() node.Status {
+	s, ahead := r.Node().Status(), jraft.Index(r.machine.ahead.Load())
+	s.Last = max(min(s.Last, r.lastStored()), ahead)
+	s.Applied = max(min(s.Applied, s.Last), ahead)
+	s.Commit = max(min(s.Commit, s.Durable, s.Last), s.Applied)
+	return s
+}
+
+// CurrentTerm returns this member's term.
+func (r *Raft) CurrentTerm() uint64 { return uint64(r.Node().Status().Term) }
+
+// LastIndex returns the index of the newest entry, in the log or in a snapshot.
+func (r *Raft) LastIndex() uint64 { return uint64(r.storedStatus().Last) }
+
+// CommitIndex returns the index of the newest entry known to be committed, and is stored.
+func (r *Raft) CommitIndex() uint64 { return uint64(r.storedStatus().Commit) }
+
+// AppliedIndex returns the index of the newest entry that has been applied.
+func (r *Raft) AppliedIndex() uint64 { return uint64(r.storedStatus().Applied) }
+
+// String returns address and role.
+func (r *Raft) String() string {
+	return "Node at " + string(r.carrier.LocalAddr()) + " [" + r.State().String() + "]"
+}
+
+// Stats returns the status under the keys of hashicorp/raft. "fsm_pending" counts entries.
+func (r *Raft) Stats() map[string]string {
+	s := r.storedStatus()
+	stats := map[string]string{
+		"state": r.stateOf(&s).String(), "num_peers": "0", "last_contact": "never",
+		"latest_configuration": fmt.Sprintf("%+v", theirConfiguration(s.Configuration).Servers),
+	}
+	for key, n := range map[string]uint64{
+		"applied_index":              uint64(s.Applied),
+		"commit_index":               uint64(s.Commit),
+		"fsm_pending":                uint64(s.Commit - s.Applied),
+		"last_log_index":             uint64(s.Last),
+		"last_log_term":              uint64(s.LastTerm),
+		"last_snapshot_index":        uint64(s.Snapshot.Last.Index),
+		"last_snapshot_term":         uint64(s.Snapshot.Last.Term),
+		"latest_configuration_index": uint64(s.Configuration.Index),
+		"protocol_version":           ProtocolVersionMax,
+		"protocol_version_max":       ProtocolVersionMax,
+		"protocol_version_min":       ProtocolVersionMax,
+		"snapshot_version_max":       SnapshotVersionMax,
+		"snapshot_version_min":       SnapshotVersionMax,
+		"term":                       uint64(s.Term),
+	} {
+		stats[key] = strconv.FormatUint(n, 10)
+	}
+	if s.Configuration.IsVoter(s.ID) {
+		stats["num_peers"] = strconv.Itoa(len(s.Configuration.Voters) - 1)
+	}
+	if s.Role == node.Leader {
+		stats["last_contact"] = "0"
+	} else if at := r.lastContact(&s); !at.IsZero() {
+		stats["last_contact"] = time.Since(at).String()
+	}
+	return stats
+}

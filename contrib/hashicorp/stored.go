@@ -1,0 +1,99 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/logmanager"
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// storedEntries knows which entries the LogStore has. A member may be ahead of its store, but
+// programs expect to find there whatever they are given, or are told is committed.
+type storedEntries struct {
+	mu      sync.Mutex
+	base    jraft.Index // a snapshot covers the entries up to here
+	last    jraft.Index
+	runs    []logmanager.Run
+	changed chan struct{} // nil: nobody waits
+}
+
+func (s *storedEntries) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if change(); s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+func (s *storedEntries) reset(base, last jraft.Index, runs []logmanager.Run) {
+	s.update(func() { s.base, s.last, s.runs = base, last, slices.Clone(runs) })
+}
+
+func (s *storedEntries) truncate(from jraft.Index) {
+	s.update(func() {
+		s.last = min(s.last, from-1)
+		s.runs = slices.DeleteFunc(s.runs, func(r logmanager.Run) bool { return r.First >= from })
+	})
+}
+
+func (s *storedEntries) compact(to jraft.Index) {
+	s.update(func() {
+		for s.base = max(s.base, to); len(s.runs) > 1 && s.runs[1].First <= to; {
+			s.runs = s.runs[1:]
+		}
+	})
+}
+
+func (s *storedEntries) add(logs []*Log) {
+	s.update(func() {
+		for _, l := range logs {
+			s.last = jraft.Index(l.Index)
+			if n := len(s.runs); n == 0 || s.runs[n-1].Term != jraft.Term(l.Term) {
+				s.runs = append(s.runs, logmanager.Run{First: s.last, Term: jraft.Term(l.Term)})
+			}
+		}
+	})
+}
+
+func (s *storedEntries) lastIndex() jraft.Index {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
+}
+
+// has compares the term, too: the store may still have the entry of a deposed leader there.
+func (s *storedEntries) has(id jraft.LogID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range slices.Backward(s.runs) {
+		if r.First <= id.Index && id.Index > s.base {
+			return id.Index <= s.last && r.Term == id.Term
+		}
+	}
+	return id.Index <= s.base
+}
+
+// await asks ok after each change. It reports false if halt is closed first.
+func (s *storedEntries) await(halt <-chan struct{}, ok func() bool) bool {
+	for !ok() {
+		s.mu.Lock()
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
+		changed := s.changed
+		s.mu.Unlock()
+		if ok() {
+			break
+		}
+		select {
+		case <-changed:
+		case <-halt:
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,59 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// Some programs override Consumer of their NetworkTransport, and take from the passing calls how
+// far the leader is. Their checks of freshness would always pass if no call came by.
+
+// startTap feeds such a wrapper, and discards what comes out of it.
+func (r *Raft) startTap(in chan<- RPC, out <-chan RPC) {
+	r.tap = in
+	r.workers.Go(func() {
+		for open := true; open; {
+			select {
+			case _, open = <-out:
+			case <-r.life.Done():
+				return
+			}
+		}
+	})
+	r.workers.Go(func() {
+		for tick := time.Tick(r.config.Load().CommitTimeout); ; {
+			select {
+			case <-tick:
+				r.showReceived(nil)
+			case <-r.life.Done():
+				return
+			}
+		}
+	})
+}
+
+// showReceived passes the call in which a follower would have got the entries through the wrapper.
+func (r *Raft) showReceived(entries []*Log) {
+	if r.tap == nil || r.Node() == nil {
+		return
+	}
+	s := r.Node().Status()
+	if s.Role == node.Leader || s.Leader.ID == "" && len(entries) == 0 {
+		return
+	}
+	call := &AppendEntriesRequest{
+		Term: uint64(s.Term), LeaderCommitIndex: uint64(max(s.LeaderCommit, s.Commit)),
+	}
+	call.ProtocolVersion = ProtocolVersionMax
+	call.ID, call.Addr = []byte(s.Leader.ID), []byte(serverAddress(s.Leader.Addr))
+	for _, l := range entries {
+		call.Entries = append(call.Entries, new(*l))
+	}
+	select {
+	case r.tap <- RPC{Command: call, RespChan: make(chan RPCResponse, 1)}:
+	case <-r.life.Done():
+	}
+}

@@ -1,0 +1,235 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	jraft "github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// tunnel is a [transport.Transport] inside the AppendEntries calls of any [Transport]. Each entry
+// of a call is one encoded message, or the only entry is a request. Its reply comes back in the
+// Addr of the response's header. The calls have term 0, so hashicorp/raft rejects them.
+type tunnel struct {
+	transport.Registry
+	carrier  Transport
+	maxBytes int
+	log      *slog.Logger
+	warned   sync.Once
+	life     context.Context
+	end      context.CancelFunc
+	serving  sync.WaitGroup
+
+	mu    sync.Mutex
+	lanes map[route]*lane // that have a goroutine
+}
+
+// What a call carries, in its PrevLogTerm.
+const (
+	tunnelMessages = 0x6a72616674_01
+	tunnelRequest  = 0x6a72616674_02
+)
+
+// tunnelCallBytes limits a call with several messages, for carriers that limit theirs.
+const tunnelCallBytes = 1 << 20
+
+// tunnelErrors are the failures of a request, by the LastLog of its response. Only append.
+var tunnelErrors = [...]error{
+	transport.ErrUnreachable, transport.ErrServe, transport.ErrNoMember, transport.ErrNoServer,
+	jraft.ErrBusy, jraft.ErrWrongCluster, jraft.ErrTooLarge, jraft.ErrCorrupt,
+}
+
+var errOtherLibrary = errors.New("this member runs jraft, and does not talk to hashicorp/raft")
+
+type route struct {
+	id   jraft.PeerID
+	addr string
+	bulk bool
+}
+
+// lane has the messages that wait for a route.
+type lane struct {
+	queue []*Log
+	bytes int
+}
+
+// newTunnel returns a tunnel that only sends, until listen is called.
+func newTunnel(carrier Transport, maxBytes int, log *slog.Logger) *tunnel {
+	t := &tunnel{carrier: carrier, maxBytes: maxBytes, log: log, lanes: map[route]*lane{}}
+	t.life, t.end = context.WithCancel(context.Background())
+	return t
+}
+
+func (t *tunnel) listen() {
+	calls := t.carrier.Consumer()
+	t.serving.Go(func() {
+		for {
+			select {
+			case rpc, open := <-calls:
+				if !open {
+					return
+				}
+				t.receive(rpc)
+			case <-t.life.Done():
+				return
+			}
+		}
+	})
+}
+
+func (t *tunnel) Addr() string         { return peerAddr(t.carrier.LocalAddr()) }
+func (t *tunnel) MaxMessageBytes() int { return t.maxBytes }
+
+// CheckAddr accepts every address: only the carrier knows what they mean.
+func (*tunnel) CheckAddr(string) error { return nil }
+
+// Close leaves the carrier open. Calls that are on their way end with its timeout.
+func (t *tunnel) Close() error {
+	t.end()
+	t.Registry.Close()
+	t.serving.Wait()
+	return nil
+}
+
+func (t *tunnel) Send(addr string, msgs []jraft.Message) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range msgs {
+		m := &msgs[i]
+		to := route{m.To, addr, m.Body.Bulk()}
+		l := t.lanes[to]
+		if l == nil {
+			l = &lane{}
+			t.lanes[to] = l
+			go t.drain(to)
+		}
+		if l.bytes+transport.EncodedBytes(m) <= t.maxBytes {
+			data := transport.Encode(nil, m)
+			l.queue, l.bytes = append(l.queue, &Log{Type: LogNoop, Data: data}), l.bytes+len(data)
+		}
+	}
+}
+
+func (t *tunnel) drain(to route) {
+	for batch := t.take(to); batch != nil; batch = t.take(to) {
+		// Raft repeats what is lost.
+		if _, err := t.carry(to, tunnelMessages, batch); errors.Is(err, errHiddenNetwork) {
+			t.warned.Do(func() { t.log.Error("raft: this member can't reach any other", "error", err) })
+		}
+	}
+}
+
+// take returns the messages for the next call. If there are none, it removes the lane.
+func (t *tunnel) take(to route) []*Log {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.lanes[to]
+	if len(l.queue) == 0 || t.life.Err() != nil {
+		delete(t.lanes, to)
+		return nil
+	}
+	n, size := 1, len(l.queue[0].Data)
+	for ; n < len(l.queue) && size+len(l.queue[n].Data) <= tunnelCallBytes; n++ {
+		size += len(l.queue[n].Data)
+	}
+	batch := slices.Clone(l.queue[:n])
+	l.queue, l.bytes = slices.Delete(l.queue, 0, n), l.bytes-size
+	return batch
+}
+
+func (t *tunnel) carry(to route, kind uint64, entries []*Log) (*AppendEntriesResponse, error) {
+	request := AppendEntriesRequest{PrevLogTerm: kind, Entries: entries}
+	request.ProtocolVersion = ProtocolVersionMax
+	response := new(AppendEntriesResponse)
+	err := t.carrier.AppendEntries(ServerID(to.id), serverAddress(to.addr), &request, response)
+	return response, err
+}
+
+func (t *tunnel) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if t.life.Err() != nil {
+		return nil, jraft.ErrStopped
+	}
+	data, err := transport.EncodeRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, transport.MaxCallTime)
+	defer cancel()
+	to := route{id: r.To, addr: addr}
+	var response *AppendEntriesResponse
+	call := async(func() (err error) {
+		response, err = t.carry(to, tunnelRequest, []*Log{{Type: LogNoop, Data: data}})
+		return err
+	})
+	select {
+	case <-call.done:
+		err = call.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-t.life.Done():
+		return nil, jraft.ErrStopped
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("call %s: %w: %w", addr, transport.ErrUnreachable, err)
+	case response.Success:
+		return response.Addr, nil
+	case response.Term != 0 || response.LastLog >= uint64(len(tunnelErrors)):
+		return nil, fmt.Errorf("call %s: %w: it runs another library", addr, transport.ErrUnreachable)
+	}
+	return nil, fmt.Errorf("call %s: %w: %s", addr, tunnelErrors[response.LastLog], response.Addr)
+}
+
+func (t *tunnel) receive(rpc RPC) {
+	switch call, _ := rpc.Command.(*AppendEntriesRequest); {
+	case call != nil && call.PrevLogTerm == tunnelMessages:
+		t.Deliver(tunneledMessages(call))
+		rpc.Respond(&AppendEntriesResponse{Success: true}, nil)
+	case call != nil && call.PrevLogTerm == tunnelRequest && len(call.Entries) == 1:
+		t.serving.Go(func() { rpc.Respond(t.serve(call.Entries[0].Data), nil) })
+	default:
+		rpc.Respond(nil, errOtherLibrary)
+	}
+}
+
+func tunneledMessages(call *AppendEntriesRequest) []jraft.Message {
+	msgs := make([]jraft.Message, 0, len(call.Entries))
+	for _, l := range call.Entries {
+		if m, err := transport.Decode(l.Data); err == nil {
+			msgs = append(msgs, m)
+		}
+	}
+	return msgs
+}
+
+func (t *tunnel) serve(data []byte) *AppendEntriesResponse {
+	ctx, cancel := context.WithTimeout(t.life, transport.MaxCallTime)
+	defer cancel()
+	var kept []byte
+	request, err := transport.DecodeRequest(data)
+	if err == nil {
+		err = t.Serve(ctx, &request, func(reply []byte, release func()) error {
+			defer release()
+			kept = bytes.Clone(reply)
+			return nil
+		})
+	}
+	return tunnelResponse(kept, err)
+}
+
+func tunnelResponse(reply []byte, err error) *AppendEntriesResponse {
+	response := &AppendEntriesResponse{Success: err == nil}
+	if response.Addr = reply; err != nil {
+		kind := slices.IndexFunc(tunnelErrors[:], func(e error) bool { return errors.Is(err, e) })
+		response.LastLog, response.Addr = uint64(max(kind, 0)), []byte(err.Error())
+	}
+	return response
+}

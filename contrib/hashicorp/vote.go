@@ -1,0 +1,78 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	jraft "github.com/jraft-go/jraft/raft"
+)
+
+// Keys of the [StableStore]. The first three are those of hashicorp/raft.
+const (
+	keyTerm      = "CurrentTerm"
+	keyVoteTerm  = "LastVoteTerm"
+	keyCandidate = "LastVoteCand"
+	keyLease     = "jraft/lease"
+	keySnapshots = "jraft/snapshots"
+	keyRestore   = "jraft/restore"
+	keyTrial     = "jraft/trial"
+)
+
+// hashicorp/raft stores the address of its candidate, and we store the id. Each takes the other's
+// for a stranger, and so refuses every candidate in that term.
+const theirCandidate = "a-candidate-of-hashicorp-raft"
+
+// candidatePrefix comes before the id. It repeats the term, because hashicorp/raft writes that of a
+// vote first: a crash there would turn our old vote into a new one, given without comparing logs.
+func candidatePrefix(term jraft.Term) string { return fmt.Sprintf("jraft/%d/", term) }
+
+// optional treats a missing key as a zero value. Stores have no common error for it, only a text.
+func optional[T any](value T, err error) (T, error) {
+	if err != nil && err.Error() == "not found" {
+		return *new(T), nil
+	}
+	return value, err
+}
+
+func loadHardState(s StableStore) (jraft.HardState, error) {
+	term, termErr := optional(s.GetUint64([]byte(keyTerm)))
+	voteTerm, voteErr := optional(s.GetUint64([]byte(keyVoteTerm)))
+	candidate, candidateErr := optional(s.Get([]byte(keyCandidate)))
+	lease, leaseErr := optional(s.GetUint64([]byte(keyLease)))
+	h := jraft.HardState{
+		Term: jraft.Term(max(term, voteTerm)), Lease: time.Duration(lease),
+		Incarnation: foreignIncarnation,
+	}
+	if voteTerm > 0 && voteTerm >= term {
+		h.Vote = theirCandidate
+		if id, ok := strings.CutPrefix(string(candidate), candidatePrefix(h.Term)); ok {
+			h.Vote = jraft.PeerID(id)
+		}
+	}
+	return h, errors.Join(termErr, voteErr, candidateErr, leaseErr)
+}
+
+// saveHardState writes what has changed. Keys are written one by one, so the order matters: the new
+// term voids the old vote, and the new vote counts only once its term is written, which comes last.
+func saveHardState(s StableStore, old, h jraft.HardState) (err error) {
+	if h.Incarnation != old.Incarnation {
+		return errors.New("the stores of hashicorp/raft can't take another incarnation")
+	}
+	if h.Lease != old.Lease {
+		err = s.SetUint64([]byte(keyLease), uint64(h.Lease))
+	}
+	if err == nil && h.Term != old.Term {
+		err = s.SetUint64([]byte(keyTerm), uint64(h.Term))
+	}
+	if err != nil || h.Vote == "" || h.Vote == old.Vote && h.Term == old.Term {
+		return err
+	}
+	if err := s.Set([]byte(keyCandidate), []byte(candidatePrefix(h.Term)+string(h.Vote))); err != nil {
+		return err
+	}
+	return s.SetUint64([]byte(keyVoteTerm), uint64(h.Term))
+}

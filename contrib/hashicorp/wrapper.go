@@ -1,0 +1,86 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"context"
+	"errors"
+
+	jraft "github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// A program may hold a NetworkTransport as a Transport inside a type of its own, to count, delay or
+// drop calls. Messages then go through the wrapper's AppendEntries as those of a tunnel do. The
+// NetworkTransport unpacks them and sends them as usual, so peers need not have a wrapper.
+
+// findNetwork returns the NetworkTransport that a transport is, embeds or wraps; nil: none.
+func findNetwork(t Transport) (network *NetworkTransport, wrapped bool) {
+	if has, ok := t.(hasNetwork); ok {
+		return has.network(), false
+	}
+	found := make(chan *NetworkTransport, 1)
+	t.SetHeartbeatHandler(func(rpc RPC) {
+		if n, ok := rpc.Command.(*NetworkTransport); ok {
+			offer(found, n, false, nil)
+		} else {
+			rpc.Respond(nil, errOtherLibrary) // only they send heartbeats of that kind
+		}
+	})
+	select {
+	case network = <-found:
+	default:
+	}
+	return network, network != nil
+}
+
+// SetHeartbeatHandler calls the handler once, with the transport as the command. That is how
+// [NewRaft] finds the transport inside a wrapper.
+func (t *NetworkTransport) SetHeartbeatHandler(handler func(RPC)) {
+	if handler != nil {
+		handler(RPC{Command: t, RespChan: make(chan RPCResponse, 1)})
+	}
+}
+
+// throughWrapper receives from the network, and sends through the program's wrapper.
+type throughWrapper struct {
+	namingTransport
+	out *tunnel
+}
+
+func (t throughWrapper) Send(addr string, msgs []jraft.Message) { t.out.Send(addr, msgs) }
+
+func (t throughWrapper) Call(
+	ctx context.Context, addr string, r *transport.Request,
+) ([]byte, error) {
+	return t.out.Call(ctx, addr, r)
+}
+
+var errHiddenNetwork = errors.New("raft: the type that wraps the NetworkTransport must pass " +
+	"SetHeartbeatHandler on to it")
+
+// AppendEntries sends what a [Raft] has passed through a wrapper. It can't send a call of
+// hashicorp/raft: the error is then [errors.ErrUnsupported].
+func (t *NetworkTransport) AppendEntries(
+	_ ServerID, to ServerAddress, call *AppendEntriesRequest, response *AppendEntriesResponse,
+) error {
+	t.mu.Lock()
+	out := namingTransport{t.grpc, t}
+	t.mu.Unlock()
+	switch isRequest := call.PrevLogTerm == tunnelRequest && len(call.Entries) == 1; {
+	case call.PrevLogTerm != tunnelMessages && !isRequest:
+		return errTheirProtocol
+	case out.Transport == nil:
+		return errHiddenNetwork
+	case isRequest:
+		request, err := transport.DecodeRequest(call.Entries[0].Data)
+		if err != nil {
+			return err
+		}
+		*response = *tunnelResponse(out.Call(context.Background(), peerAddr(to), &request))
+	default:
+		out.Send(peerAddr(to), tunneledMessages(call))
+		response.Success = true
+	}
+	return nil
+}
