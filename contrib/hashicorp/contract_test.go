@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
@@ -332,7 +333,9 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			settle()
 			all := a.state.all()
 			g.stop()
-			g.restart(a)
+			if g.restart(a); g.library == theirs {
+				synctest.Wait() // it has only handed them to another goroutine
+			}
 			require.Equal(g, all[:len(all)-1], a.state.all()) // no later write has said that z is committed
 			g.moveTo(g.library)
 			g.allHave(all...)
@@ -341,6 +344,40 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			require.True(g, err == ErrIncompatibleLogStore || g.library == theirs && err != nil, err)
 		})
 	}
+}
+
+func TestTimeoutFollowsPauses(t *testing.T) {
+	var seen pauses
+	const timeout = 80 * time.Millisecond
+	now := time.Now()
+	for _, step := range []struct {
+		after, late time.Duration
+		want        int
+	}{
+		{0, time.Millisecond, 1}, {0, time.Hour, 3}, {stretchTime / 2, timeout / pauseMargin, 3},
+		{stretchTime / 2, 0, 2}, {stretchTime / 2, -time.Millisecond, 1},
+	} {
+		now = now.Add(step.after)
+		require.Equal(t, step.want, seen.note(now, step.late, timeout), "%+v", step)
+	}
+}
+
+func TestLeaderOfAStarvedProcessOutlastsASilence(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(3)
+		for _, m := range g.members {
+			m.api.(*Raft).notePause(time.Second)
+			require.NoError(g, m.ReloadConfig(m.ReloadableConfig()))
+		}
+		term := a.Stats()["term"]
+		g.isolate(a)
+		time.Sleep(5 * a.config.HeartbeatTimeout / 2)
+		g.connect(a)
+		require.Same(g, a, g.leader())
+		require.Equal(g, term, a.Stats()["term"])
+		time.Sleep(stretchTime)
+		require.Equal(g, a.config.HeartbeatTimeout, a.node().Tuning().ElectionTimeout)
+	})
 }
 
 func TestSealedWALIsReportedWithTheRemedy(t *testing.T) {

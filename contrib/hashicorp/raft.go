@@ -53,9 +53,11 @@ type Raft struct {
 	tunnel    *tunnel    // nil: there is none
 	tap       chan<- RPC // to a wrapper of the NetworkTransport; nil: there is none
 
-	mu     sync.Mutex // held while the node is replaced, tuned or stopped
-	node   atomic.Pointer[node.Node]
-	config atomic.Pointer[Config]
+	mu      sync.Mutex // held while the node is replaced, tuned or stopped
+	node    atomic.Pointer[node.Node]
+	config  atomic.Pointer[Config]
+	pauses  pauses
+	stretch int // of the timeout, see watchPauses
 
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}
@@ -86,7 +88,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	}
 	o.MaxCommandBytes = cmp.Or(o.MaxCommandBytes, defaultMaxCommandBytes)
 	r := &Raft{
-		options: o, log: newLogger(conf), carrier: trans, leaderCh: make(chan bool, 1),
+		options: o, log: newLogger(conf), carrier: trans, leaderCh: make(chan bool, 1), stretch: 1,
 		changing: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
 		observers: observers{wake: make(chan struct{}, 1)},
 	}
@@ -122,6 +124,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.workers.Go(r.runSnapshots)
 	r.workers.Go(r.runStaging)
 	r.workers.Go(r.runMetrics)
+	r.workers.Go(r.watchPauses)
 	return r, nil
 }
 
@@ -188,7 +191,7 @@ func (r *Raft) startNode(interrupted bool) error {
 		return err
 	}
 	conf := r.config.Load()
-	t := tuning(conf)
+	t := r.stretched(conf)
 	n, err := node.Start(node.Options{
 		ID: jraft.PeerID(conf.LocalID), Cluster: r.options.Cluster, Group: group,
 		StateMachine: r.machine.forNode(), Store: r.logs, Snapshots: r.snapshots,

@@ -44,7 +44,7 @@ func (r *Raft) ReloadConfig(rc ReloadableConfig) error {
 	if err := checkConfig(&c); err != nil {
 		return err
 	}
-	if err := r.Node().Tune(tuning(&c)); err != nil {
+	if err := r.Node().Tune(r.stretched(&c)); err != nil {
 		return r.theirError(err)
 	}
 	old := r.config.Swap(&c)
