@@ -195,11 +195,14 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 	if err != nil || json.Unmarshal(raw, &n) != nil { // there may be none
 		return err
 	}
+	if first, _, err := logs.bounds(); err != nil || first > uint64(n.Index)+1 {
+		return err // a snapshot has been taken since, so the restore was over
+	}
 	parts := false
 	for i := n.Index + 1; i <= s.newest.Last.Index; i++ {
 		e, err := logs.entry(i)
 		if errors.Is(err, ErrLogNotFound) {
-			return nil // a snapshot has been taken since, so the restore was over
+			return nil // the state was installed beyond this log
 		} else if err != nil {
 			return err
 		}
