@@ -7,6 +7,8 @@
 // package corresponds to com.alipay.sofa.jraft.storage.impl.RocksDBLogStorage.
 package boltlog
 
+//lint:file-ignore SA1019 Importers that pin bbolt 1.3, which has no bbolt/errors, could not tidy.
+
 import (
 	"bytes"
 	"encoding/binary"
@@ -19,7 +21,6 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -294,7 +295,7 @@ func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 			r.base)
 	}
 	err := tx.DeleteBucket(logBucket(w.Group))
-	if err != nil && !errors.Is(err, bolterrors.ErrBucketNotFound) {
+	if err != nil && !errors.Is(err, bbolt.ErrBucketNotFound) {
 		return err
 	}
 	r.base, r.last, r.first, r.sum = w.Reset, w.Reset, w.Reset.Index+1, 0

@@ -1,5 +1,7 @@
 package boltlog
 
+//lint:file-ignore SA1019 Importers that pin bbolt 1.3, which has no bbolt/errors, could not tidy.
+
 import (
 	"errors"
 	"fmt"
@@ -10,7 +12,6 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -40,10 +41,10 @@ func (s *file) open(path string, readOnly bool) error {
 		return errors.Join(err, release(s.f))
 	}
 	switch {
-	case errors.Is(err, bolterrors.ErrTimeout):
+	case errors.Is(err, bbolt.ErrTimeout):
 		return fmt.Errorf("another process is using it: %w", err)
-	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum),
-		errors.Is(err, bolterrors.ErrVersionMismatch):
+	case errors.Is(err, bbolt.ErrInvalid), errors.Is(err, bbolt.ErrChecksum),
+		errors.Is(err, bbolt.ErrVersionMismatch):
 		return fmt.Errorf("%w: %w", raft.ErrCorrupt, err)
 	}
 	return err
@@ -89,7 +90,7 @@ func check(path string) (transaction uint64, err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	var locked file
 	openErr := locked.open(path, true)
-	if errors.Is(openErr, bolterrors.ErrTimeout) {
+	if errors.Is(openErr, bbolt.ErrTimeout) {
 		return 0, openErr
 	}
 	if openErr == nil {
