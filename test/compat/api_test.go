@@ -51,8 +51,21 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	name := strings.TrimSpace(output(t, oldDir, "go", "list", "-m"))
 	oldAPI := filepath.Join(t.TempDir(), "api")
 	output(t, oldDir, apidiff, "-m", "-w", oldAPI, name)
-	return lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
+	changes := lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
+	from, moved := movedToRoot[path.Base(name)]
+	if atRoot, _ := filepath.Glob(filepath.Join(oldDir, "*.go")); !moved || len(atRoot) > 0 {
+		return changes
+	}
+	changes = slices.DeleteFunc(changes, func(c string) bool {
+		return strings.HasPrefix(c, "- "+from+".") && strings.Contains(c, ": changed from ")
+	})
+	output(t, oldDir, apidiff, "-w", oldAPI, from)
+	return append(changes, lines(output(t, newDir, apidiff, "-incompatible", oldAPI, "."))...)
 }
+
+// movedToRoot has, by module, a package that now only has aliases of the module's root. To apidiff
+// each of those types has changed, so the old package is compared with the root instead.
+var movedToRoot = map[string]string{"hashicorp": "./raft"}
 
 func lines(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
