@@ -230,6 +230,50 @@ func TestVoterThatIsDownCostsNoQuorum(t *testing.T) {
 	})
 }
 
+func TestSameRemovedServerAppliesNothingMore(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		a := g.found(3)
+		b := g.members[1]
+		g.must(a.RemoveServer(b.ID, 0, 0))
+		time.Sleep(10 * time.Millisecond)
+		g.write(a, "x")
+		settle()
+		require.Empty(g, b.state.all())
+		g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+		g.allHave("x")
+	})
+}
+
+func TestSameLeaderThatRemovesItselfAnswersEveryCall(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		var takes atomic.Int64
+		takes.Store(int64(5 * time.Millisecond))
+		g.prepare = func(m *testMember) {
+			m.config.ShutdownOnRemove = false
+			m.logs = func(s stores) stores { return slowDisk{s, &takes} }
+		}
+		a := g.found(3)
+		calls := []Future{a.RemoveServer(a.ID, 0, 0)}
+		for range 100 {
+			f := a.Apply(nil, 0)
+			calls = append(calls, f)
+			time.Sleep(time.Millisecond)
+		}
+		answered := async(func() error {
+			for _, f := range calls {
+				_ = f.Error() // any outcome will do
+			}
+			return nil
+		})
+		settle()
+		select {
+		case <-answered.done:
+		default:
+			g.Error("a call still waits")
+		}
+	})
+}
+
 func TestSameFounderWhoseAddressCannotBeDialed(t *testing.T) {
 	compare(t, func(g *testGroup) {
 		a := g.add()

@@ -15,23 +15,27 @@ import (
 	jraft "github.com/jraft-go/jraft/raft"
 )
 
-// machine is the program's [FSM] as an [fsm.StateMachine]. It keeps two rules of hashicorp/raft
+// machine is the program's [FSM] as an [fsm.StateMachine]. It keeps three rules of hashicorp/raft
 // that a member does not have:
 //
 //   - An entry is in the LogStore before it is applied.
 //   - A snapshot is restored before the member relies on it. So the state can be ahead of the
 //     member, and what the member then applies is skipped.
+//   - A server that was removed applies nothing more, although the leader still sends it entries
+//     for a moment.
 type machine struct {
 	fsm       FSM
 	maxBatch  int
 	logs      *logStore
 	snapshots *snapshotStore
 	log       *slog.Logger
+	outside   func() bool   // the newest configuration does not have this server
 	halt      chan struct{} // closed once the node is ending
 
 	changed atomic.Bool   // since the start
 	ahead   atomic.Uint64 // the last entry that got into the state without the member
 	leads   atomic.Uint64 // the term that this member leads; 0: none
+	led     atomic.Uint64 // the last term that it has led
 
 	mu      sync.Mutex // held during calls of the FSM, and for the following
 	applied jraft.Index
@@ -41,14 +45,26 @@ type machine struct {
 	// Only the member's applier uses these.
 	restored bool // the next configuration is that of a snapshot
 	members  jraft.Configuration
+	removed  bool // by a change that was applied
 }
 
 // abandon ends a call of an ending member, which can't wait any longer and must not return as if it
 // had applied something. The member recovers the panic, and has no use for another cause.
 func abandon() { panic(ErrRaftShutdown) }
 
-// awaitStored returns when a committed entry is in the LogStore.
-func (m *machine) awaitStored(id jraft.LogID) {
+// removedPause is the time between two looks of a removed server at the configuration.
+const removedPause = 50 * time.Millisecond
+
+// awaitTurn returns when a committed entry may be applied.
+func (m *machine) awaitTurn(id jraft.LogID) {
+	// It waits until it is added again. But callers wait for the entries of a term that it has led.
+	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
+		select {
+		case <-time.After(removedPause):
+		case <-m.halt:
+			abandon()
+		}
+	}
 	if !m.logs.stored.await(m.halt, func() bool { return m.logs.stored.has(id) }) {
 		abandon()
 	}
@@ -58,7 +74,7 @@ func (m *machine) awaitStored(id jraft.LogID) {
 func (m *machine) has(i jraft.Index) bool { return uint64(i) <= m.ahead.Load() }
 
 func (m *machine) Apply(e jraft.Entry) any {
-	m.awaitStored(e.ID())
+	m.awaitTurn(e.ID())
 	m.lockSound()
 	defer m.mu.Unlock()
 	if l := m.admit(&e); l != nil {
@@ -86,6 +102,9 @@ func (m *machine) admit(e *jraft.Entry) *Log {
 // OnConfiguration passes on the configurations that are stored as [LogConfiguration].
 func (m *machine) OnConfiguration(c jraft.Configuration) {
 	changed := !m.restored && !sameServers(m.members, c)
+	_, was := m.members.Peer(m.snapshots.owner.Peer)
+	_, is := c.Peer(m.snapshots.owner.Peer)
+	m.removed = !is && !m.restored && (was || m.removed)
 	m.members, m.restored = c, false
 	store, stores := m.fsm.(ConfigurationStore)
 	batcher, batches := m.fsm.(BatchingFSM)
@@ -169,7 +188,7 @@ type batchMachine struct {
 }
 
 func (m batchMachine) ApplyBatch(b *fsm.Batch) error {
-	m.awaitStored(b.Entries[len(b.Entries)-1].ID())
+	m.awaitTurn(b.Entries[len(b.Entries)-1].ID())
 	m.lockSound()
 	defer m.mu.Unlock()
 	logs, places := make([]*Log, 0, len(b.Entries)), make([]int, 0, len(b.Entries))

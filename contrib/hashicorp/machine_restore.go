@@ -102,7 +102,7 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 	if m.has(last.Index) {
 		return nil
 	}
-	m.awaitStored(last)
+	m.awaitTurn(last)
 	if err := m.replaceState(r); err != nil {
 		return err
 	}

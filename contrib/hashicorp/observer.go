@@ -206,6 +206,7 @@ func (r *Raft) runObservers() {
 func (r *Raft) noteLeadership(s *node.Status) {
 	if s.Role == node.Leader {
 		r.machine.leads.Store(uint64(s.Term))
+		r.machine.led.Store(uint64(s.Term))
 	} else if r.machine.leads.Load() != 0 {
 		r.ledUntil.Store(new(time.Now()))
 		r.machine.leads.Store(0)

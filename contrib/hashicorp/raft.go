@@ -99,7 +99,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.logs = &logStore{logs: logs, stable: stable, maxCommandBytes: o.MaxCommandBytes,
 		snapshot: r.snapshots.current, appended: r.noteAppended, log: r.log}
 	r.machine = &machine{fsm: fsm, maxBatch: conf.MaxAppendEntries, logs: r.logs,
-		snapshots: r.snapshots, log: r.log, halt: make(chan struct{})}
+		snapshots: r.snapshots, log: r.log, outside: r.outside, halt: make(chan struct{})}
 	r.snapshots.state, r.snapshots.lastRestore = r.machine, &r.logs.lastRestore
 	if err := r.trackCommits(); err != nil {
 		return nil, err
@@ -291,6 +291,16 @@ func (r *Raft) release() (err error) {
 		err = r.tunnel.Close()
 	}
 	return errors.Join(err, r.snapshots.Close())
+}
+
+// outside reports whether the member runs, and its newest configuration does not have it.
+func (r *Raft) outside() bool {
+	if r.Node() == nil {
+		return false
+	}
+	s := r.Node().Status()
+	_, listed := s.Configuration.Peer(s.ID)
+	return !listed
 }
 
 // noteAppended reports entries that the LogStore has taken.
