@@ -343,6 +343,18 @@ func TestSameTCPTransportInsideAWrapper(t *testing.T) {
 	}
 }
 
+type deaf struct{ Transport }
+
+func (deaf) SetHeartbeatHandler(func(RPC)) {}
+
+func TestWrapperThatHidesTheTransportIsRefused(t *testing.T) {
+	c, trans := DefaultConfig(), ours.listen()
+	defer trans.(WithClose).Close()
+	c.LocalID = "a"
+	_, err := ours.start(c, &list{}, NewInmemStore(), NewInmemSnapshotStore(), deaf{trans})
+	require.ErrorIs(t, err, errHiddenNetwork)
+}
+
 func TestSameLastContactOfALeaderThatStepsDown(t *testing.T) {
 	compare(t, func(g *testGroup) {
 		a := g.found(2)

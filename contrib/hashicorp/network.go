@@ -251,8 +251,6 @@ type unsupportedCalls struct{}
 var errTheirProtocol = fmt.Errorf("raft: %w: this transport does not speak the protocol of "+
 	"hashicorp/raft", errors.ErrUnsupported)
 
-func (unsupportedCalls) EncodePeer(_ ServerID, addr ServerAddress) []byte { return []byte(addr) }
-
 func (unsupportedCalls) DecodePeer(b []byte) ServerAddress { return ServerAddress(b) }
 
 func (unsupportedCalls) AppendEntriesPipeline(ServerID, ServerAddress) (AppendPipeline, error) {

@@ -144,8 +144,10 @@ func checkConfig(c *Config) error {
 func (r *Raft) connect() error {
 	maxBytes := r.options.MaxCommandBytes + messageOverhead
 	network, wrapped := findNetwork(r.carrier)
-	if network == nil {
-		r.tunnel = newTunnel(r.carrier, maxBytes, r.log)
+	if network == nil && hidesNetwork(r.carrier) {
+		return errHiddenNetwork
+	} else if network == nil {
+		r.tunnel = newTunnel(r.carrier, maxBytes)
 		r.tunnel.listen()
 		r.transport = r.tunnel
 		return nil
@@ -155,7 +157,7 @@ func (r *Raft) connect() error {
 		return err
 	}
 	if r.transport = direct; wrapped {
-		r.tunnel = newTunnel(r.carrier, maxBytes, r.log)
+		r.tunnel = newTunnel(r.carrier, maxBytes)
 		r.transport = throughWrapper{direct, r.tunnel}
 	}
 	if calls := r.carrier.Consumer(); calls != network.received {

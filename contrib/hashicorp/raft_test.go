@@ -3,7 +3,6 @@ package raft
 import (
 	"bytes"
 	"io"
-	"log/slog"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -58,7 +57,7 @@ func TestBackupFoundsAGroupWithoutTheLimits(t *testing.T) {
 		_, carrier := NewInmemTransport("new:1")
 		o := node.Options{
 			ID: "new", Peers: []jraft.Peer{{ID: "new", Addr: "new:1"}}, Dir: g.TempDir(),
-			StateMachine: nativeList{state}, Transport: newTunnel(carrier, 8<<20, slog.Default()),
+			StateMachine: nativeList{state}, Transport: newTunnel(carrier, 8<<20),
 		}
 		defer o.Transport.Close()
 		_, err = node.Import(o, &backup)

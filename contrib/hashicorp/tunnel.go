@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 
@@ -22,8 +21,6 @@ type tunnel struct {
 	transport.Registry
 	carrier  Transport
 	maxBytes int
-	log      *slog.Logger
-	warned   sync.Once
 	life     context.Context
 	end      context.CancelFunc
 	serving  sync.WaitGroup
@@ -62,8 +59,8 @@ type lane struct {
 }
 
 // newTunnel returns a tunnel that only sends, until listen is called.
-func newTunnel(carrier Transport, maxBytes int, log *slog.Logger) *tunnel {
-	t := &tunnel{carrier: carrier, maxBytes: maxBytes, log: log, lanes: map[route]*lane{}}
+func newTunnel(carrier Transport, maxBytes int) *tunnel {
+	t := &tunnel{carrier: carrier, maxBytes: maxBytes, lanes: map[route]*lane{}}
 	t.life, t.end = context.WithCancel(context.Background())
 	return t
 }
@@ -120,10 +117,7 @@ func (t *tunnel) Send(addr string, msgs []jraft.Message) {
 
 func (t *tunnel) drain(to route) {
 	for batch := t.take(to); batch != nil; batch = t.take(to) {
-		// Raft repeats what is lost.
-		if _, err := t.carry(to, tunnelMessages, batch); errors.Is(err, errHiddenNetwork) {
-			t.warned.Do(func() { t.log.Error("raft: this member can't reach any other", "error", err) })
-		}
+		_, _ = t.carry(to, tunnelMessages, batch) // Raft repeats what is lost
 	}
 }
 

@@ -56,6 +56,22 @@ func (t throughWrapper) Call(
 	return t.out.Call(ctx, addr, r)
 }
 
+// probeID is not a valid id. Only a NetworkTransport encodes it as probeAnswer.
+const probeID, probeAnswer = "jraft: who is there?", "jraft: a NetworkTransport"
+
+// EncodePeer returns the address.
+func (*NetworkTransport) EncodePeer(id ServerID, addr ServerAddress) []byte {
+	if id == probeID {
+		return []byte(probeAnswer)
+	}
+	return []byte(addr)
+}
+
+// hidesNetwork reports whether a transport wraps a NetworkTransport that findNetwork can't get at.
+func hidesNetwork(t Transport) bool {
+	return string(t.EncodePeer(probeID, t.LocalAddr())) == probeAnswer
+}
+
 var errHiddenNetwork = errors.New("raft: the type that wraps the NetworkTransport must pass " +
 	"SetHeartbeatHandler on to it")
 
