@@ -113,7 +113,8 @@ func RecoverCluster(conf *Config, fsm FSM, logs LogStore, stable StableStore, sn
 	if _, err := ourConfiguration(1, configuration); err != nil {
 		return err
 	}
-	return upstream.RecoverCluster(conf, fsm, withoutRestores{logs}, stable, snaps, trans, configuration)
+	logs = withoutRestores{logs}
+	return upstream.RecoverCluster(conf, fsm, logs, stable, snaps, trans, configuration)
 }
 
 type withoutRestores struct{ LogStore }
