@@ -110,6 +110,8 @@ func (n *Node) whyNoLeader(s *Status) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "no leader for %v", (now - without.since).Round(time.Second))
 	switch {
+	case s.givenUp != "":
+		return b.String() + "; " + s.givenUp
 	case s.superseded:
 		return b.String() + "; " + whySuperseded
 	case len(s.MismatchedPeers) > 0:

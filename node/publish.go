@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -21,6 +22,7 @@ func (l *loop) updateStatus(now time.Duration) {
 	c := facts.Status
 	s := l.statusOf(evidence{now, &facts, l.connected})
 	l.reportIdentity(c)
+	l.reportGivenUp(c)
 	l.report(l.node.status.Load(), s, c.Refused)
 	l.node.reportNotes(l.node.status.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
@@ -47,6 +49,7 @@ func (l *loop) statusOf(e evidence) *Status {
 		Blocked: c.Blocked, DiskFull: c.DiskFull, LacksState: c.LacksState,
 		Removed: c.Removed, NoVote: c.NoVote, AwaitedVoters: c.Awaited, awaitsAll: c.AwaitsAll,
 		MismatchedPeers: c.MismatchedPeers, superseded: c.Superseded, doubting: c.Doubting,
+		givenUp: health.WhyGivenUp(c),
 	}
 	if c.LeaderHeardAt != 0 {
 		s.LeaderContact = l.node.epoch.Add(c.LeaderHeardAt)

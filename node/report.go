@@ -12,6 +12,7 @@ import (
 type logged struct {
 	mismatched []raft.PeerID
 	superseded bool
+	givenUp    string
 	believed   raft.PeerID
 	relocated  []raft.Peer
 	refused    int                    // messages
@@ -77,7 +78,7 @@ func (l *loop) reportVotes(s *Status) {
 		}
 		l.logged.noVote[id] = s.Configuration.Incarnation(id)
 		switch {
-		case s.superseded, slices.Contains(s.MismatchedPeers, id):
+		case s.superseded, s.givenUp != "", slices.Contains(s.MismatchedPeers, id):
 		case id == s.ID:
 			log.Warn("raft: this member has lost its log, or a part of it, so its vote does not count " +
 				"until the leader has brought it up to date; nothing needs to be done")

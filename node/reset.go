@@ -91,7 +91,7 @@ func (l *loop) finishResets(now time.Duration) {
 // ResetPeers makes voters the only members of the group, without asking any other member. It is
 // UNSAFE, and meant for a group that has lost its quorum forever. Committed commands that are
 // missing from this member's log are lost. If the other members can still form a quorum, the group
-// splits in two.
+// splits in two until they reach this member; then they stop.
 //
 // Call it on one surviving member only: the one with the longest log. Voters must contain that
 // member, with a priority that lets it lead. The next election waits for all of them, for up to

@@ -140,9 +140,10 @@ type Status struct {
 	// Deprecated: Use PendingChange.
 	Changing *PendingChange
 
-	doubting   bool // see whyDoubting
-	awaitsAll  bool // see whyAwaitsAll
-	superseded bool // see whySuperseded
+	doubting   bool   // see whyDoubting
+	awaitsAll  bool   // see whyAwaitsAll
+	superseded bool   // see whySuperseded
+	givenUp    string // why, if the group was recovered without this member
 	leaderless *leaderless
 	evidence   evidence
 }

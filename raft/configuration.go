@@ -48,6 +48,9 @@ type Configuration struct {
 	// or imported from a backup, gets another one, and the members of the two refuse each other. 0:
 	// the group has had no leader, or not all of its members have been upgraded to understand it.
 	Life uint64
+	// Recovery is the entry with which the members were last reset, see node.Node.ResetPeers. It tells
+	// the group from the members that were given up then. Zero: there was none.
+	Recovery LogID
 
 	// Descriptions has what members have said about themselves, see [Configuration.Description].
 	Descriptions []Description
@@ -99,7 +102,7 @@ func (c *Configuration) Members() []Peer {
 func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
-		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life,
+		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life, c.Recovery,
 		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(),
 	}
 }

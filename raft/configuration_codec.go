@@ -23,6 +23,9 @@ type wireConfiguration struct {
 	Moved        []PeerID          `codec:"moved,omitempty"`
 	Life         uint64            `codec:"life,omitempty"`
 
+	RecoveryTerm  Term  `codec:"recovery_term,omitempty"`
+	RecoveryIndex Index `codec:"recovery_index,omitempty"`
+
 	Descriptions []wireDescription `codec:"descriptions,omitempty"`
 	Version      uint32            `codec:"version,omitempty"`
 
@@ -65,7 +68,7 @@ func EncodeConfiguration(c Configuration) []byte {
 		Voters: toWire(c.Voters), Learners: toWire(c.Learners), Outgoing: toWire(c.Outgoing),
 		Origin: c.Origin, Moved: c.Moved, Life: c.Life, Version: c.Version,
 		Verified: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
-		Verifying: v.Pending,
+		Verifying: v.Pending, RecoveryTerm: c.Recovery.Term, RecoveryIndex: c.Recovery.Index,
 	}
 	for _, d := range c.Descriptions {
 		w.Descriptions = append(w.Descriptions, wireDescription(d))
@@ -99,7 +102,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 	c := Configuration{
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
 		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life, Version: w.Version,
-		Moved: orNil(w.Moved),
+		Moved: orNil(w.Moved), Recovery: LogID{Term: w.RecoveryTerm, Index: w.RecoveryIndex},
 		Verification: Verification{
 			w.Verified, orNil(w.Agreed), orNil(w.Diverged), orNil(w.Disputed), w.Verifying,
 		},

@@ -53,7 +53,9 @@ type wireAskMembers struct {
 }
 
 type wireHello struct {
-	Mismatched bool `codec:"mismatched,omitempty"`
+	Mismatched    bool   `codec:"mismatched,omitempty"`
+	RecoveryTerm  uint64 `codec:"recovery_term,omitempty"`
+	RecoveryIndex uint64 `codec:"recovery_index,omitempty"`
 }
 
 type wireLocated struct {
@@ -141,7 +143,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.Beat:
 		w = beatToWire(b)
 	case *message.Hello:
-		w = &wireHello{b.Mismatched}
+		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index)}
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
 			uint64(b.Last.Term), uint64(b.Last.Index), b.Led}
@@ -201,8 +203,9 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		return decodeBeat(body)
 	case kindHello:
 		var w wireHello
-		err := decodeMap(body, &w)
-		return &message.Hello{Mismatched: w.Mismatched}, err
+		err := decodeMap(body, &w, &w.RecoveryTerm, &w.RecoveryIndex)
+		entry := raft.LogID{Term: raft.Term(w.RecoveryTerm), Index: raft.Index(w.RecoveryIndex)}
+		return &message.Hello{Mismatched: w.Mismatched, Recovery: entry}, err
 	case kindMembers:
 		var w wireMembers
 		err := decodeMapUpTo(maxInstallBytes, body, &w, &w.Index, &w.LastTerm, &w.LastIndex)

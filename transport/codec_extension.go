@@ -34,6 +34,9 @@ func envelopeFields(f *fields, e *envelope.Envelope) {
 	field(f, &e.Incarnation)
 	f.flag(&e.Member)
 	f.flag(&e.Tentative)
+	if f.reading || e.Recovered != 0 {
+		field(f, &e.Recovered)
+	}
 }
 
 // bodyFields lists the fields that binary bodies have gained.

@@ -122,3 +122,21 @@ func goldenOfRevision1() map[string]raft.Message {
 	}
 	return all
 }
+
+// goldenOfRevision2 returns a message of each form that revision 2 has added.
+func goldenOfRevision2() map[string]raft.Message {
+	all, recovery := map[string]raft.Message{}, raft.LogID{Term: 1 << 20, Index: 8}
+	for name, body := range map[string]raft.Body{
+		"hello_recovery":           &message.Hello{Recovery: recovery},
+		"append_entries_recovered": &message.AppendEntries{Commit: 4, Origin: 9},
+		"members_moved_recovery": &message.Members{Configuration: raft.Configuration{
+			Index: 9, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}},
+			Moved: []raft.PeerID{"a"}, Recovery: recovery,
+		}},
+	} {
+		e := fullEnvelope
+		e.Understands, e.Revision, e.Recovered = envelope.Revision2, envelope.Revision2, 1<<20
+		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
+	}
+	return all
+}

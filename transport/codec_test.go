@@ -530,6 +530,7 @@ func TestDecodeAllocatesLittleForHostileLengths(t *testing.T) {
 func golden() map[string]raft.Message {
 	all := goldenOfRevision0()
 	maps.Copy(all, goldenOfRevision1())
+	maps.Copy(all, goldenOfRevision2())
 	return all
 }
 

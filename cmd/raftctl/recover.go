@@ -173,7 +173,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	if r.voters = voters; len(voters) == 0 {
 		for _, d := range r.Directories {
-			if p, member := before.Peer(d.ID); member && d.usable() && d.counts(before) {
+			if p, member := before.Peer(d.ID); member && d.usable() &&
+				(d.counts(before) || d == r.survivor && d.givenUp()) {
 				r.voters = append(r.voters, p)
 			}
 		}
@@ -195,6 +196,11 @@ func (d *directory) usable() bool {
 // counts reports whether the member has a vote, or needs none.
 func (d *directory) counts(c *raft.Configuration) bool {
 	return !c.IsVoter(d.ID) || c.Counts(d.ID, d.report.HardState.Incarnation)
+}
+
+// givenUp reports whether the member has stopped because the group was recovered without it.
+func (d *directory) givenUp() bool {
+	return d.report.HardState.Incarnation == message.GivenUpIncarnation
 }
 
 func (r *recovery) checkSameGroup() error {
@@ -280,6 +286,10 @@ func (r *recovery) comparison() string {
 			state = d.Damage[0].What
 		case d.report.LacksState:
 			state += ", but its snapshots are damaged or missing"
+		case d.diverged():
+			state += ", but its state has diverged: if it is chosen, the others may get that state"
+		case d.givenUp():
+			state += "; it was given up in an earlier recovery"
 		}
 		fmt.Fprintf(&b, "%s %s  %s  %s\n", mark, or(d.ID, "unknown"), d.Dir, state)
 	}

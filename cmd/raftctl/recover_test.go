@@ -1,7 +1,10 @@
 package main
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -55,4 +58,33 @@ func TestTwoLeadersAfterARecoveryAreReported(t *testing.T) {
 	}
 	recovered.Members = old.Members // one of them has not heard of the other's election yet
 	require.Empty(t, v.splits())
+}
+
+func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.stop("n1")
+	g.apply("n2", "b")
+	g.state("n3")
+	g.stop("n2")
+	g.stop("n3")
+	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
+	g.start("n1")
+	g.apply("n1", "c")
+	for _, id := range []raft.PeerID{"n2", "n3"} {
+		g.start(id)
+	}
+	for _, id := range []raft.PeerID{"n2", "n3"} {
+		require.Eventually(t, func() bool {
+			return strings.Contains(fmt.Sprint(g.nodes[id].Health().Problems), "has stopped serving")
+		}, time.Minute, 10*time.Millisecond)
+	}
+	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+		g.stop(id)
+	}
+	out := ctl(t, 0, "dir", "recover", g.dir("n2"), "--yes")
+	require.Contains(t, out, "it was given up in an earlier recovery")
+	g.start("n2")
+	require.Equal(t, "ab", g.state("n2"))
 }

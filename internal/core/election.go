@@ -96,6 +96,9 @@ func (c *Core) eachVoter(f func(raft.PeerID)) {
 // recordVote counts one answer of the current round.
 func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	c.ballot.Record(voter, granted)
+	if c.giveUpIfBacked(c.backsCandidacy) {
+		return
+	}
 	if !c.electable() || !c.won() { // a snapshot may just have brought a configuration that bars it
 		return
 	}
@@ -272,6 +275,8 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	case !asking || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.follows():
 		// An old answer: this member follows a leader, which would not write to it if it were removed.
+	case b.Removed && c.recoveredWithout() == from:
+		c.leaderless.removed = true // the round goes on, to show whether its side has a majority
 	case b.Removed:
 		// It hardly asks any longer until it hears a leader, which writes to members only. It still votes
 		// when it is asked.

@@ -45,7 +45,7 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	for before.Index > committed.Index && before.SameMembers(conf) {
 		before = c.tail.ConfigurationAt(before.Index - 1) // new leaders may have repeated the newest
 	}
-	return before.SameMembers(committed) && committed.IsVoter(id)
+	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
 
 // isStranger reports whether this member can tell who may lead it, and a peer is not among them.

@@ -21,6 +21,7 @@ import (
 //     and this member may be the only majority that is left. Fewer than a quorum disprove nothing,
 //     because they may all have missed the same change.
 //
+// A recovered group never believes a stranger from before the recovery: see given_up.go.
 // With Options.StrictMembership the last case needs an operator, unless this member has nothing to
 // lose.
 
@@ -57,7 +58,7 @@ func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
 
 // outwaited reports whether a stranger is believed although no known voter has vouched for it.
 func (c *Core) outwaited(id raft.PeerID) bool {
-	if c.doubt.waited < c.times.doubt || c.heardLately() {
+	if c.doubt.waited < c.times.doubt || c.heardLately() || c.predatesRecovery(id) {
 		return false
 	}
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
@@ -131,7 +132,8 @@ func (c *Core) askMembers() {
 // onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
 // not know the members that add it.
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
-	if conf, last := c.configuration(), c.tail.Last(); conf.Index > b.Newest && c.knowsConfiguration() {
+	conf, last := c.configuration(), c.tail.Last()
+	if conf.Index > b.Newest && c.knowsConfiguration() {
 		c.rememberAddr(from, b.Addr, false)
 		c.send(from, &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),

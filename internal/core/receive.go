@@ -18,10 +18,15 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		m.From == c.o.ID || m.From == "" {
 		return
 	}
+	if c.givenUp() {
+		c.receiveGivenUp(&m)
+		return
+	}
 	c.noteRevision(&m)
 	if !c.checkIdentity(&m) {
 		return
 	}
+	c.tellRecovery(&m)
 	c.detector.notice(now, m.From)
 	if c.receiveInAnyTerm(&m) {
 		return
@@ -94,7 +99,11 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 		c.confirmOldMove(m.From)
 		c.onMembers(m, b)
 	case *message.Hello:
-		c.onHello(m.From)
+		if b.Recovery.Index != 0 {
+			c.onRecovery(m, b.Recovery)
+		} else {
+			c.onHello(m.From)
+		}
 	case *message.Locate:
 		c.onLocate(m.From, b)
 	case *message.Located:

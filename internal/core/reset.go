@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -49,6 +50,12 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
 	c.beginTerm(raft.HardState{Term: c.term() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
+	if c.givenUp() {
+		c.renewIncarnation()
+	}
+	if c.revision() >= envelope.Revision2 {
+		message.NoteRecovery(&next, raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1})
+	}
 	data := raft.EncodeConfiguration(next)
 	e, _ := raft.MakeEntry(nil, c.term(), c.tail.Last().Index+1, raft.EntryConfiguration, data)
 	err := c.tail.Append(e)

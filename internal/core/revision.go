@@ -19,6 +19,7 @@ type speaker struct {
 	id          raft.PeerID
 	understands envelope.Revision
 	heardAt     time.Duration
+	recovered   raft.Term // see predatesRecovery
 }
 
 // revision returns the newest revision that this member understands.
@@ -81,7 +82,7 @@ func (c *Core) noteRevision(m *raft.Message) {
 			return // these have no flags with which to say it
 		}
 	}
-	said := speaker{m.From, m.Envelope.Understands, c.now}
+	said := speaker{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
 	if s := c.speaker(m.From); s != nil {
 		*s = said
 		return
@@ -104,6 +105,9 @@ func (c *Core) fillMessage(entries []raft.Entry) bool {
 
 // post puts a message into its envelope, and into the output.
 func (c *Core) post(m raft.Message) {
+	if _, grant := m.Body.(*message.RequestVoteReply); c.givenUp() && !grant {
+		return
+	}
 	c.reportWallClock(m.Body)
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
 	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillMessage(b.Entries) {

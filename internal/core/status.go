@@ -50,6 +50,9 @@ type Status struct {
 	DiskFull        bool          // this member's log has no room for commands
 	Asleep          bool          // see [Core.Asleep]
 	Vouched         bool          // the beat vouches for the leader, so there is no timer
+
+	GivenUp          bool        // it has stopped for good, see given_up.go
+	RecoveredWithout raft.PeerID // this voter says that the group was recovered without it
 }
 
 // PeerStatus is what a leader knows of another member.
@@ -94,6 +97,7 @@ func (c *Core) Status() Status {
 		DiskFull: c.room.full(), LeaderHeardAt: c.detector.heardAt,
 		LeaderCommit: max(c.box.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:       c.Asleep(), Vouched: c.follows() && c.detector.vouched,
+		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(),
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.standing(p.ID).suspended() {

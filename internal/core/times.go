@@ -70,6 +70,9 @@ type times struct {
 	// mismatch is how long a peer of another group is reported after its last message. Without a
 	// leader it asks for votes at least twice in that time.
 	mismatch time.Duration
+	// recovery is how long a voter's word counts that the group was recovered. A member that is told
+	// that it was removed asks again within that time.
+	recovery time.Duration
 	// doubt is how long a member waits for the voters that it knows to say whether a stranger may
 	// lead. If they were there, they would have answered, or elected one of them.
 	doubt time.Duration
@@ -140,6 +143,7 @@ func newTimes(o *Options) times {
 		saveAgain:    10 * election,
 
 		mismatch: 5 * election,
+		recovery: 30 * election,
 		doubt:    4 * election,
 		search:   election / 2,
 		move:     5 * election,

@@ -156,6 +156,10 @@ func nextWrite(
 ) (w logmanager.Write, err error) {
 	term := tail.HardState().Term + 1 + raft.Term(rand.Uint64N(core.ResetSkip))
 	tail.SetHardState(raft.HardState{Term: term, Vote: m.ID})
+	if tail.HardState().Incarnation == message.GivenUpIncarnation {
+		tail.SetIncarnation(max(message.ForeignIncarnation+1, rand.Uint64()))
+	}
+	message.NoteRecovery(&next, raft.LogID{Term: term, Index: next.Index})
 	entry, _ := raft.MakeEntry(nil, term, next.Index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(next))
 	if err := tail.Append(entry); err != nil {

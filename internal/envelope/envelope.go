@@ -34,6 +34,7 @@ type Envelope struct {
 	Incarnation uint64 // of the sender's data directory; 0: the receiver has no use for it
 	Member      bool   // the receiver is in the sender's configuration
 	Tentative   bool   // Life is not known to be committed
+	Recovered   uint64 // the term of the last recovery of the sender's group; 0: it knows of none
 
 	// Via is the address to send the message to; empty: that of its receiver. It is not encoded.
 	Via string

@@ -18,6 +18,13 @@ func (j *judge) judgeSelf() {
 		}
 	}
 	waits := len(s.Configuration.Voters) == 0
+	if why := WhyGivenUp(s); why != "" {
+		j.problem(j.ID, Mismatched, "%s", why)
+	}
+	if s.GivenUp {
+		j.problem(j.ID, NoLeader, "this member takes no part in the group any longer")
+		return
+	}
 	add(s.Removed, Removed, "this member was removed from the group: stop it, or add it again")
 	add(waits && !s.Removed, NoLeader, "this member waits until the leader of its group reaches it. "+
 		"If it is new, add it to the group")

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"math"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -10,6 +11,10 @@ import (
 // library, whose protocol can't tell one directory from another. So there every vote counts, as in
 // the Raft paper, and a member whose disk was replaced must be removed before it comes back.
 const ForeignIncarnation = 1
+
+// GivenUpIncarnation is the number of a data directory whose member has stopped for good, because
+// the group was recovered without it.
+const GivenUpIncarnation = math.MaxUint64
 
 // PortableLife is the life of every group that keeps its data in the format of another library,
 // which has no place for a random one. Its lowest bits say that it was adopted, not founded.
@@ -49,6 +54,14 @@ func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 		if n := number(p.ID); n != 0 {
 			c.Incarnations = append(c.Incarnations, raft.Incarnation{ID: p.ID, Number: n})
 		}
+	}
+}
+
+// NoteRecovery notes in the configuration of a reset that it is one, and which entry has it. The
+// format of another library has no place for that.
+func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
+	if next.Life != PortableLife {
+		next.Recovery = entry
 	}
 }
 

@@ -42,6 +42,12 @@ var identityScripted = []mutant{
 		{"c.renewAfterMove()", ""}}},
 	{"a move is forgotten with the next configuration", "internal/core/moved.go", [][2]string{
 		{"p.Addr || pending {", "p.Addr || pending && false {"}}},
+	{"a majority that was given up is not told", "internal/core/receive.go", [][2]string{
+		{"c.tellRecovery(&m)", ""}}},
+	{"a member that was given up follows again", "internal/core/given_up.go", [][2]string{
+		{"return c.incarnation() == message.GivenUpIncarnation", "return false"}}},
+	{"a recovered group believes the old side", "internal/core/identity_doubt.go", [][2]string{
+		{" || c.predatesRecovery(id) {", " {"}}},
 	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{

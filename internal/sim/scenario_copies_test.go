@@ -42,3 +42,8 @@ func TestScenarioDivergedStateStaysWhereItIs(t *testing.T) {
 func TestScenarioCopyOfAMovedMember(t *testing.T) {
 	playSeeds(t, mistakes.RunMoved, "a learner moves", "a member moves while it is down")
 }
+
+func TestScenarioLostMajorityStartsAgain(t *testing.T) {
+	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet",
+		"the old majority can't be told")
+}

@@ -23,8 +23,9 @@ const patience = 60 * election
 
 // position is a place in the log of one life.
 type position struct {
-	life  uint64
-	index raft.Index
+	life      uint64
+	index     raft.Index
+	recovered bool // see world.forked
 }
 
 func (w *world) check(ok bool, invariant, format string, args ...any) {
@@ -45,7 +46,8 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 // of two histories, whatever the members believe their lives to be. And members that name the same
 // life have the same command at each index. From here on the command counts as acknowledged.
 func (w *world) checkApplied(m *machine, command uint64) {
-	at, last := position{m.state.Configuration.Life, m.state.Last.Index}, uint64(0)
+	at := position{m.state.Configuration.Life, m.state.Last.Index, slices.Contains(w.forked, m)}
+	last := uint64(0)
 	if n := len(m.state.commands); n > 0 {
 		last = m.state.commands[n-1]
 	}

@@ -37,6 +37,7 @@ type world struct {
 	snapshots bool        // whether machines take any
 	stormy    bool        // messages are lost and late, machines crash and are cut off
 	united    bool        // all machines that run are of one group, and know it
+	forked    []*machine  // were recovered without a majority that lives on
 	backup    snapshot
 	fleet     *fleet // nil if there is an operator
 

@@ -1,0 +1,164 @@
+package core
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// recovered returns a group whose first members have gone on without the others, which are down.
+func recovered(t *testing.T, survivors int, ids ...raft.PeerID) *cluster {
+	c := newCluster(t, ids...)
+	c.elect("a").propose("x")
+	c.pass(testElection)
+	for _, m := range c.members[survivors:] {
+		m.crash()
+	}
+	c.pass(5 * testElection)
+	require.NoError(t, c.member("a").ResetPeers(c.now, peersOf(ids[:survivors]...)))
+	c.pass(5 * testElection)
+	c.leader().propose("new")
+	c.pass(testElection)
+	return c
+}
+
+func (c *cluster) startAll(ids ...raft.PeerID) {
+	for _, id := range ids {
+		c.member(id).restart()
+	}
+}
+
+func (c *cluster) leaders() (list []raft.PeerID) {
+	for _, m := range c.members {
+		if !m.down && m.role == Leader {
+			list = append(list, m.id)
+		}
+	}
+	return list
+}
+
+func TestMajorityThatWasGivenUpNeverLeads(t *testing.T) {
+	c := recovered(t, 1, "a", "b", "c")
+	c.startAll("b", "c")
+	for range 50 {
+		c.pass(testHeartbeat)
+		require.Equal(t, []raft.PeerID{"a"}, c.leaders())
+	}
+	c.cut("a")
+	c.startAll("b", "c")
+	c.pass(30 * testElection)
+	require.Equal(t, []raft.PeerID{"a"}, c.leaders())
+	require.True(t, c.member("b").Status().GivenUp && c.member("c").Status().GivenUp)
+}
+
+func TestLeaderThatWasGivenUpKeepsItsLog(t *testing.T) {
+	c := recovered(t, 1, "a", "b", "c")
+	a := c.member("a")
+	c.cut("a")
+	c.startAll("b", "c")
+	b := c.elect("b")
+	b.propose("old")
+	c.pass(testHeartbeat)
+	log := slices.Clone(b.stored)
+	c.lose = nil
+	c.pass(3 * testHeartbeat)
+	require.True(t, b.Status().GivenUp)
+
+	b.restart()
+	a.must(edit(message.EditAddLearner, "b"))
+	c.pass(30 * testElection)
+	require.Equal(t, log, b.stored)
+	require.Equal(t, []raft.PeerID{"a"}, c.leaders())
+	require.True(t, c.member("c").Status().GivenUp)
+
+	a.crash() // the operator prefers the old side after all
+	require.NoError(t, b.ResetPeers(c.now, peersOf("b")))
+	c.pass(3 * testElection)
+	require.Equal(t, []string{"x", "old"}, b.commands())
+}
+
+func TestMinorityThatWasGivenUpCanBeAddedAgain(t *testing.T) {
+	c := recovered(t, 1, "a", "b", "c")
+	c.startAll("b")
+	c.pass(5 * testElection)
+	require.Equal(t, raft.PeerID("a"), c.member("b").Status().RecoveredWithout)
+	c.member("a").must(edit(message.EditAdd, "b"))
+	c.settled(voters("a", "b"))
+	require.Empty(t, c.member("b").Status().RecoveredWithout)
+}
+
+// c was named, but was down. With d and e it would be a majority of the old voters.
+func TestNamedSurvivorNeitherLeadsTheOldSideNorStops(t *testing.T) {
+	c := survivors(t)
+	c.pass(5 * testElection)
+	a, named := c.member("a"), c.member("c")
+	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b", "c")))
+	c.pass(10 * testElection)
+	c.lose = func(m *raft.Message) bool {
+		_, campaigns := m.Body.(*message.RequestVote)
+		return claimsToLead(m) && m.To == "c" || campaigns && m.From > "c"
+	}
+	c.startAll("c", "d", "e")
+	c.pass(10 * testElection)
+	require.Len(t, c.leaders(), 1)
+	c.lose = nil
+	c.settled(voters("a", "b", "c"))
+	require.True(t, named.votes())
+}
+
+func claimRecovery(from raft.PeerID, to *member, entry raft.LogID) {
+	to.Receive(to.c.now, raft.Message{
+		Cluster: "test", Group: "g", From: from, To: to.id, Body: &message.Hello{Recovery: entry},
+		Envelope: envelope.Envelope{Understands: envelope.Revision2, Life: to.life()},
+	})
+}
+
+func TestOnlyAVoterCanSayThatTheGroupWasRecovered(t *testing.T) {
+	c := newCluster(t, "a", "b", "c", "r")
+	a, b := c.elect("a"), c.member("b")
+	c.add("l")
+	b.crash() // it misses the removal
+	a.must(edit(message.EditAddLearner, "l"), edit(message.EditRemove, "r"))
+	c.member("r").crash()
+	entry := raft.LogID{Term: 1000, Index: 1000}
+	for _, from := range []raft.PeerID{"l", "r", "stranger"} {
+		claimRecovery(from, a, entry)
+	}
+	claimRecovery("c", a, a.tail.Last()) // a voter, but the log has that entry
+	require.Equal(t, Leader, a.role)
+
+	c.cut("b")
+	b.start()
+	for range 10 {
+		claimRecovery("r", b, entry)
+		c.pass(testElection)
+	}
+	c.lose = nil
+	c.pass(testElection)
+	require.True(t, b.votes())
+	require.Equal(t, a.tail.Last(), b.tail.Last())
+}
+
+// After a restart a takes the old configuration for the committed one, and b does not answer it.
+func TestRecoveredGroupDoesNotBelieveTheOldSide(t *testing.T) {
+	c := recovered(t, 2, "a", "b", "c", "d", "e")
+	a := c.member("a")
+	c.member("b").crash()
+	a.restart()
+	c.startAll("c", "d", "e")
+	log := slices.Clone(a.stored)
+	c.pass(60 * testElection)
+	require.Len(t, c.leaders(), 1, "a can't tell them before it knows what is committed")
+	require.Empty(t, a.leader)
+	require.Equal(t, log, a.stored)
+
+	c.startAll("b")
+	c.pass(20 * testElection)
+	require.Subset(t, []raft.PeerID{"a", "b"}, c.leaders())
+	require.Equal(t, []string{"x", "new"}, a.commands())
+}

@@ -1,0 +1,123 @@
+package mistakes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const givesUp = "I75 a majority that was given up stops"
+
+// RunGivenUp plays an operator who recovers a group whose majority is not lost after all. That
+// starts again, at once in reach of the recovered group, or after it has served for a while.
+func RunGivenUp(env Env) map[string]int {
+	w, conf := newGroupOfMany(env)
+	all := w.shuffled(conf.Voters)
+	survivors, lost := all[:len(all)/2], all[len(all)/2:]
+	stopAll(lost)
+	w.pass(3 * election)
+	w.recoverOn(survivors)
+
+	if w.draw.Chance(0.5) {
+		w.count("the old majority serves before they meet")
+		for _, m := range lost {
+			m.side = 1
+			m.start()
+		}
+		w.awaitCommitAmong(lost)
+		if w.draw.Chance(0.3) {
+			w.count("the old majority can't be told")
+			return w.meetOlder(survivors, lost)
+		}
+	}
+	w.calm()
+	w.storm(6)
+	w.calm()
+	stopped := func(m *machine) bool { return m.disk.hard.Incarnation == message.GivenUpIncarnation }
+	w.await(givesUp, "the old majority stops", func() bool {
+		return len(slices.DeleteFunc(slices.Clone(lost), stopped)) == 0
+	})
+
+	for _, m := range lost {
+		m.side = 1
+		m.restart()
+	}
+	for range 10 {
+		w.pass(election)
+		w.check(!slices.ContainsFunc(lost, leads), givesUp, "the old majority leads after a restart")
+	}
+	w.calm()
+	w.awaitCommitAmong(survivors)
+	for _, m := range survivors {
+		w.check(!stopped(m), givesUp, "m%d of the recovered group has stopped", m.index)
+	}
+	// To add a member again must not cost its data, which checkErased sees to.
+	kept := lost[0]
+	last := kept.core.Status().Last
+	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
+	w.pass(3 * election)
+	s := kept.core.Status()
+	w.check(s.GivenUp && s.Last == last, givesUp, "m%d follows the recovered group", kept.index)
+	return w.counts
+}
+
+func leads(m *machine) bool { return m.core != nil && m.situation.Leader == m.ID }
+
+// recoverOn resets the peers on the survivor with the longest log.
+func (w *world) recoverOn(survivors []*machine) {
+	var voters []raft.Peer
+	chosen := survivors[0]
+	for _, m := range survivors {
+		if voters = append(voters, m.Peer); chosen.core.Status().Last.Less(m.core.Status().Last) {
+			chosen = m
+		}
+	}
+	w.forked = survivors
+	chosen.input(func(now time.Duration) {
+		err := chosen.core.ResetPeers(now, voters)
+		w.check(err == nil, goesOn, "m%d refuses the reset: %v", chosen.index, err)
+	})
+	w.awaitCommitAmong(survivors)
+}
+
+// awaitCommitAmong waits until one of these machines leads, and commits a command.
+func (w *world) awaitCommitAmong(side []*machine) {
+	w.await(goesOn, "a side commits", func() bool {
+		at := slices.IndexFunc(side, leads)
+		if at < 0 {
+			return false
+		}
+		command := side[at].write()
+		w.RunUntil(w.Now() + heartbeat)
+		_, acked := w.acked[command]
+		return acked
+	})
+}
+
+// meetOlder lets the old majority go on with an earlier release, which does not stop. The recovered
+// group has no leader for longer than any doubt lasts, and must not follow the other side.
+func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
+	for _, m := range lost {
+		m.older = true
+		m.restart()
+	}
+	w.calm()
+	w.pass(5 * election) // the old side learns the terms of the new one
+	stopAll(survivors)
+	w.pass(5 * election)
+	for _, m := range lost {
+		m.restart()
+	}
+	alone := survivors[0]
+	alone.start()
+	for range 30 {
+		w.pass(election)
+		leader := alone.situation.Leader
+		w.check(leader == "" || leader == alone.ID, givesUp, "m%d follows %s", alone.index, leader)
+	}
+	w.calm()
+	w.awaitCommitAmong(survivors)
+	return w.counts
+}
