@@ -14,16 +14,7 @@ import (
 // refused.
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
-	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
-		m.From == c.o.ID || m.From == "" {
-		return
-	}
-	if c.givenUp() {
-		c.receiveGivenUp(&m)
-		return
-	}
-	c.noteRevision(&m)
-	if !c.checkIdentity(&m) {
+	if !c.openEnvelope(&m) {
 		return
 	}
 	c.tellRecovery(&m)
@@ -87,6 +78,20 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.onProposeReply(m.From, b)
 	}
 	c.observeMessage(&m)
+}
+
+// openEnvelope reports whether a message is for this member, from a group that it takes part in.
+func (c *Core) openEnvelope(m *raft.Message) bool {
+	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
+		m.From == c.o.ID || m.From == "" {
+		return false
+	}
+	if c.givenUp() {
+		c.receiveGivenUp(m)
+		return false
+	}
+	c.noteRevision(m)
+	return c.checkIdentity(m)
 }
 
 // receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.
