@@ -20,6 +20,8 @@ import (
 // It returns nil when this replica is gone, and too few voters are left for a majority. A replica
 // that has missed the deletion deletes itself when it reaches one of the voters again. The name may
 // be used again at once: the new group is empty, and never mixes with replicas of the old one.
+// Only the members are told, so a Host from which a replica has moved away still refuses to be one
+// of the founders, see [Host.Remove], until package placement has brought it the news.
 //
 // After an error, see [raft.OutcomeOf]. Committed means that the deletion has begun, and that
 // nothing can stop it. The call may be repeated, also after this member has ended, and never

@@ -24,7 +24,8 @@ func (b *box) storedGroups() []raft.GroupID { return slices.Collect(b.Stored()) 
 func (b *box) lead(g raft.GroupID) {
 	_, err := b.node(g).TransferLeadership(b.rack.within(time.Minute), b.ID())
 	require.NoError(b.rack.t, err)
-	b.expect(int(b.node(g).opts.StateMachine.(*abacus).count.Load()), g)
+	_, err = b.node(g).Read(b.rack.within(time.Minute))
+	require.NoError(b.rack.t, err)
 }
 
 func deletionOf(n *Node) notice.Board {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -48,6 +49,12 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 			h.Damage = []damage{{note, "nothing: no group needs these entries any more",
 				"start the process, and look at the disk"}}
 		}
+	}
+	if err := r.NoticesError; errors.Is(err, raft.ErrCorrupt) {
+		what, next, _ := strings.Cut(err.Error(), ". Delete")
+		h.Damage = append(h.Damage, damage{what, "this process does not start", "delete" + next})
+	} else if err != nil {
+		h.Notes = append(h.Notes, err.Error())
 	}
 	if r.LogError != nil {
 		what, _, _ := strings.Cut(r.LogError.Error(), ". Keep the directory")

@@ -55,3 +55,11 @@ func TestBackupPassesOverDeletedGroups(t *testing.T) {
 	defer a.Close()
 	require.Equal(t, []raft.GroupID{"kept"}, a.Groups)
 }
+
+func TestDirVerifyFindsDamagedNotices(t *testing.T) {
+	c := hosttest.New(t, "n1")
+	c.Stop("n1")
+	ctl(t, 0, "dir", "verify", c.Dir("n1"))
+	require.NoError(t, os.WriteFile(filepath.Join(c.Dir("n1"), "notices"), []byte("JRNOT"), 0o600))
+	require.Contains(t, ctl(t, exitDamage, "dir", "verify", c.Dir("n1")), "delete that file")
+}

@@ -16,6 +16,7 @@ import (
 type File interface {
 	io.WriteSeeker
 	io.WriterAt
+	// Truncate cuts the file off after size bytes.
 	Truncate(size int64) error
 }
 

@@ -21,8 +21,10 @@ type HostReport struct {
 	// LogError is why the Host can't start with this log; nil: it can. Then only the groups that have
 	// a snapshot are known.
 	LogError error
-	Usage    logmanager.Usage
-	Groups   []*Report // by id
+	// NoticesError is why the Host can't start with its notices; nil: it can.
+	NoticesError error
+	Usage        logmanager.Usage
+	Groups       []*Report // by id
 }
 
 // InspectHost is [Inspect] for the directory of a Host. It reports on all groups, or on the one
@@ -33,6 +35,7 @@ func InspectHost(
 	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
 	store, err := d.openShared()
 	h := &HostReport{Cluster: d.Member.Cluster, ID: d.Member.ID, LogError: err}
+	_, h.NoticesError = d.LoadNotices()
 	var groups []raft.GroupID
 	switch {
 	case err == nil:

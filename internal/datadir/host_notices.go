@@ -38,6 +38,8 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 			"copies it from the other processes", name, err)
 	case err != nil:
 		return b, fmt.Errorf("read %s: %w", name, err)
+	case d.ReadOnly:
+		return b, nil
 	}
 	// A process may have been killed between the rename and its sync.
 	return b, d.files().SyncDir(d.Path)
