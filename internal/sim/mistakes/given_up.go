@@ -20,14 +20,14 @@ func RunGivenUp(env Env) map[string]int {
 	w.pass(3 * election)
 	w.recoverOn(survivors)
 
-	if w.draw.Chance(0.5) {
+	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {
 		w.count("the old majority serves before they meet")
 		for _, m := range lost {
 			m.side = 1
 			m.start()
 		}
 		w.awaitCommitAmong(lost)
-		if w.draw.Chance(0.3) {
+		if older {
 			w.count("the old majority can't be told")
 			return w.meetOlder(survivors, lost)
 		}
