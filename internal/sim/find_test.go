@@ -22,7 +22,9 @@ var (
 )
 
 const (
-	mutantSeeds = "500"
+	// mutantSeeds is far more than any mutant needs on average. Each change of the protocol deals the
+	// seeds anew, and must not leave a rare one without its seed.
+	mutantSeeds = "2000"
 	// findsFile has a line for each mutant: the seed or scenario that found it, and its name. It only
 	// shortens the search.
 	findsFile = "testdata/finds.txt"

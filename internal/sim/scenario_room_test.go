@@ -33,3 +33,28 @@ func TestScenarioHostsMakeRoom(t *testing.T) {
 		}
 	})
 }
+
+// A quiet group has too many entries to be moved, and would keep them all. They hold the oldest
+// segment while another group fills the log, so its hosts ask it for a snapshot, and it sheds them.
+func TestScenarioHostsAskAQuietGroupToShed(t *testing.T) {
+	w := calmHosts(2)
+	for i := range w.Groups {
+		w.Groups[i].SegmentBytes, w.Groups[i].ValueBytes = 2048, 2048
+	}
+	w.Groups[0].SnapshotEvery, w.Groups[1].Limits.TrailingEntries = 3, 1000
+	w.Groups[1].Limits.TrailingBytes = 1 << 20
+	playOnHosts(t, w, func(s *site) {
+		busy, quiet := s.groups[0], s.groups[1]
+		quiet.writeTo(quiet.leader(), commands{n: 6, bytes: 500})
+		s.elapse(s.election)
+		written := quiet.history.Commit()
+		for range 20 {
+			busy.writeTo(busy.leader(), commands{n: 2, bytes: 1500})
+			s.elapse(s.election / 2)
+		}
+		for _, m := range quiet.members {
+			quiet.check(m.Status.First > written, storage.Bounded,
+				"m%d keeps the entries from %d on, which are in the way", m.Index, m.Status.First)
+		}
+	})
+}

@@ -81,7 +81,7 @@ func (r Results) right(serial uint64, got any) bool {
 	case *receipt:
 		v.Parts[0]++
 	case *handle:
-		v.serial += serial % 2
+		v.serial++
 	}
 	return ok
 }
