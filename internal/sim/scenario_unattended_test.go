@@ -15,8 +15,13 @@ var unattendedFlag = flag.Int("unattended", 0,
 	"how many seeds the tests of unattended groups run")
 
 func runUnattended(t *testing.T, seeds int, foundingOnly bool) map[string]int {
+	return runFleets(t, seeds, func(env mistakes.Env) map[string]int {
+		return mistakes.RunUnattended(env, foundingOnly)
+	})
+}
+
+func runFleets(t *testing.T, seeds int, play func(mistakes.Env) map[string]int) map[string]int {
 	seen := map[string]int{}
-	play := func(env mistakes.Env) map[string]int { return mistakes.RunUnattended(env, foundingOnly) }
 	for i := range cmp.Or(*unattendedFlag, seeds) {
 		seed := *fromFlag + uint64(i)
 		r := Run(Config{Seed: seed, Script: func(c *Cluster) { c.operate(play) }})
@@ -36,6 +41,8 @@ func runUnattended(t *testing.T, seeds int, foundingOnly bool) map[string]int {
 func TestScenarioSeedsAgree(t *testing.T) { runUnattended(t, 100, true) }
 
 func TestScenarioUnattended(t *testing.T) { runUnattended(t, 12, false) }
+
+func TestScenarioVotersMove(t *testing.T) { runFleets(t, 4, mistakes.RunScattered) }
 
 // TestLongUnattended sees that every fault occurs, and the autopilot takes every kind of step.
 func TestLongUnattended(t *testing.T) {

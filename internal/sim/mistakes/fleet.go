@@ -34,13 +34,8 @@ type fleet struct {
 // each kind of step occurred. With foundingOnly it ends when the founders are chosen, which is
 // cheap enough to try many races.
 func RunUnattended(env Env, foundingOnly bool) map[string]int {
-	w := newWorld(env)
-	f := &fleet{world: w, expect: 3, zones: 1 + w.draw.Pick(3)}
-	f.policy = policy.Policy{
-		Voters: 3 + 2*w.draw.Pick(2), StableAfter: 2 * election, UnfitAfter: 3 * election,
-		DeadAfter: 12 * election,
-	}
-	w.fleet = f
+	f := newFleet(env)
+	w := f.world
 	if f.found(); foundingOnly {
 		return w.counts
 	}
@@ -53,6 +48,39 @@ func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	}
 	f.awaitShape()
 	return w.counts
+}
+
+// RunScattered plays a group whose only seed has no vote, and whose voters move again and again.
+// At last none is at an address that another one knows.
+func RunScattered(env Env) map[string]int {
+	f := newFleet(env)
+	f.policy.Voters, f.zones = 3, 1
+	for range 4 {
+		f.seeds = []string{f.provision().Addr}
+	}
+	f.machines[3].labels[policy.RankLabel] = "1"
+	for range episodes {
+		conf := f.awaitShape()
+		f.moveMany(&conf)
+	}
+	f.awaitShape()
+	f.pass(8 * election) // the seed gives up any vote
+	for _, m := range f.machines[:3] {
+		m.stop()
+		m.Addr = f.newAddr()
+	}
+	f.awaitShape()
+	return f.counts
+}
+
+func newFleet(env Env) *fleet {
+	w := newWorld(env)
+	w.fleet = &fleet{world: w, expect: 3, zones: 1 + w.draw.Pick(3)}
+	w.fleet.policy = policy.Policy{
+		Voters: 3 + 2*w.draw.Pick(2), StableAfter: 2 * election, UnfitAfter: 3 * election,
+		DeadAfter: 12 * election,
+	}
+	return w.fleet
 }
 
 func (f *fleet) provision() *machine {
