@@ -105,10 +105,12 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 		if at, ok := i.machine.Deadline(); ok {
 			timer.Reset(max(at-s.o.Now(), 0))
 		}
-		i.work.Store(nil)
+		if !i.throttled {
+			i.work.Store(nil)
+		}
 		select {
 		case r := <-i.replies:
-			i.work.Store(&work{s.o.Now(), r.request.Bytes})
+			i.work.Store(&work{since: s.o.Now()})
 			i.onReply(r)
 			if r.err == nil && i.charge(ctx, &slot, len(r.body)) != nil {
 				return
@@ -129,16 +131,22 @@ type install struct {
 	log         *slog.Logger
 	onDisk      atomic.Pointer[snapshot.Installation] // the last one that was opened; nil: none
 	work        atomic.Pointer[work]                  // nil: it waits for the source
+	throttled   bool                                  // it waits for a limit of bytes per second, its own or the source's
+	reminder    atomic.Pointer[reminder]              // nil: no request has been answered
+	sentAt      atomic.Int64                          // the time of the last request
 	replies     chan reply
 	inFlight    int // requests
 	buffers     [][]byte
 	warned      error // the last error that was logged
 }
 
-// work is a turn of an install, in which it calls the store.
-type work struct {
-	since   time.Duration
-	request []byte // whose reply began the turn; nil: none
+// work is a turn of an install, in which it calls the store, or waits for a budget or a limit.
+type work struct{ since time.Duration }
+
+// reminder is the request with the smallest reply so far, usually that for the manifest.
+type reminder struct {
+	request    []byte
+	replyBytes int
 }
 
 type reply struct {
@@ -218,6 +226,7 @@ func (i *install) send(ctx context.Context, request member.InstallRequest) {
 
 func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, error) {
 	o := &i.snapshotter.o
+	i.sentAt.Store(int64(o.Now()))
 	return o.Transport.Call(ctx, i.peer.Addr, &transport.Request{
 		Cluster: o.Member.Cluster, Group: o.Member.Group, From: o.Member.ID, To: i.peer.ID,
 		Kind: transport.SnapshotRequest, Body: request, ReplyBuffer: buffer,
@@ -229,12 +238,17 @@ func (i *install) onReply(r reply) {
 	i.inFlight--
 	now := i.snapshotter.o.Now()
 	i.machine.Replied(now, r.request, r.body, r.err)
+	i.throttled = isThrottled(r.err)
 	if limit := i.snapshotter.installer.limit; len(r.body) > 0 {
 		wait := limit.ReserveN(time.Now(), min(len(r.body), limit.Burst())).Delay()
 		i.machine.Delay(now + wait)
+		i.throttled = wait > 0
+		if best := i.reminder.Load(); best == nil || len(r.body) < best.replyBytes {
+			i.reminder.Store(&reminder{r.request.Bytes, len(r.body)})
+		}
 	}
 	i.buffers = append(i.buffers, r.buffer[:0])
-	if i.machine.Stuck() {
+	if i.machine.Stuck() && !i.throttled {
 		i.warn(i.machine.Err())
 	}
 }
@@ -271,16 +285,15 @@ const (
 	holdInterval = 15 * time.Second
 )
 
-// workingFor returns the present turn if it has lasted for d; else nil.
-func (i *install) workingFor(d time.Duration) *work {
-	if w := i.work.Load(); w != nil && i.snapshotter.o.Now()-w.since >= d {
-		return w
-	}
-	return nil
+// workedFor reports whether the present turn has lasted for d.
+func (i *install) workedFor(d time.Duration) bool {
+	w := i.work.Load()
+	return w != nil && i.snapshotter.o.Now()-w.since >= d
 }
 
 // report reports progress, from a goroutine of its own: the store may take long to create, verify
-// or sync files, and the leader stops waiting for a member that makes no progress.
+// or sync files, a chunk may take minutes at a low rate, and the leader stops waiting for a
+// member that makes no progress.
 func (i *install) report(ctx context.Context) {
 	reported := int64(0)
 	for sleep(ctx, progressInterval) == nil {
@@ -288,19 +301,20 @@ func (i *install) report(ctx context.Context) {
 		if in := i.onDisk.Load(); in != nil {
 			bytes = (*in).Bytes()
 		}
-		if bytes != reported || i.workingFor(progressInterval) != nil {
+		if bytes != reported || i.workedFor(progressInterval) {
 			reported = bytes
 			i.snapshotter.o.Listener.InstallProgress(i.meta.Last, bytes)
 		}
 	}
 }
 
-// holdSource repeats the last request while the store works for long. Otherwise the source would
+// holdSource repeats a request while the install sends none for long. Otherwise the source would
 // remove the snapshot in the meantime, and the same would happen to the next one.
 func (i *install) holdSource(ctx context.Context) {
 	for sleep(ctx, holdInterval) == nil {
-		if w := i.workingFor(holdInterval); w != nil && w.request != nil {
-			_, _ = i.call(ctx, w.request, nil) // the next real request reports what is wrong
+		quiet := i.snapshotter.o.Now() - time.Duration(i.sentAt.Load())
+		if r := i.reminder.Load(); r != nil && quiet >= holdInterval {
+			_, _ = i.call(ctx, r.request, nil) // the next real request reports what is wrong
 		}
 	}
 }

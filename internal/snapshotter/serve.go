@@ -2,7 +2,11 @@ package snapshotter
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,11 +14,12 @@ import (
 
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
 )
 
 const (
-	// minBytesPerSecond lets a chunk of 1 MiB pass in half a minute. With less, a source would remove
-	// the snapshot between two chunks: it keeps it for a minute after each request.
+	// minBytesPerSecond lets a chunk of 1 MiB pass in half a minute. With less, a source of an older
+	// release would remove the snapshot between two chunks.
 	minBytesPerSecond = 32 << 10
 	maxServing        = 8 // requests served at the same time
 	// maxThrottled is how long the limit may delay a reply. If it would take longer, the request is
@@ -26,6 +31,30 @@ const (
 type server struct {
 	limit   *rate.Limiter
 	serving atomic.Int64
+
+	mu      sync.Mutex
+	refused map[uint32]time.Duration // when the store last saw a request that the limit refuses
+}
+
+// maxRefused bounds server.refused. A member has at most four requests open.
+const maxRefused = 256
+
+// letThrough decides whether the store sees a request although the limit refuses it: now and then
+// it does. Only a request keeps the store from removing a snapshot, and at a low rate a
+// member may be refused for minutes.
+func (v *server) letThrough(now time.Duration, request []byte) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.DeleteFunc(v.refused, func(_ uint32, at time.Duration) bool { return now-at >= holdInterval })
+	key := raft.Checksum(request)
+	if _, seen := v.refused[key]; seen || len(v.refused) >= maxRefused {
+		return false
+	}
+	if v.refused == nil {
+		v.refused = map[uint32]time.Duration{}
+	}
+	v.refused[key] = now
+	return true
 }
 
 // newLimiter returns a limiter that lets any one chunk pass at once, and then delays the next.
@@ -49,7 +78,8 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 	if v.serving.Add(1) > maxServing {
 		return nil, fmt.Errorf("snapshots: %w: %d requests are being served", raft.ErrBusy, maxServing)
 	}
-	if v.exhausted() || all.exhausted() { // before the disk is read
+	exhausted := v.exhausted() || all.exhausted()
+	if exhausted && !v.letThrough(s.o.Now(), request) { // before the disk is read
 		return nil, errThrottled
 	}
 	into, ok := s.o.Shared.replies.Get().(*[]byte)
@@ -58,7 +88,9 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 	}
 	reply, err := s.o.Store.Serve(s.o.Now(), request, *into)
 	s.replaceDamaged()
-	if err == nil {
+	if err == nil && exhausted {
+		err = errThrottled
+	} else if err == nil {
 		err = throttle(ctx, len(reply), v, all)
 	}
 	if err != nil {
@@ -71,8 +103,14 @@ func (s *Snapshotter) Serve(ctx context.Context, request []byte) ([]byte, error)
 // Release takes back the memory of a reply.
 func (s *Snapshotter) Release(reply []byte) { s.o.Shared.replies.Put(&reply) }
 
+// errThrottled reaches the other member as text, so that must not change.
 var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is reached",
 	raft.ErrBusy)
+
+// isThrottled reports whether a source has refused a request because of its limit.
+func isThrottled(err error) bool {
+	return errors.Is(err, transport.ErrServe) && strings.Contains(err.Error(), errThrottled.Error())
+}
 
 // exhausted reports whether a full chunk would be refused now.
 func (v *server) exhausted() bool {
