@@ -47,11 +47,13 @@ type Host struct {
 	beater           *beater
 	pending, inboxes *engine.Budget // bytes of commands, and of messages
 
-	notices   notices
-	janitor   sync.WaitGroup
-	shedding  shedding
-	closeLog  func() error // nil: the log is the user's
-	publishAt atomic.Int64 // a time, see bookPublication
+	comparisons comparisons
+	upgrades    upgrades
+	notices     notices
+	janitor     sync.WaitGroup
+	shedding    shedding
+	closeLog    func() error // nil: the log is the user's
+	publishAt   atomic.Int64 // a time, see bookPublication
 
 	mu      sync.RWMutex
 	groups  map[raft.GroupID]*hosted // all that are stored, or about to be
@@ -112,7 +114,9 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
+	h.comparisons.turns = make(chan struct{}, maxComparisons)
 	h.sweep()
+	h.expectGroups(store.Groups())
 	// Half of the processors are left to the transport and the state machines.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders)
 	go h.beater.run()
@@ -246,6 +250,7 @@ func (h *Host) shutdown() {
 		}
 	}
 	if !h.private {
+		h.upgrades.giveUp.Stop()
 		h.appliers.Close()
 		h.reportEnd()
 		h.lines.Close()

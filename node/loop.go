@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine"
+	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/shard"
 	"github.com/jraft-go/jraft/logmanager"
@@ -34,6 +35,10 @@ type loop struct {
 	logged    logged
 
 	clockCheckAt time.Duration // see reportClocks
+
+	turnRequest *turnRequest // for a comparison; nil: none
+	gap         *versionGap  // as the Host knows it; nil: it does not
+	beganEmpty  bool         // the member was started without data
 
 	leaderless *leaderless // nil: there is a leader
 	hindrances []hindrance
@@ -67,6 +72,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	l.work = nil
 	n.settled.store(l.core.Settled())
 	l.finishResets(now)
+	l.paceComparisons()
 	l.reportLeaderless(now)
 	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now),
 		l.tendMemory(now)), nil
@@ -103,10 +109,9 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.noteHeard(now)
 	saved := l.work.Saved.Last.Index > 0
-	if err := l.member.Feed(now, wall, &l.work.Inputs, l.node.levels()); err != nil {
+	if err := l.member.Feed(now, wall, &l.work.Inputs, l.levels()); err != nil {
 		return err
 	}
-	l.reportDiskFull()
 	l.feedResets(now)
 	l.feedTunes(now)
 	l.feedHints(now)
@@ -114,19 +119,24 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 		l.stale = true // a stall, a snapshot or a link shows in the status, even without output
 	}
 	l.notable = l.notable || saved
+	l.node.verifier.compared.Store(uint64(l.core.Compared())) // before the applier gets entries
 	for l.member.Dispatch(now, out) {
 		l.stale = true
 	}
+	l.reportDiskFull()
 	return nil
 }
 
 // levels reads the inputs that other goroutines keep outside the inbox.
-func (n *Node) levels() member.Levels {
+func (l *loop) levels() member.Levels {
+	n := l.node
+	verifying := n.verifier.load()
+	verifying.Paced = n.host.comparisons.turns != nil
 	seen, _ := raft.DecodeTime(n.appliedTime.Load())
 	return member.Levels{
 		Room: n.host.engine.Room(), AppliedTime: seen, Saving: n.snapshotter.SavingState(),
 		WantsTenure: n.tenure.wanted.Load() > 0, Working: n.tenure.working.Load() > 0,
-		Verifying: n.verifier.load(),
+		Unsaved: n.snapshotter.Unsaved(), Verifying: verifying, WithheldVersions: l.withheldVersions(),
 	}
 }
 
@@ -155,6 +165,10 @@ func (l *loop) reportDiskFull() {
 	l.diskFull, l.stale, l.notable = full, true, true
 	if !full {
 		l.node.log.Info("raft: the disk has room again; this member accepts commands")
+		return
+	}
+	if l.core.Backlogged() {
+		l.node.log.Error("raft: " + health.WhyBacklogged)
 		return
 	}
 	l.node.log.Error("raft: the disk is full; this member votes and serves reads, but accepts no " +

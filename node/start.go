@@ -187,7 +187,7 @@ func (n *Node) boot() error {
 func (n *Node) newLoop(
 	stored logmanager.Stored, state member.Recovered, a *apply.Applier,
 ) (*loop, error) {
-	l := &loop{node: n, leaderless: newLeaderless(n.now())}
+	l := &loop{node: n, leaderless: newLeaderless(n.now()), beganEmpty: stored.Last.Term == 0}
 	m, err := member.New[*waiter](n.now(), member.Options{
 		Core: n.coreOptions(), Log: stored, State: state, Applier: a,
 		Host: effects{l}, Hooks: l.hooks(), SharedLog: !n.host.private,
@@ -219,6 +219,7 @@ func (n *Node) coreOptions() core.Options {
 		CatchUpBytes:    n.opts.Snapshot.CatchUpBytes,
 		CatchUpScales:   n.tuned.Load().catchUpScales(),
 		MaxEntryBytes:   n.opts.Transport.MaxMessageBytes() - n.opts.messageHeadBytes(),
+		BoundsBacklog:   !n.host.private,
 		KeepSnapshots:   n.opts.Snapshot.Keep,
 		DurableState:    n.durable(),
 	}

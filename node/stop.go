@@ -109,6 +109,7 @@ func (l *loop) Left(err error) {
 	l.drain(cause)
 	l.releaseCache()
 	l.publishEnd()
+	l.forgetGap()
 	n.opts.Transport.Unregister(n.opts.Group)
 	if n.fault != nil {
 		log := n.log.With("term", uint64(n.status.Load().Term), "error", n.fault)

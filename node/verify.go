@@ -88,6 +88,10 @@ type verifier struct {
 	mu    sync.Mutex // for changing level
 	level atomic.Pointer[member.Verifying]
 
+	// compared is the index of the last result in the log. A comparison up to there is only being
+	// replayed.
+	compared atomic.Uint64
+
 	cancel  context.CancelFunc // of the newest digest; only the applier uses it
 	pinned  atomic.Int32
 	running sync.WaitGroup
@@ -115,13 +119,20 @@ func (n *Node) beginDigest(at raft.Index, pin apply.PinDigest) {
 	if v.cancel != nil {
 		v.cancel()
 	}
-	if pin == nil || v.pinned.Load() >= maxDigests ||
-		n.status.Load().Configuration.Verification.Index >= at { // the log is being replayed
+	if pin == nil || v.pinned.Load() >= maxDigests || raft.Index(v.compared.Load()) >= at {
+		n.endDigest(message.Digest{Index: at}, nil)
+		return
+	}
+	budget := &n.host.comparisons
+	if !budget.pin() {
+		n.log.Warn("raft: too many states of this host are being compared, so this member's is left "+
+			"out; compare fewer groups at a time", "index", uint64(at))
 		n.endDigest(message.Digest{Index: at}, nil)
 		return
 	}
 	state, err := pin()
 	if err != nil {
+		budget.unpin()
 		n.endDigest(message.Digest{Index: at}, err)
 		return
 	}
@@ -130,6 +141,7 @@ func (n *Node) beginDigest(at raft.Index, pin apply.PinDigest) {
 	v.pinned.Add(1)
 	v.running.Go(func() {
 		defer v.pinned.Add(-1)
+		defer budget.unpin()
 		defer n.catch("digest of the state machine")
 		if sum, err := apply.Sum(ctx, state); ctx.Err() == nil {
 			n.endDigest(message.Digest{Index: at, Sum: sum}, err)

@@ -35,6 +35,9 @@ type Policy struct {
 	// they can continue from the log afterwards. A follower that takes longer must install the next
 	// snapshot, and the leader logs a warning: then raise it or BytesPerSecond. Default 1 GiB, or the
 	// size of the snapshot if that is larger; negative: no bound.
+	//
+	// In a Host it also bounds the entries that wait for a state machine which does not apply them, or
+	// does not save its snapshot. Beyond it, the member acts as if its disk were full.
 	CatchUpBytes int64
 	// BytesPerSecond limits how fast snapshots are sent, and how fast they are received, so that an
 	// install does not delay the leader's writes. Default 16 MiB; negative: no limit.

@@ -69,6 +69,7 @@ type wireReport struct {
 	DigestIndex uint64            `codec:"digest_index,omitempty"`
 	Digest      []byte            `codec:"digest,omitempty"`
 	VerifyAfter uint64            `codec:"verify_after,omitempty"`
+	Withheld    uint32            `codec:"withheld,omitempty"`
 }
 
 type wireMembers struct {
@@ -139,7 +140,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireLocated{b.ID}
 	case *message.Report:
 		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
-			uint64(b.VerifyAfter)}
+			uint64(b.VerifyAfter), b.Withheld}
 	case *message.Beat:
 		w = beatToWire(b)
 	case *message.Hello:
@@ -252,7 +253,8 @@ func decodeReport(body []byte) (raft.Body, error) {
 	}
 	return &message.Report{
 		Round: w.Round, Version: w.Version, Labels: w.Labels, VerifyAfter: raft.Index(w.VerifyAfter),
-		Digest: message.Digest{Index: raft.Index(w.DigestIndex), Sum: message.Sum(w.Digest)},
+		Withheld: w.Withheld,
+		Digest:   message.Digest{Index: raft.Index(w.DigestIndex), Sum: message.Sum(w.Digest)},
 	}, nil
 }
 

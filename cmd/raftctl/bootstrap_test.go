@@ -50,7 +50,8 @@ func TestBootstrap(t *testing.T) {
 	first := launch(t, network, "n1")
 	t.Setenv(addrVariable, first)
 	awaitMembers(t, "autopilot of n1: no seed knows of a group")
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "no machine that answers is a member")
+	require.Contains(t, ctl(t, exitFailed, "members", "--check"),
+		"no machine that answers is a member")
 	require.Contains(t, ctl(t, exitFailed, "transfer"), "the member does not run yet")
 	require.Contains(t, ctl(t, exitUnknown, "bootstrap", "--timeout=1s"), "there is no group yet")
 
@@ -58,7 +59,8 @@ func TestBootstrap(t *testing.T) {
 	t.Setenv(addrVariable, second+","+first)
 	awaitMembers(t, "autopilot of n2: no seed knows of a group")
 	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) })
-	require.Contains(t, ctl(t, exitFailed, "bootstrap", "--addr", first+","+broken), "may have a group")
+	require.Contains(t, ctl(t, exitFailed, "bootstrap", "--addr", first+","+broken),
+		"may have a group")
 	require.Equal(t, "done. Members: n1 (voter), n2 (voter)\n", ctl(t, 0, "bootstrap"))
 	awaitMembers(t, "the group has 2 voters and should have 3")
 	require.Contains(t, ctl(t, 0, "bootstrap"), "nothing to do: the group exists")

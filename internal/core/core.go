@@ -91,6 +91,9 @@ type Options struct {
 	CatchUpBytes    int64 // upper bound of what is kept for followers that install a snapshot; 0: none
 	CatchUpScales   bool  // that bound is at least the size of the snapshot
 
+	// BoundsBacklog: the log is shared, so what can't be compacted has a bound, see backlog.go.
+	BoundsBacklog bool
+
 	// KeepSnapshots is how many snapshots are kept. The log reaches back to the oldest of them, so
 	// that it can still be used if the newer ones are damaged, but only while the log takes no more
 	// than four times TrailingBytes, or four times the newest snapshot if that is larger.
@@ -116,6 +119,7 @@ type Core struct {
 
 	observer observer
 	verifier verifier
+	withheld withheld
 	hosted   hosted
 
 	roleState
@@ -164,6 +168,7 @@ type Core struct {
 	installedBytes int64             // of its snapshot, received so far
 	installWorked  bool              // the host has worked on it since the leader was last told
 	saving         bool              // see Saving
+	unsavedFrom    raft.Index        // what was applied when [Core.Unsaved] began; 0: it has not
 
 	fetching     []raft.PeerID // peers for which a [Fetch] is not answered yet
 	lastForward  uint64        // number of the last batch forwarded to a leader

@@ -48,6 +48,7 @@ type Status struct {
 	Blocked         error         // while leading: why it makes no progress; nil: it does
 	CachedBytes     int           // of entries in memory
 	DiskFull        bool          // this member's log has no room for commands
+	Backlogged      bool          // the reason is not the disk, see backlog.go
 	Asleep          bool          // see [Core.Asleep]
 	Vouched         bool          // the beat vouches for the leader, so there is no timer
 
@@ -94,9 +95,10 @@ func (c *Core) Status() Status {
 		Awaited: c.missingConsents(), Removed: c.removed(), Blocked: c.blockedBy(),
 		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(),
 		Refused: c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
-		DiskFull: c.room.full(), LeaderHeardAt: c.detector.heardAt,
-		LeaderCommit: max(c.box.Commit(), c.leaderCommit, c.appendCommit),
-		Asleep:       c.Asleep(), Vouched: c.follows() && c.detector.vouched,
+		DiskFull: c.room.full(), Backlogged: c.room.backlogged,
+		LeaderHeardAt: c.detector.heardAt,
+		LeaderCommit:  max(c.box.Commit(), c.leaderCommit, c.appendCommit),
+		Asleep:        c.Asleep(), Vouched: c.follows() && c.detector.vouched,
 		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(),
 	}
 	for _, p := range s.Configuration.Members() {

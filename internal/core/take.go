@@ -52,6 +52,7 @@ func (c *Core) flush() {
 	if c.leading != nil {
 		c.releaseLeavers() // this member may have been paused
 	}
+	c.checkBacklog()
 	c.releaseHeld()
 	c.search()
 	c.startReads()

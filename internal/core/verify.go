@@ -22,13 +22,22 @@ type verifier struct {
 	digest      message.Digest // the newest one
 	digestedAt  time.Duration  // when that was ready, or the member was started
 	wantedAfter raft.Index     // see [Core.VerifyAfter]
+	waits       bool           // for its Host's permission to ask, see [Core.DeferComparisons]
 	appealed    bool           // see appeal
 	named       bool           // as diverged or disputed, at the last heartbeat
 	soundness   soundness
 }
 
 func (v *verifier) hasNews(noted *raft.Verification) bool {
-	return noted.Pending != 0 && noted.Pending == v.digest.Index || unmet(v.wantedAfter, noted)
+	return noted.Pending != 0 && noted.Pending == v.digest.Index || unmet(v.asksAfter(), noted)
+}
+
+// asksAfter returns the index after which this member asks for a comparison now; 0: for none.
+func (v *verifier) asksAfter() raft.Index {
+	if v.waits {
+		return 0
+	}
+	return v.wantedAfter
 }
 
 // unmet reports whether a comparison is wanted after an index, and none has begun since.
@@ -56,6 +65,27 @@ func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.verifier.wantedAfter = max(c.verifier.wantedAfter, i)
 }
 
+// DeferComparisons keeps this member from asking for a comparison, or lets it again. It still takes
+// part in those that others ask for.
+func (c *Core) DeferComparisons(now time.Duration, waits bool) {
+	c.advance(now)
+	c.verifier.waits = waits
+}
+
+// Comparison reports whether this member would ask for a comparison now, and whether one runs.
+func (c *Core) Comparison() (wanted, running bool) {
+	conf := c.configuration()
+	if c.leader == "" || conf.Life == 0 {
+		return false, false
+	}
+	running = conf.Verification.Pending != 0
+	due := c.role == Leader && !running && c.now >= c.scheduledComparison()
+	return due || unmet(c.verifier.wantedAfter, &conf.Verification), running
+}
+
+// Compared returns the index of the last comparison whose result is in the log.
+func (c *Core) Compared() raft.Index { return c.configuration().Verification.Index }
+
 // appeal asks for a comparison if the last one has not confirmed this member's state. It may have
 // been rebuilt since it was named, or have shed the finding by being removed and added. It asks
 // when it has caught up: once after its start, and once whenever a finding about it has ended.
@@ -76,11 +106,19 @@ func (c *Core) appeal() {
 	}
 }
 
-// verificationDue reports whether the schedule calls for a comparison. It counts from this member's
-// part in the last one, so that changes of the leader don't postpone it.
-func (c *Core) verificationDue() bool {
+// scheduledComparison returns when this leader's schedule calls for a comparison. It counts from
+// this member's part in the last one, so that changes of the leader don't postpone it.
+func (c *Core) scheduledComparison() time.Duration {
+	if c.o.VerifyInterval <= 0 {
+		return never
+	}
 	last := max(c.verifier.digestedAt, c.leading.comparison.since)
-	return c.o.VerifyInterval > 0 && c.now-last >= c.o.VerifyInterval
+	return last + min(c.o.VerifyInterval, never-last)
+}
+
+// verificationDue reports whether that time has come, and this member may ask.
+func (c *Core) verificationDue() bool {
+	return !c.verifier.waits && c.now >= c.scheduledComparison()
 }
 
 // verify begins or finishes a comparison, and reports whether it did.

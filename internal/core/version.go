@@ -2,7 +2,9 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -11,17 +13,50 @@ import (
 // that knows a version to be committed may propose commands that need it, without asking anybody:
 // they follow that configuration in the log, and a program that is too old stops there.
 
-// raiseVersion raises the version to the lowest that the members run, and reports whether it did.
+// withheld is by how much a member keeps its group below the version that it runs itself.
+type withheld struct {
+	versions  uint32
+	tellUntil time.Duration // a leader that sleeps has to be woken, because that has fallen
+}
+
+// WithholdVersions keeps the group's version that far below Options.Version. The member's Host may
+// have to go back to an earlier program, because other groups of it wait for their upgrade.
+func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
+	c.advance(now)
+	if versions < c.withheld.versions { // until the leader's older reports have expired
+		c.withheld.tellUntil = now + 2*c.times.revision
+	}
+	c.withheld.versions = min(versions, c.o.Version)
+}
+
+// allowsVersionAnew reports whether this member has lately stopped holding the version back.
+func (c *Core) allowsVersionAnew() bool {
+	return c.now < c.withheld.tellUntil &&
+		c.o.Version-c.withheld.versions > c.configuration().Version
+}
+
+// versionRises reports whether this leader expects to raise the version once it has new reports.
+func (c *Core) versionRises() bool {
+	conf := c.configuration()
+	holdsBack := func(p raft.Peer) bool {
+		r := c.leading.reports.newest[p.ID]
+		return conf.Description(p.ID).Version <= conf.Version || r != nil && r.Allows() <= conf.Version
+	}
+	return c.o.Version-c.withheld.versions > conf.Version &&
+		!slices.ContainsFunc(conf.Members(), holdsBack)
+}
+
+// raiseVersion raises the version to the lowest that the members allow, and reports whether it did.
 // Each has to have said so lately. Its description is not enough: a member that is down may be on
 // its way back to the earlier program.
 func (c *Core) raiseVersion(next *raft.Configuration) bool {
-	lowest := c.o.Version
+	lowest := c.o.Version - c.withheld.versions
 	for _, p := range c.peers() {
 		r := c.reportOf(p.ID)
 		if r == nil {
 			return false
 		}
-		lowest = min(lowest, r.Version)
+		lowest = min(lowest, r.Allows())
 	}
 	if lowest <= next.Version {
 		return false
@@ -47,6 +82,9 @@ func (c *Core) admitVersion(needs uint32) error {
 		}
 	}
 	advice := "all members have been upgraded, and it rises as soon as they all answer the leader"
+	if c.o.Links != nil {
+		advice += ", and no process that shares a group with one of them runs the earlier program"
+	}
 	if conf.Life == 0 { // there are no descriptions yet, so upgraded members would be named, too
 		advice = "members tell their versions only once none runs an earlier release of this library: " +
 			"finish that upgrade"

@@ -9,6 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// WhyBacklogged explains [core.Status].Backlogged.
+const WhyBacklogged = "this member takes no commands, because its part of the Host's log has " +
+	"reached its bound, Options.Snapshot.CatchUpBytes: its state machine does not apply the " +
+	"entries, or does not save a snapshot. Look at it, or move this replica"
+
 // judgeSelf finds the problems that a member sees in itself, in any role.
 func (j *judge) judgeSelf() {
 	s := j.Status
@@ -42,7 +47,8 @@ func (j *judge) judgeSelf() {
 		"was founded again, imported, or started with other first peers: %s", s.MismatchedPeers)
 	add(j.ListenerError != nil, NoListener,
 		"its transport accepts no more connections (%v): restart the process", j.ListenerError)
-	add(s.DiskFull, DiskFull, "the disk is full: make room")
+	add(s.DiskFull && !s.Backlogged, DiskFull, "the disk is full: make room")
+	add(s.Backlogged, DiskFull, WhyBacklogged)
 	add(s.Blocked != nil, Blocked, "the leader can't commit or apply anything: %v", s.Blocked)
 	add(j.Seen.Writing >= j.patience, Stalled,
 		"a write to the log has taken %v so far: check the disk", rounded(j.Seen.Writing))
@@ -116,6 +122,8 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 	case silence >= core.SilentAfter*j.ElectionTimeout:
 		j.problem(p.ID, Silent, "not heard by the leader for %v: see that it runs and can be reached",
 			rounded(silence))
+	case p.DiskFull && seen.HostHasRoom:
+		j.problem(p.ID, DiskFull, "takes no commands although its Host has room: ask it why")
 	case p.DiskFull:
 		j.problem(p.ID, DiskFull, "the disk is full: make room")
 	case p.Snapshot.Last.Index > 0 && p.Hindrance != "":

@@ -29,7 +29,10 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	}
 	c.AppliedTime(now, l.AppliedTime)
 	c.Saving(now, l.Saving)
+	c.Unsaved(now, l.Unsaved)
+	c.WithholdVersions(now, l.WithheldVersions)
 	c.VerifyAfter(now, l.Verifying.After)
+	c.DeferComparisons(now, l.Verifying.Paced && l.Verifying.Turns == 0)
 	if l.Verifying.Digest.Index != m.levels.Verifying.Digest.Index {
 		c.Digested(now, l.Verifying.Digest)
 	}

@@ -43,18 +43,23 @@ func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 // Levels are the inputs that have a value at all times.
 type Levels struct {
 	// Room is the bytes that the log has left. Read it after Storage.Written, or it may be too high.
-	Room        int64
-	AppliedTime time.Time // the latest that the state machine has seen
-	Saving      bool      // the state is being written to a snapshot
-	WantsTenure bool      // there is work that needs a [Tenure]
-	Working     bool      // some of it is running
-	Verifying   Verifying
+	Room             int64
+	AppliedTime      time.Time // the latest that the state machine has seen
+	Saving           bool      // the state is being written to a snapshot
+	Unsaved          bool      // see [core.Core.Unsaved]
+	WantsTenure      bool      // there is work that needs a [Tenure]
+	Working          bool      // some of it is running
+	Verifying        Verifying
+	WithheldVersions uint32 // see [core.Core.WithholdVersions]
 }
 
 // Verifying is a member's part in the comparison of states.
 type Verifying struct {
 	After  raft.Index     // a caller waits for a comparison at a later index
 	Digest message.Digest // the newest one, see [apply.Applier].Compare
+	// Paced: the member asks for a comparison only while it has one of its Host's Turns.
+	Paced bool
+	Turns int
 }
 
 // UnlimitedRoom is the room of a log that knows of no limit.

@@ -12,11 +12,16 @@ import (
 type Report struct {
 	Round   uint64 // of that heartbeat; it orders reports, and tells their age
 	Version uint32
-	Labels  map[string]string
-	Digest  Digest
+	// Withheld is how far below Version the group has to stay for now.
+	Withheld uint32
+	Labels   map[string]string
+	Digest   Digest
 	// VerifyAfter asks for a comparison of the states at a later index than this; 0: for none.
 	VerifyAfter raft.Index
 }
+
+// Allows returns the highest version that the group may have.
+func (r *Report) Allows() uint32 { return r.Version - min(r.Withheld, r.Version) }
 
 // Bulk implements [raft.Body].
 func (*Report) Bulk() bool { return false }

@@ -3,6 +3,16 @@ package sim
 // hostScripted are defects of sleep, the beat, the shard and the shared log. The seeds of
 // TestScenarioHosts find them, or the scenarios on hosts.
 var hostScripted = []mutant{
+	{"on a host, a hung state machine keeps every entry", "internal/core/backlog.go", [][2]string{
+		{"over := limit > 0 &&", "over := false && limit > 0 &&"}}},
+	{"on a host, a version rises although a member withholds it", "internal/message/report.go",
+		[][2]string{{" - min(r.Withheld, r.Version)", ""}}},
+	{"on a host, a withheld version keeps a group awake", "internal/core/version.go", [][2]string{
+		{" || r != nil && r.Allows() <= conf.Version", " || r != nil && false"}}},
+	{"on a host, a sleeping group misses that its version may rise", "internal/core/version.go",
+		[][2]string{{"return c.now < c.withheld.tellUntil &&", "return false &&"}}},
+	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
+		{"c.verifier.waits = waits", ""}}},
 	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
 		{"\tslept := s.asleep\n",
 			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept := s.asleep\n"}}},

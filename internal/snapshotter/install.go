@@ -131,13 +131,14 @@ type install struct {
 	log         *slog.Logger
 	onDisk      atomic.Pointer[snapshot.Installation] // the last one that was opened; nil: none
 	work        atomic.Pointer[work]                  // nil: it waits for the source
-	throttled   bool                                  // it waits for a limit of bytes per second, its own or the source's
-	reminder    atomic.Pointer[reminder]              // nil: no request has been answered
-	sentAt      atomic.Int64                          // the time of the last request
 	replies     chan reply
 	inFlight    int // requests
 	buffers     [][]byte
 	warned      error // the last error that was logged
+
+	throttled bool                     // it waits for its own limit of bytes, or for the source's
+	reminder  atomic.Pointer[reminder] // nil: no request has been answered
+	sentAt    atomic.Int64             // the time of the last request
 }
 
 // work is a turn of an install, in which it calls the store, or waits for a budget or a limit.

@@ -19,6 +19,7 @@ type saver struct {
 	slot claim
 
 	savesState atomic.Bool
+	unsaved    atomic.Bool
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
@@ -77,6 +78,9 @@ func (s *Snapshotter) Saving() bool {
 
 // SavingState reports whether a snapshot is being taken that other members can install.
 func (s *Snapshotter) SavingState() bool { return s.saver.savesState.Load() }
+
+// Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
+func (s *Snapshotter) Unsaved() bool { return s.saver.unsaved.Load() }
 
 // Uncovered returns what [member.SaveSchedule.Uncovered] does.
 func (s *Snapshotter) Uncovered() int64 {
@@ -175,7 +179,9 @@ func (s *Snapshotter) runSaver() {
 			s.o.Shared.alarms.set(&s.saver.task, wait)
 			return
 		}
+		s.saver.unsaved.Store(true)
 		meta, err := s.save(withState)
+		s.saver.unsaved.Store(err != nil)
 		pause, orphaned := s.saver.end(meta, err)
 		if err != nil && s.life.Err() == nil {
 			s.onSaveError(err, pause, orphaned)

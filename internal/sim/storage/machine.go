@@ -27,6 +27,7 @@ func (s *Snapshots) newApplier() {
 	} else {
 		s.Applier = apply.New(machine, 0)
 	}
+	s.Applier.Version = env.Swarm.Limits.Version
 	s.Machine.Results = env.Swarm.Results
 	s.Machine.Saw = func(e *raft.Entry) { env.History.SawTime(env.Member, e) }
 	s.Machine.Leads = func(t raft.Term) { env.History.ToldLeads(env.Member, t, s.Applier.Applied()) }
