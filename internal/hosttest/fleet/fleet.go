@@ -231,19 +231,20 @@ func (f *Fleet) Holders(g raft.GroupID) []raft.PeerID {
 	})
 }
 
-// Apply applies a command through the leader, for which it waits up to a minute.
+// Apply applies a command through the leader. It retries for up to a minute, while that is safe.
 func (f *Fleet) Apply(g raft.GroupID, command string) error {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
-	for {
+	for err := raft.ErrNoLeader; ; {
 		if n := f.Leader(g); n != nil {
-			_, err := n.Apply(ctx, []byte(command))
-			return err
+			if _, err = n.Apply(ctx, []byte(command)); raft.OutcomeOf(err) != raft.NotAppended {
+				return err
+			}
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return raft.ErrNoLeader
+			return err
 		}
 	}
 }
