@@ -12,7 +12,7 @@ require (
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
-	github.com/jraft-go/jraft v0.0.0-20261225101829-d136a76fca4c // indirect
+	github.com/jraft-go/jraft v0.0.0-20261226083624-eccae5fbe50a // indirect
 )
 
 require (
@@ -26,7 +26,7 @@ require (
 	github.com/hashicorp/go-immutable-radix v1.3.0 // indirect
 	github.com/hashicorp/go-metrics v0.5.4 // indirect
 	github.com/hashicorp/golang-lru v0.5.4 // indirect
-	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20261225101829-d136a76fca4c
+	github.com/jraft-go/jraft/contrib/hashicorp v0.0.0-20261226083624-eccae5fbe50a
 	github.com/mattn/go-colorable v0.1.12 // indirect
 	github.com/mattn/go-isatty v0.0.14 // indirect
 	go.etcd.io/bbolt v1.5.0 // indirect
