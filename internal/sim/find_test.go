@@ -30,10 +30,10 @@ const (
 	findsFile = "testdata/finds.txt"
 )
 
-// TestMutants proves that the simulator and the exhaustive search can fail: each defect is compiled
-// in with an overlay, without a hook in the code, and must be found.
+// TestMutants proves that the simulator, the exhaustive search and the histories can fail: each
+// defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := slices.Concat(everyMutant(), searchMutants)
+	list := slices.Concat(everyMutant(), searchMutants, historyMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -57,7 +57,8 @@ func TestMutants(t *testing.T) {
 		t.Skip("mutants are built without -race, so this would repeat the ordinary run")
 	}
 	t.Run("search", func(t *testing.T) { searchAll(t, list) })
-	list = slices.DeleteFunc(list, func(m mutant) bool { return m.isIn(searchMutants) })
+	t.Run("histories", func(t *testing.T) { catchAll(t, list) })
+	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }
 

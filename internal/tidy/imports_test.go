@@ -91,10 +91,14 @@ var mayImport = map[string][]string{
 		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes", "internal/shard", "internal/beat",
 	},
-	"internal/discovery":      {"raft", "internal/address"},
-	"internal/policy":         {"raft", "internal/health"},
-	"internal/balance":        {"raft", "internal/health", "internal/notice"},
-	"internal/notice":         {"raft"},
+	"internal/discovery": {"raft", "internal/address"},
+	"internal/policy":    {"raft", "internal/health"},
+	"internal/balance":   {"raft", "internal/health", "internal/notice"},
+	"internal/notice":    {"raft"},
+	"internal/history": {
+		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",
+		"autopilot", "placement", // only in tests
+	},
 	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {
 		"raft", "internal/balance", "internal/notice",

@@ -1,0 +1,119 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// "Done" is true. When a command returns nil, the groups are as the manual says:
+//
+//   - A drained machine has no vote, and gets none until a command ends the drain.
+//   - A deleted group acknowledges no write.
+//   - A moved replica has moved, and a rebalance has left nothing to clean up.
+//
+// Other commands and faults may undo the last of these at once, so it is checked without them.
+const doneIsTrue = "done is true"
+
+func (r *run) checkDone(c *command) {
+	switch r.catchUp(); c.Verb {
+	case Drain, Retire:
+		r.checkDrained(c, r.machine(c.From))
+	case Delete, DeleteByAPI:
+		c.group.deleted = true
+		r.checkDeletionsLast()
+	case Move:
+		if g := c.group; c.alone && (g.lists(c.From) || !g.conf.IsVoter(c.To)) {
+			r.failf(doneIsTrue, "%v is done, but the group has %v", c.Command, g.conf)
+		}
+	case Rebalance:
+		r.checkRebalanced(c)
+	}
+}
+
+func (r *run) checkDrained(c *command, m *machine) {
+	reopened := m.reopenedUntil.After(c.began) || slices.ContainsFunc(r.commands,
+		func(other *command) bool { return slices.Contains(other.reopens, m) })
+	if reopened && c.Verb != Retire {
+		return
+	}
+	m.drained, m.retiredForSure = true, m.retiredForSure || c.Verb == Retire
+	for _, g := range r.live() {
+		if r.hidesLostReplica(c, g, m) {
+			m.drained = false
+			continue
+		}
+		holds := !r.Unattended && m.changed.Before(c.began) && r.system.Holds(m.ID, g.name)
+		if g.conf.IsVoter(m.ID) || c.alone && (g.lists(m.ID) || holds) {
+			r.failf(doneIsTrue, "%v is done, but %s has %v, and data there: %t", c.Command, g.name, g.conf,
+				holds)
+		}
+	}
+}
+
+// hidesLostReplica is the limit that docs/SHARDING.md names: a process that has lost its disk does
+// not know its groups, so a drain misses those whose other voters do not answer.
+func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
+	silent := func(p raft.Peer) bool {
+		other := r.machine(p.ID)
+		return other != m && (c.Flaky || !other.up || other.changed.After(c.began))
+	}
+	return m.wiped && g.lists(m.ID) && !r.system.Holds(m.ID, g.name) &&
+		slices.ContainsFunc(g.conf.Voters, silent)
+}
+
+// checkDrainsLast is called for each committed configuration. A learner is no harm to a group of
+// Hosts: a move that was planned before the drain may add one, and must then give up.
+func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
+	added := without(g.conf.Voters, before.Voters)
+	if r.Unattended {
+		added = without(g.conf.Members(), before.Members())
+	}
+	for _, p := range added {
+		if r.machine(p.ID).drained && !g.doomed {
+			r.failf(doneIsTrue, "the drain of %s was done, but now %s has %v", p.ID, g.name, g.conf)
+		}
+	}
+}
+
+// checkDeletionsLast tries a write at each replica that a deleted group still has.
+func (r *run) checkDeletionsLast() {
+	for _, g := range filter(r.groups, func(g *group) bool { return g.deleted }) {
+		for _, m := range r.machines {
+			n := r.member(m, g)
+			if n == nil {
+				continue
+			}
+			r.spawn(func() {
+				if r.write(g, n) == nil {
+					r.failf(doneIsTrue, "%s is deleted, but %s has acknowledged a write", g.name, m.ID)
+				}
+			})
+		}
+	}
+}
+
+func (r *run) checkRebalanced(c *command) {
+	if !c.alone || r.disturbed.After(c.began.Add(-lateness)) {
+		return
+	}
+	r.Counts["undisturbed rebalances"]++
+	for _, m := range c.reopens {
+		m.closed = m.retired
+	}
+	for _, g := range r.live() {
+		if !slices.ContainsFunc(c.reopens, func(m *machine) bool { return g.lists(m.ID) }) {
+			continue // the operator has left out all that know it
+		}
+		if len(g.conf.Learners) > 0 || g.conf.Joint() {
+			r.failf(doneIsTrue, "a rebalance is done, but %s has an unfinished move: %v", g.name, g.conf)
+		}
+		for _, m := range filter(c.reopens, (*machine).serves) {
+			p, member := g.conf.Peer(m.ID)
+			if holds := r.system.Holds(m.ID, g.name); holds != member || member && p.Addr != m.Addr {
+				r.failf(doneIsTrue, "a rebalance is done, but %s has %v, while %s is at %s, and has data: %t",
+					g.name, g.conf, m.ID, m.Addr, holds)
+			}
+		}
+	}
+}

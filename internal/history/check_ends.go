@@ -1,0 +1,216 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Everything ends, or names its obstacle. A command returns, and its error names a machine or a
+// group. An unattended group that stays flawed says what it waits for. And once the faults are over
+// and there are enough machines, every group becomes whole: by itself, or by a few rounds of the
+// runbook's commands.
+const everythingEnds = "everything ends"
+
+const (
+	commandLimit = 10 * time.Minute
+	// mendingLimit is enough for an autopilot to take several machines for dead, one after the other.
+	mendingLimit = 3 * time.Minute
+	maxRounds    = 6
+)
+
+var (
+	errEndless = fmt.Errorf("the command has run for %v", commandLimit)
+	someName   = regexp.MustCompile(`\b[mg]\d+\b`)
+)
+
+// checkFailure looks at the error of a command. cause is why its context has ended, if it has.
+func (r *run) checkFailure(c *command, err, cause error) {
+	switch {
+	case errors.Is(cause, errEndless):
+		r.failf(everythingEnds, "%v has not ended within %v", c.Command, commandLimit)
+	case cause == nil && !someName.MatchString(err.Error()):
+		r.failf(everythingEnds, "%v has failed without naming a machine or a group: %v", c.Command, err)
+	}
+}
+
+func (r *run) checkFounded(g *group, err error) {
+	voting := func() bool { return len(g.conf.Incarnations) >= 3 && r.leader(g) != nil }
+	if err != nil || !r.await(3*lateness, voting) {
+		r.failf(everythingEnds, "the founding of %s has not ended: %v, %v", g.name, g.conf, err)
+		g.doomed = true
+	}
+}
+
+func (r *run) checkObstacleIsNamed() {
+	if !r.Unattended || time.Since(r.disturbed) < lateness {
+		return
+	}
+	g, running := r.groups[0], filter(r.machines, (*machine).runs)
+	speaks := func(m *machine) bool { return r.system.Obstacle(m.ID) != "" }
+	for _, m := range running {
+		if !r.await(lateness, func() bool { return g.lists(m.ID) || speaks(m) }) {
+			r.failf(everythingEnds, "%s is outside the group, and does not say why", m.ID)
+		}
+	}
+	explained := func() bool { return r.flaw(g) == "" || slices.ContainsFunc(running, speaks) }
+	if len(running) > 0 && !r.await(lateness, explained) {
+		r.failf(everythingEnds, "%s, and no machine says what it waits for", r.flaw(g))
+	}
+}
+
+// flaw returns what is not as it should be about a group, given the machines that could serve it.
+func (r *run) flaw(g *group) string {
+	c, n, serving := &g.conf, r.leader(g), filter(r.machines, (*machine).serves)
+	switch {
+	case n == nil:
+		return fmt.Sprintf("%s has no leader", g.name)
+	case !n.Health().OK():
+		return fmt.Sprintf("%s is not healthy: %+v", g.name, n.Health())
+	case len(c.Voters) != r.Voters || c.Joint() || len(c.Learners) > 0 && !r.Unattended:
+		return fmt.Sprintf("%s has %v", g.name, c)
+	}
+	used, available := map[string]bool{}, map[string]bool{}
+	for _, p := range c.Members() {
+		m := r.machine(p.ID)
+		if !m.up || p.Addr != m.Addr {
+			return fmt.Sprintf("%s lists %s at %s, where it does not run", g.name, p.ID, p.Addr)
+		}
+		if c.IsVoter(p.ID) {
+			used[m.Zone] = true
+		}
+	}
+	for _, m := range serving {
+		available[m.Zone] = true
+		if holds := r.system.Holds(m.ID, g.name); g.lists(m.ID) != (holds || r.Unattended) {
+			return fmt.Sprintf("%s has %v, and %s has data: %t", g.name, c, m.ID, holds)
+		}
+	}
+	if len(used) < min(len(available), r.Voters) {
+		return fmt.Sprintf("%s has voters in %d of %d zones", g.name, len(used), len(available))
+	}
+	return ""
+}
+
+// checkEverythingEnds ends the faults, and has the groups mended.
+func (r *run) checkEverythingEnds() {
+	r.noteUndecided()
+	r.logf("the faults end")
+	r.restore(filter(r.machines, (*machine).exists))
+	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
+	for _, m := range filter(r.machines, (*machine).exists) {
+		if m.drained {
+			r.scrap(m, true)
+		} else if r.upgrading() && m.Version == oldVersion {
+			r.install(m, newVersion)
+		}
+	}
+	r.provide()
+	limit := mendingLimit
+	if r.Unattended {
+		r.finishRemovals()
+	} else if limit = lateness; !r.followRunbook() {
+		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
+	}
+	if !r.await(limit, func() bool { return r.remains() == "" }) {
+		r.failf(everythingEnds, "without faults, %s", r.remains())
+		r.describe()
+	}
+	for _, m := range filter(r.machines, (*machine).runs) {
+		r.checkMembersRun(m)
+	}
+}
+
+// provide adds machines until there are enough. A drain needs one in the zone that it empties.
+func (r *run) provide() {
+	d := newDice(0, 0)
+	for _, zone := range zones {
+		inZone := func(m *machine) bool { return m.Zone == zone && m.serves() }
+		if !r.Unattended && !slices.ContainsFunc(r.machines, inZone) {
+			r.add(zone, d)
+		}
+	}
+	for len(filter(r.machines, (*machine).serves)) < r.Voters {
+		r.add(pick(d, zones), d)
+	}
+}
+
+// finishRemovals switches off the machines whose removal was tried, as soon as the group bears it.
+func (r *run) finishRemovals() {
+	for _, m := range filter(r.machines, func(m *machine) bool { return m.closed && !m.gone }) {
+		if r.await(mendingLimit, func() bool { return r.mayHarm(m) }) {
+			r.scrap(m, true)
+		}
+	}
+}
+
+// followRunbook repeats the commands that mend everything, until all are done twice in a row: a
+// rebalance that refills or readdresses a process leaves the moves to the next one.
+func (r *run) followRunbook() bool {
+	clean := 0
+	for round := 0; round < maxRounds && clean < 2; round++ {
+		r.pause(max(time.Until(r.disturbed.Add(lateness)), 3*time.Second))
+		var list []Command
+		for _, g := range filter(r.groups, func(g *group) bool { return g.doomed && !g.deleted }) {
+			list = append(list, Command{Verb: Delete, Group: g.name})
+		}
+		for _, m := range r.machines {
+			if (m.gone || m.retired) &&
+				slices.ContainsFunc(r.live(), func(g *group) bool { return g.lists(m.ID) }) {
+				list = append(list, Command{Verb: Retire, From: m.ID})
+			}
+		}
+		clean++
+		for _, c := range append(list, Command{Verb: Rebalance}) {
+			if r.execute(r.begin(c), 0) != nil {
+				clean = 0
+			}
+		}
+	}
+	return clean > 0
+}
+
+// remains returns the first thing that is not as it should be in the end.
+func (r *run) remains() string {
+	for _, g := range r.live() {
+		if flaw := r.flaw(g); flaw != "" {
+			return flaw
+		}
+		if r.upgrading() && g.conf.Version != newVersion {
+			return fmt.Sprintf("%s keeps version %d", g.name, g.conf.Version)
+		}
+	}
+	for _, g := range filter(r.groups, func(g *group) bool { return g.doomed }) {
+		reused := slices.ContainsFunc(r.live(), func(other *group) bool { return other.name == g.name })
+		for _, m := range r.machines {
+			if r.member(m, g) != nil || !reused && r.system.Holds(m.ID, g.name) {
+				return fmt.Sprintf("%s keeps a replica of the deleted group %s", m.ID, g.name)
+			}
+		}
+	}
+	return ""
+}
+
+// describe adds to the history what the machines say.
+func (r *run) describe() {
+	var names []raft.GroupID
+	for _, g := range r.groups {
+		names = append(names, g.name)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	for _, m := range filter(r.machines, (*machine).runs) {
+		for _, name := range names {
+			if n := r.system.Member(m.ID, name); n != nil {
+				r.logf("    %v; %v; %v", n.Status(), n.Status().Configuration, n.Health().Problems)
+			}
+		}
+		if why := r.system.Obstacle(m.ID); why != "" {
+			r.logf("    %s: %s", m.ID, why)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// No step of ours lowers the failures that a group can bear. Each committed change of the voters is
+// judged by what the machines really do, not by the verdict on which it was decided. It must leave
+// as many working voters beyond a majority, and must not bring working voters together in a zone.
+// And no voter's data is deleted.
+//
+// The verdict may be late, so a machine that has just changed counts as whatever suits the step. A
+// removal from an unattended group is the operator's step, and not ours.
+const spareIsKept = "spare is kept"
+
+// noteUndecided is called before each operation. A fault can delay the commit of a change for any
+// time, and the change must be judged by when it was decided.
+func (r *run) noteUndecided() {
+	for _, g := range r.live() {
+		if !slices.ContainsFunc(r.machines, func(m *machine) bool {
+			n := r.member(m, g)
+			return n != nil && n.Status().Configuration.Index > g.conf.Index
+		}) {
+			continue
+		}
+		if g.undecidedSince.IsZero() {
+			g.undecidedSince = r.operated
+		}
+	}
+	r.operated = time.Now()
+}
+
+func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
+	decided := time.Now()
+	if !g.undecidedSince.IsZero() {
+		decided, g.undecidedSince = g.undecidedSince, time.Time{}
+	}
+	for _, p := range g.conf.Members() {
+		if was, ok := before.Peer(p.ID); ok && was.Addr != p.Addr {
+			r.touch(r.machine(p.ID)) // only now can the others reach it
+		}
+	}
+	since, old, next := decided.Add(-lateness), before.Voters, g.conf.Voters
+	in, out := without(next, old), without(old, next)
+	removed := func(p raft.Peer) bool {
+		return r.Unattended && r.machine(p.ID).closed && !g.conf.IsLearner(p.ID)
+	}
+	if len(old) == 0 || len(in)+len(out) == 0 || g.doomed || slices.ContainsFunc(out, removed) {
+		return
+	}
+	r.Counts["changes of voters"]++
+	works := func(p raft.Peer) bool { return r.surelyWorks(g, before, p, since) }
+	mayWork := func(p raft.Peer) bool {
+		m := r.machine(p.ID)
+		return m.changed.After(since) || m.up && !m.cut && r.system.Holds(m.ID, g.name)
+	}
+	gain := len(filter(in, mayWork)) - len(filter(out, works)) - (len(next)/2 - len(old)/2)
+	if gain < 0 {
+		r.failf(spareIsKept, "%s bears fewer failures with the voters %v than with %v", g.name, next, old)
+	}
+	if len(old) == len(next) && len(filter(out, works)) == len(out) &&
+		r.crowding(next) > r.crowding(old) {
+		r.failf(spareIsKept, "%s has more voters in one zone with %v than with %v", g.name, next, old)
+	}
+}
+
+// surelyWorks reports whether a voter has had nothing wrong with it since some time.
+func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
+	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
+	return m.up && !m.cut && m.changed.Before(since) && m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
+		s != nil && s.of == g && s.started.Before(since) && n != nil && n.Err() == nil
+}
+
+// crowding counts the pairs of voters that share a zone.
+func (r *run) crowding(voters []raft.Peer) (pairs int) {
+	for i, p := range voters {
+		pairs += len(filter(voters[:i],
+			func(q raft.Peer) bool { return r.machine(q.ID).Zone == r.machine(p.ID).Zone }))
+	}
+	return pairs
+}
+
+func (r *run) checkDeletionKeepsSpare(g *group, id raft.PeerID) {
+	if !g.doomed && g.conf.IsVoter(id) {
+		r.failf(spareIsKept, "the replica of %s on %s was deleted, although it is a voter", g.name, id)
+	}
+}
+
+// without returns the peers whose ids are not among the others.
+func without(peers, others []raft.Peer) []raft.Peer {
+	return filter(peers, func(p raft.Peer) bool {
+		return !slices.ContainsFunc(others, func(q raft.Peer) bool { return q.ID == p.ID })
+	})
+}

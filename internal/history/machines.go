@@ -1,0 +1,121 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+var zones = []string{"east", "north", "west"}
+
+// The versions of the program.
+const (
+	oldVersion = 1
+	newVersion = 2
+)
+
+func (r *run) upgrading() bool {
+	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.upgraded })
+}
+
+// add boots a new machine.
+func (r *run) add(zone string, d dice) {
+	m := &machine{Machine: Machine{ID: raft.PeerID(fmt.Sprint("m", len(r.machines)+1)), Zone: zone,
+		Addr: r.address(d), Version: oldVersion}}
+	if r.upgrading() {
+		m.Version, m.upgraded = newVersion, true
+	}
+	r.machines = append(r.machines, m)
+	r.boot(m)
+}
+
+// address returns an address that no machine has. With an autopilot it may have been another's.
+func (r *run) address(d dice) string {
+	if d.oneIn(2) && r.Unattended && len(r.vacated) > 0 {
+		addr := r.vacated[0]
+		r.vacated = r.vacated[1:]
+		return addr
+	}
+	name := func(i int) string { return fmt.Sprintf("ip%d:1", i) }
+	r.addresses++
+	link := transport.Link{DelayMin: time.Millisecond, DelayMax: 20 * time.Millisecond}
+	for i := 1; i < r.addresses; i++ {
+		r.system.Network().SetLink(name(i), name(r.addresses), link)
+		r.system.Network().SetLink(name(r.addresses), name(i), link)
+	}
+	return name(r.addresses)
+}
+
+func (r *run) touch(m *machine) { m.changed, r.disturbed = time.Now(), time.Now() }
+
+func (r *run) boot(m *machine) {
+	r.logf("boot %s in %s at %s, version %d", m.ID, m.Zone, m.Addr, m.Version)
+	m.up = true
+	r.touch(m)
+	r.setCut(m, false)
+	var err error
+	r.unlocked(func() { err = r.system.Boot(m.Machine) })
+	r.checkRuns(m, err)
+}
+
+func (r *run) halt(m *machine, graceful bool) {
+	if !m.up {
+		return
+	}
+	r.checkMembersRun(m)
+	r.logf("%s %s", map[bool]string{true: "stop", false: "kill"}[graceful], m.ID)
+	m.up = false
+	r.touch(m)
+	r.unlocked(func() { r.system.Halt(m.ID, graceful) })
+	r.setCut(m, false)
+	for _, g := range r.groups {
+		delete(r.states, replica{m.ID, g.name})
+	}
+}
+
+// scrap ends a machine for good.
+func (r *run) scrap(m *machine, graceful bool) {
+	r.halt(m, graceful)
+	r.logf("%s is gone for good", m.ID)
+	m.gone, r.vacated = true, append(r.vacated, m.Addr)
+}
+
+// setCut cuts a machine off from the others, or reconnects it. An operator still reaches it.
+func (r *run) setCut(m *machine, cut bool) {
+	if m.cut == cut {
+		return
+	}
+	r.logf("%s %s", map[bool]string{true: "cut off", false: "reconnect"}[cut], m.ID)
+	m.cut = cut
+	r.touch(m)
+	var sides [][]string
+	for _, other := range filter(r.machines, func(m *machine) bool { return m.cut }) {
+		sides = append(sides, []string{other.Addr})
+	}
+	r.system.Network().Partition(sides...)
+}
+
+// mayHarm waits a while for the moment at which, by the leaders' verdicts, every group can do
+// without some machines for good. A majority that is lost is beyond what the tools promise.
+func (r *run) mayHarm(victims ...*machine) bool {
+	bears := func(g *group) bool {
+		n := r.leader(g)
+		if g.deleted || n == nil || g.doomed {
+			return g.deleted
+		}
+		s := n.Status()
+		voters := filter(victims, func(m *machine) bool { return s.Configuration.IsVoter(m.ID) })
+		return !s.Configuration.Joint() && s.PendingChange == nil &&
+			n.Health().Spare >= max(len(voters), 1)
+	}
+	ok := r.await(lateness, func() bool {
+		return time.Since(r.harmed) >= lateness && len(filter(r.groups, bears)) == len(r.groups)
+	})
+	if ok {
+		r.harmed = time.Now()
+	}
+	return ok
+}

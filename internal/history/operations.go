@@ -1,0 +1,300 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// operation is one thing that happens to a deployment. play reports whether it was possible.
+type operation struct {
+	name                 string
+	attended, unattended int // how often it is drawn
+	play                 func(*run, dice) bool
+}
+
+var operations = []operation{
+	{"add a machine", 2, 3, (*run).addMachine},
+	{"replace a machine", 3, 3, (*run).replaceMachine},
+	{"restart a machine", 1, 1, (*run).restartMachine},
+	{"halt a machine", 3, 3, (*run).haltMachine},
+	{"cut a machine off", 2, 2, (*run).cutMachine},
+	{"fail a zone", 1, 1, (*run).failZone},
+	{"bring machines back", 4, 4, (*run).bringBack},
+	{"lose a machine", 2, 2, (*run).loseMachine},
+	{"lose a zone", 1, 1, (*run).loseZone},
+	{"lose a disk", 2, 2, (*run).loseDisk},
+	{"readdress", 2, 3, (*run).readdress},
+	{"upgrade", 2, 1, (*run).upgrade},
+	{"roll back", 2, 1, (*run).rollBack},
+	{"drain", 6, 2, (*run).drain},
+	{"drain two at once", 2, 0, (*run).drainTwo},
+	{"give a command in an outage", 2, 0, (*run).commandInOutage},
+	{"switch off", 1, 1, (*run).switchOff},
+	{"rebalance", 4, 0, (*run).rebalance},
+	{"move a replica", 2, 0, (*run).moveReplica},
+	{"create a group", 2, 0, (*run).create},
+	{"delete a group", 2, 0, (*run).deleteGroup},
+}
+
+const (
+	operationsPerHistory = 20
+	maxMachines          = 7 // at a time
+	maxGroups            = 4
+)
+
+// Operations returns the names of the operations that a system with these traits can meet.
+func Operations(t Traits) (names []string) {
+	for _, o := range operations {
+		if o.weight(t.Unattended) > 0 {
+			names = append(names, o.name)
+		}
+	}
+	return names
+}
+
+func (o operation) weight(unattended bool) int {
+	if unattended {
+		return o.unattended
+	}
+	return o.attended
+}
+
+// draw returns the operations of a history. Each history leaves some kinds out, so that the others
+// meet more often.
+func draw(d dice, unattended bool) (list []operation) {
+	urn := []operation{operations[0]}
+	for _, o := range operations {
+		if !d.oneIn(4) {
+			urn = append(urn, slices.Repeat([]operation{o}, o.weight(unattended))...)
+		}
+	}
+	for range operationsPerHistory {
+		list = append(list, pick(d, urn))
+	}
+	return list
+}
+
+func (r *run) addMachine(d dice) bool {
+	if len(filter(r.machines, (*machine).exists)) >= maxMachines {
+		return false
+	}
+	r.add(pick(d, zones), d)
+	return true
+}
+
+// replaceMachine adds a machine, and takes an old one out of service.
+func (r *run) replaceMachine(d dice) bool {
+	old := pick(d, filter(r.machines, (*machine).serves))
+	if old == nil || !r.addMachine(d) {
+		return false
+	}
+	r.pause(d.upTo(5 * time.Second))
+	if r.Unattended {
+		if r.mayHarm(old) {
+			r.scrap(old, true)
+		}
+		return true
+	}
+	_ = r.execute(r.begin(Command{Verb: Drain, From: old.ID}), 0) // it is checked there
+	if old.drained && d.oneIn(2) {
+		r.scrap(old, true)
+	}
+	return true
+}
+
+func (r *run) restartMachine(d dice) bool {
+	m := pick(d, filter(r.machines, (*machine).runs))
+	if m != nil {
+		r.halt(m, d.oneIn(2))
+		r.boot(m)
+	}
+	return m != nil
+}
+
+func (r *run) haltMachine(d dice) bool {
+	m := pick(d, filter(r.machines, (*machine).runs))
+	if m != nil {
+		r.halt(m, d.oneIn(3))
+	}
+	return m != nil
+}
+
+func (r *run) cutMachine(d dice) bool {
+	m := pick(d, filter(r.machines, (*machine).runs))
+	if m != nil {
+		r.setCut(m, true)
+	}
+	return m != nil
+}
+
+func (r *run) zone(d dice) []*machine {
+	zone := pick(d, zones)
+	return filter(r.machines, func(m *machine) bool { return m.Zone == zone && !m.gone })
+}
+
+func (r *run) failZone(d dice) bool {
+	victims := r.zone(d)
+	for _, m := range victims {
+		r.halt(m, false)
+	}
+	return len(victims) > 0
+}
+
+// bringBack ends the faults of one machine, or of all.
+func (r *run) bringBack(d dice) bool {
+	away := r.away()
+	if len(away) > 0 && d.oneIn(3) {
+		away = []*machine{pick(d, away)}
+	}
+	r.restore(away)
+	return len(away) > 0
+}
+
+func (r *run) away() []*machine {
+	return filter(r.machines, func(m *machine) bool { return !m.gone && (!m.up || m.cut) })
+}
+
+func (r *run) restore(machines []*machine) {
+	for _, m := range machines {
+		if r.setCut(m, false); !m.up {
+			r.boot(m)
+		}
+	}
+}
+
+func (r *run) loseMachine(d dice) bool {
+	m := pick(d, filter(r.machines, (*machine).exists))
+	if m == nil || !r.mayHarm(m) {
+		return false
+	}
+	r.scrap(m, false)
+	return true
+}
+
+// loseZone destroys the machines of a zone, and later starts a new one there.
+func (r *run) loseZone(d dice) bool {
+	victims := r.zone(d)
+	if len(victims) == 0 || !r.mayHarm(victims...) {
+		return false
+	}
+	for _, m := range victims {
+		r.scrap(m, false)
+	}
+	r.pause(d.pause())
+	r.add(victims[0].Zone, d)
+	return true
+}
+
+func (r *run) loseDisk(d dice) bool {
+	// To an autopilot, a removed machine with an empty disk is a new one.
+	m := pick(d, filter(r.machines,
+		func(m *machine) bool { return m.up && !(r.Unattended && m.closed) }))
+	if m == nil || !r.mayHarm(m) {
+		return false
+	}
+	r.halt(m, false)
+	r.logf("wipe %s", m.ID)
+	r.system.Wipe(m.ID)
+	m.wiped, m.mayRevert = true, false
+	r.boot(m)
+	return true
+}
+
+// readdress restarts machines at other addresses. Autopilots take any number of them at once. A
+// rebalance needs a leader, so there it is one.
+func (r *run) readdress(d dice) bool {
+	movers := filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up })
+	if len(movers) == 0 {
+		return false
+	}
+	if !r.Unattended {
+		if movers = []*machine{pick(d, movers)}; !r.mayHarm(movers...) {
+			return false
+		}
+	}
+	for _, m := range movers {
+		r.halt(m, d.oneIn(2))
+		r.vacated = append(r.vacated, m.Addr)
+	}
+	for _, m := range movers {
+		m.Addr = r.address(d)
+		r.boot(m)
+	}
+	return true
+}
+
+// upgrade restarts some machines with the new version, one after the other.
+func (r *run) upgrade(d dice) bool {
+	old := filter(r.machines,
+		func(m *machine) bool { return !d.oneIn(3) && m.up && m.Version == oldVersion })
+	for _, m := range old {
+		r.install(m, newVersion)
+		r.pause(d.upTo(3 * time.Second))
+	}
+	return len(old) > 0
+}
+
+func (r *run) rollBack(d dice) bool {
+	m := pick(d, filter(r.machines,
+		func(m *machine) bool { return m.up && m.Version == newVersion && m.mayRevert }))
+	if m != nil {
+		r.install(m, oldVersion)
+	}
+	return m != nil
+}
+
+func (r *run) install(m *machine, version uint32) {
+	r.halt(m, true)
+	if m.Version = version; !m.upgraded {
+		m.upgraded, m.mayRevert = true, true
+		r.trackUpgrades(nil, nil)
+	}
+	r.boot(m)
+}
+
+// switchOff does what "done" allows after a drain.
+func (r *run) switchOff(d dice) bool {
+	m := pick(d, filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }))
+	if m != nil {
+		r.scrap(m, d.oneIn(2))
+	}
+	return m != nil
+}
+
+// create founds a group, if possible under the name of a deleted one. No fault happens until all
+// first voters have their votes: docs/ASSUMPTIONS.md names that limit.
+func (r *run) create(d dice) bool {
+	name := r.freeName()
+	founders := filter(r.machines,
+		func(m *machine) bool { return m.serves() && !r.system.Holds(m.ID, name) })
+	if len(founders) < 3 || len(r.live()) >= maxGroups {
+		return false
+	}
+	d.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
+	founders = founders[:3]
+	// A process from which a replica has moved away must know of the deletion.
+	if slices.ContainsFunc(founders, func(m *machine) bool { return r.left[replica{m.ID, name}] }) &&
+		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
+		return false
+	}
+	g := &group{name: name, tag: fmt.Sprintf("%s.%d/", name, len(r.groups))}
+	r.groups = append(r.groups, g)
+	r.logf("found %s on %v", name, ids(founders))
+	var err error
+	r.unlocked(func() { err = r.system.Found(name, ids(founders)) })
+	r.checkFounded(g, err)
+	return true
+}
+
+func (r *run) freeName() raft.GroupID {
+	for i := 1; ; i++ {
+		name := raft.GroupID(fmt.Sprint("g", i))
+		if !slices.ContainsFunc(r.groups, func(g *group) bool { return g.name == name && !g.deleted }) &&
+			!slices.ContainsFunc(r.commands, func(c *command) bool { return c.Group == name }) {
+			return name
+		}
+	}
+}

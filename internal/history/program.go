@@ -1,0 +1,128 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// state is a state machine that keeps its commands, and shows the checkers each configuration.
+type state struct {
+	fleet.State
+	replica
+	run     *run
+	started time.Time
+	of      *group // nil until it has applied a configuration
+}
+
+// StateMachine implements [Program].
+func (r *run) StateMachine(id raft.PeerID, g raft.GroupID) fsm.StateMachine {
+	return &state{replica: replica{id, g}, run: r, started: time.Now()}
+}
+
+// Deleted implements [Program].
+func (r *run) Deleted(id raft.PeerID, g raft.GroupID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := replica{id, g}
+	r.logf("    %s has deleted its replica of %s", id, g)
+	if s := r.states[at]; s != nil {
+		r.checkDeletionKeepsSpare(s.of, id)
+	}
+	delete(r.states, at)
+	r.left[at] = true
+}
+
+// OnConfiguration implements [fsm.ConfigurationWatcher].
+func (s *state) OnConfiguration(c raft.Configuration) {
+	r := s.run
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c.Life == 0 {
+		return
+	}
+	at := slices.IndexFunc(r.groups, func(g *group) bool { return g.conf.Life == c.Life })
+	if at < 0 {
+		at = slices.IndexFunc(r.groups,
+			func(g *group) bool { return g.name == s.group && g.conf.Life == 0 })
+	}
+	if at < 0 {
+		r.failf(nothingIsLost, "%s belongs to a second group %s, which nobody has founded", s.id, s.group)
+		return
+	}
+	g := r.groups[at]
+	if s.of == nil {
+		s.of, r.states[s.replica] = g, s
+	}
+	r.noteCommitted(g, c)
+}
+
+// catchUp notes the configurations that are committed, and not applied yet.
+func (r *run) catchUp() {
+	for _, g := range r.live() {
+		for _, m := range r.machines {
+			if n := r.member(m, g); n != nil {
+				if s := n.Status(); s.Configuration.Index <= s.Commit {
+					r.noteCommitted(g, s.Configuration)
+				}
+			}
+		}
+	}
+}
+
+func (r *run) noteCommitted(g *group, c raft.Configuration) {
+	if before := g.conf; c.Index > before.Index {
+		g.conf = c.Clone()
+		if summary(c) != summary(before) {
+			r.logf("    %s commits index %d: %s", g.name, c.Index, summary(c))
+		}
+		r.checkChangeKeepsSpare(g, &before)
+		r.checkDrainsLast(g, &before)
+		r.trackUpgrades(g, &before)
+	}
+}
+
+func summary(c raft.Configuration) string {
+	c.Index = 0
+	return fmt.Sprintf("version %d, %v", c.Version, c)
+}
+
+// keepWriting is the clients. They leave each group alone often enough for it to fall asleep.
+func (r *run) keepWriting(ctx context.Context, d dice) {
+	for ; ctx.Err() == nil; r.pause(d.upTo(2 * time.Second)) {
+		r.checkDeletionsLast()
+		g, m := pick(d, r.live()), pick(d, r.machines)
+		if g == nil {
+			continue
+		}
+		n := r.member(m, g)
+		if n == nil {
+			n = r.leader(g)
+		}
+		if n != nil {
+			r.spawn(func() { _ = r.write(g, n) }) // it is noted there
+		}
+	}
+}
+
+// write applies a new command through a member, and notes the outcome.
+func (r *run) write(g *group, n *node.Node) (err error) {
+	g.writes++
+	text := fmt.Sprint(g.tag, g.writes)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	r.unlocked(func() { _, err = n.Apply(ctx, []byte(text)) })
+	switch raft.OutcomeOf(err) {
+	case raft.Committed:
+		g.acknowledged = append(g.acknowledged, text)
+	case raft.NotAppended:
+		g.refused = append(g.refused, text)
+	}
+	return err
+}

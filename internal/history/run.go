@@ -1,0 +1,241 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Result is what happened in a history.
+type Result struct {
+	Lines    []string       // operations, results of commands and changes of members, with their times
+	Failures []Failure      // at most one for each checker
+	Counts   map[string]int // of the operations that took place, and of what was checked
+}
+
+// Failure is a promise that was broken.
+type Failure struct{ Checker, Text string }
+
+// lateness is how long the verdict on health may be wrong after a fault or a recovery: 9 election
+// timeouts and some round trips, by docs/ASSUMPTIONS.md.
+const lateness = 10 * time.Second
+
+// run is one history in progress. Every goroutine holds mu, except while it waits.
+type run struct {
+	mu sync.Mutex
+	Result
+	Traits
+	system System
+	began  time.Time
+
+	machines  []*machine
+	groups    []*group // also the deleted ones
+	states    map[replica]*state
+	left      map[replica]bool // the system has deleted it at some time
+	addresses int              // how many were given out
+	vacated   []string         // addresses that may be given out again
+
+	commands   []*command // that run
+	background sync.WaitGroup
+	// These are when the last operation began, when a machine last changed, when one was last harmed
+	// for good, and when the last request of the commands that have ended arrives.
+	operated, disturbed, harmed, busyUntil time.Time
+}
+
+type replica struct {
+	id    raft.PeerID
+	group raft.GroupID
+}
+
+// machine is the truth about a machine.
+type machine struct {
+	Machine
+	up, cut, gone bool
+	wiped         bool      // ever
+	changed       time.Time // when it last booted, halted, was cut off or reconnected
+
+	closed, retired bool      // a command to that end was given, whatever came of it
+	drained         bool      // that command is done, and none has been given that ends the drain
+	retiredForSure  bool      // a retirement is done
+	reopenedUntil   time.Time // a command that ends its drain may take effect until then
+
+	upgraded  bool // ever
+	mayRevert bool // see check_runs.go
+}
+
+// group is the truth about one life of a group.
+type group struct {
+	name raft.GroupID
+	tag  string             // begins each of its commands
+	conf raft.Configuration // the newest that is committed
+
+	doomed  bool // a command to delete it was given
+	deleted bool // that command is done
+
+	writes         int
+	acknowledged   []string
+	refused        []string  // they had the outcome raft.NotAppended
+	undecidedSince time.Time // a configuration was seen that was not committed; see noteUndecided
+}
+
+// Play plays the history of a seed on the system that open returns. Call it in virtual time.
+func Play(seed uint64, open func(Program) System) Result {
+	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{}}
+	r.Counts = map[string]int{}
+	r.system = open(r)
+	r.Traits = r.system.Traits()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	d := newDice(seed, 0)
+	r.setUp(d)
+	writing, stopWriting := context.WithCancel(context.Background())
+	r.spawn(func() { r.keepWriting(writing, newDice(seed, 1)) })
+	for i, o := range draw(d, r.Unattended) {
+		r.noteUndecided()
+		own := newDice(seed, 2+uint64(i)) // so that one that is left out does not shift the others
+		if o.play(r, own) {
+			r.Counts[o.name]++
+		}
+		if len(r.commands) > 0 && !own.oneIn(3) {
+			r.pause(own.upTo(1500 * time.Millisecond)) // the next operation meets the command
+			continue
+		}
+		r.pause(own.pause())
+		r.checkObstacleIsNamed()
+		if len(r.away()) > 1 && own.oneIn(2) { // or most histories would spend their time without quorums
+			r.bringBack(own)
+		}
+	}
+	r.checkEverythingEnds()
+	stopWriting()
+	r.unlocked(r.background.Wait)
+	r.checkNothingIsLost()
+	return Result{slices.Clone(r.Lines), slices.Clone(r.Failures), r.Counts}
+}
+
+func (r *run) setUp(d dice) {
+	for range 3 + d.IntN(4) {
+		r.add(zones[len(r.machines)%len(zones)], d)
+	}
+	for r.create(d); !r.Unattended && len(r.groups) < 3 && r.create(d); {
+	}
+}
+
+func (r *run) logf(format string, args ...any) {
+	r.Lines = append(r.Lines,
+		fmt.Sprintf("%8.3f ", time.Since(r.began).Seconds())+fmt.Sprintf(format, args...))
+}
+
+func (r *run) failf(checker, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	r.logf("FAILED %s: %s", checker, text)
+	if !slices.ContainsFunc(r.Failures, func(f Failure) bool { return f.Checker == checker }) {
+		r.Failures = append(r.Failures, Failure{checker, text})
+	}
+}
+
+func (r *run) unlocked(f func()) {
+	r.mu.Unlock()
+	defer r.mu.Lock()
+	f()
+}
+
+func (r *run) spawn(f func()) {
+	r.background.Go(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		f()
+	})
+}
+
+func (r *run) pause(d time.Duration) { r.unlocked(func() { <-time.After(d) }) }
+
+// await reports whether a condition holds within some time.
+func (r *run) await(limit time.Duration, holds func() bool) bool {
+	for end := time.Now().Add(limit); !holds(); r.pause(250 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *run) machine(id raft.PeerID) *machine {
+	return r.machines[slices.IndexFunc(r.machines, func(m *machine) bool { return m.ID == id })]
+}
+
+func (m *machine) exists() bool { return !m.gone }
+func (m *machine) runs() bool   { return m.up }
+
+// serves reports whether a machine could take a replica.
+func (m *machine) serves() bool { return m.up && !m.cut && !m.closed }
+
+func (r *run) live() []*group { return filter(r.groups, func(g *group) bool { return !g.doomed }) }
+
+func (g *group) lists(id raft.PeerID) bool {
+	_, member := g.conf.Peer(id)
+	return member
+}
+
+// member returns the member of this life of a group on a machine, or nil.
+func (r *run) member(m *machine, g *group) *node.Node {
+	if n := r.system.Member(m.ID, g.name); n != nil && n.Status().Configuration.Life == g.conf.Life {
+		return n
+	}
+	return nil
+}
+
+// leader returns the member that leads in the latest term, or nil.
+func (r *run) leader(g *group) (leader *node.Node) {
+	for _, m := range r.machines {
+		if n := r.member(m, g); n != nil && n.Status().Role == node.Leader &&
+			(leader == nil || n.Status().Term > leader.Status().Term) {
+			leader = n
+		}
+	}
+	return leader
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+func ids(machines []*machine) (list []raft.PeerID) {
+	for _, m := range machines {
+		list = append(list, m.ID)
+	}
+	return list
+}
+
+// dice draws the choices of a history.
+type dice struct{ *rand.Rand }
+
+func newDice(seed, stream uint64) dice { return dice{rand.New(rand.NewPCG(seed, stream))} }
+
+func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+func (d dice) upTo(limit time.Duration) time.Duration {
+	return time.Duration(d.Int64N(limit.Milliseconds())) * time.Millisecond
+}
+
+// pause returns the time between two operations: they overlap, or the verdict has formed, or an
+// autopilot has taken a machine for dead.
+func (d dice) pause() time.Duration {
+	return pick(d, []time.Duration{0, d.upTo(time.Second), d.upTo(time.Second),
+		d.upTo(5 * time.Second), lateness + d.upTo(3*time.Second), lateness + d.upTo(20*time.Second)})
+}
+
+// pick returns one of a list, or zero if that is empty.
+func pick[T any](d dice, list []T) (chosen T) {
+	if n := d.Uint32(); len(list) > 0 {
+		return list[n%uint32(len(list))]
+	}
+	return chosen
+}

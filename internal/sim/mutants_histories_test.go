@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// catch says how the histories of internal/history must find a mutant: on which system, and by
+// which checker. The search begins at a seed that has found it before.
+type catch struct {
+	system, checker string
+	seed            int
+}
+
+var caught = map[string]catch{
+	"a deletion ends every life of a group":      {"hosts", "nothing is lost", 1},
+	"a move takes a vote away and gives none":    {"hosts", "spare is kept", 1},
+	"a move puts more voters into one zone":      {"hosts", "spare is kept", 1},
+	"a run that has skipped groups is done":      {"hosts", "done is true", 1},
+	"a drain is not stored":                      {"hosts", "done is true", 1},
+	"a rebalance overlooks leftover replicas":    {"hosts", "done is true", 1},
+	"a step without progress never ends":         {"hosts", "everything ends", 1},
+	"a rebalance overlooks a new address":        {"hosts", "everything ends", 1},
+	"a rebalance does not spread voters":         {"hosts", "everything ends", 1},
+	"a Host lets its groups rise one by one":     {"hosts", "members run", 1},
+	"the autopilot gives up a working voter":     {"autopilots", "spare is kept", 1},
+	"a removed member rejoins":                   {"autopilots", "done is true", 1},
+	"a member that was taken for dead stays out": {"autopilots", "everything ends", 1},
+	"the autopilot ignores zones":                {"autopilots", "everything ends", 1},
+	"the autopilot does not say why it waits":    {"autopilots", "everything ends", 1},
+	"the autopilot stores no new address":        {"autopilots", "everything ends", 1},
+}
+
+// historyMutants are those of them that the simulator is not asked to find.
+var historyMutants = []mutant{
+	{"a deletion ends every life of a group", "internal/notice/board.go", [][2]string{
+		{"_, found := b.Deletion(g, life)", "found := b.Names(g)"}}},
+	{"a move takes a vote away and gives none", "placement/steps.go", [][2]string{
+		{"if !source.Learner {", "if false {"}}},
+	{"a move puts more voters into one zone", "internal/balance/model.go", [][2]string{
+		{"case c.neighbors(g, to, from) > c.neighbors(g, from, from):", "case false:"}}},
+	{"a run that has skipped groups is done", "placement/run.go", [][2]string{
+		{"if len(skipped) > 0 {", "if false {"}}},
+	{"a drain is not stored", "internal/notice/board.go", [][2]string{
+		{"return b.Processes[at].State", "_ = at"}}},
+	{"a rebalance overlooks leftover replicas", "internal/balance/plan.go", [][2]string{
+		{"g.add(StepDelete, id, \"\")", ""}}},
+	{"a step without progress never ends", "placement/job.go", [][2]string{
+		{"case time.Since(j.progressed) > j.patience:", "case false:"}}},
+	{"a rebalance overlooks a new address", "internal/balance/plan.go", [][2]string{
+		{"p.readdress(g)", ""}}},
+	{"a rebalance does not spread voters", "internal/balance/plan.go", [][2]string{
+		{"p.spreadZones(groups)", ""}}},
+	{"a Host lets its groups rise one by one", "node/host_upgrades.go", [][2]string{
+		{"return runs - limit", "return 0"}}},
+	{"the autopilot gives up a working voter", "internal/policy/plan.go", [][2]string{
+		{"for _, out := range unfit[:need] {", "for _, out := range p.voters[:need] {"},
+		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
+	{"the autopilot does not say why it waits", "internal/policy/plan.go", [][2]string{
+		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
+	{"the autopilot stores no new address", "internal/policy/plan.go", [][2]string{
+		{"pl.prune, pl.follow,", "pl.prune,"}}},
+}
+
+// mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,
+// so even the first seed may pass.
+const mutantHistories = 300
+
+// catchAll plays histories with those of the mutants that they must find.
+func catchAll(t *testing.T, list []mutant) {
+	list = slices.DeleteFunc(slices.Clone(list),
+		func(m mutant) bool { return caught[m.name].seed == 0 })
+	programs := plant(t, "../history", list, "-test.run", "TestHistories", "-histories", "1")
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			t.Parallel()
+			program, c := programs[m.name](t), caught[m.name]
+			broken := regexp.MustCompile(`BROKEN in seed \d+: ` + c.checker + `: .*`)
+			for seed := c.seed; seed < c.seed+mutantHistories; seed++ {
+				out, _ := runPlanted(program, m.name, "-test.run", "TestHistories/"+c.system,
+					"-histories", "1", "-from", fmt.Sprint(seed))
+				if finding := broken.FindString(out); finding != "" {
+					t.Log(finding)
+					require.Contains(t, out, fmt.Sprintf("-from %d ", seed), "the command that replays it")
+					return
+				}
+			}
+			t.Fatalf("in %d histories on %s, the checker %q does not find the defect", mutantHistories,
+				c.system, c.checker)
+		})
+	}
+}
+
+func TestCaughtMutantsExist(t *testing.T) {
+	for name := range caught {
+		m := mutant{name: name}
+		require.True(t, m.isIn(everyMutant()) || m.isIn(historyMutants), "no mutant is called %q", name)
+	}
+	for _, m := range historyMutants {
+		require.Contains(t, caught, m.name)
+	}
+}
