@@ -31,6 +31,7 @@ func TestOldProcessesAreDrainedOneAfterAnother(t *testing.T) {
 		}
 		f.Stop(old...)
 		f.requireWhole()
+		f.Cluster = f.Operator() // three silent addresses could hide a group
 		require.Empty(t, f.must(f.Drain(t.Context(), "old1")).Steps)
 	})
 }

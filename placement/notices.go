@@ -99,6 +99,9 @@ func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) e
 	if err := news.Validate(); err != nil {
 		return err
 	}
+	if err := s.processes.CheckEnd(g, len(s.unreachable)); err != nil {
+		return err
+	}
 	if !s.notices.Deleted(g, life) {
 		if err := s.processes.CheckDeletion(g, life, s.processes.TakesDeletions); err != nil {
 			return err
@@ -127,5 +130,5 @@ func (c Cluster) confirm(ctx context.Context, id raft.PeerID) error {
 	if left := s.processes.Remaining(id); len(left) > 0 {
 		return fmt.Errorf("%s still has %d of the groups, such as %s", id, len(left), left[0])
 	}
-	return nil
+	return s.processes.CheckAbsence(id, len(s.unreachable))
 }

@@ -70,7 +70,7 @@ type Step struct {
 	//	drain     records that From takes no replicas, until a step resume
 	//	retire    records that From never takes replicas again
 	//	resume    ends the drain of To
-	//	confirm   fails unless From has no replica left, and is a member of no group
+	//	confirm   fails unless the answers show that From has no replica, and is in no group
 	Kind   string       `json:"kind"`
 	Group  raft.GroupID `json:"group"`
 	From   raft.PeerID  `json:"from,omitempty"`
@@ -161,7 +161,7 @@ func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	return s.export(s.processes.Drain(id, notice.Drained)), nil
+	return s.drain(id, notice.Drained), nil
 }
 
 // Retire is a [Cluster.Drain] that nothing ends. To use the machine again, give it another id.
@@ -173,7 +173,16 @@ func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	if !s.processes.KeepsNotices() {
 		return Plan{}, fmt.Errorf("placement: can't retire %s: %w", id, errNoNotices)
 	}
-	return s.export(s.processes.Drain(id, notice.Retired)), nil
+	return s.drain(id, notice.Retired), nil
+}
+
+// drain gives a plan with nothing to do a confirmation, if it may have overlooked something.
+func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
+	p := s.processes.Drain(id, state)
+	if len(p.Steps)+len(p.Skipped) == 0 && s.processes.CheckAbsence(id, len(s.unreachable)) != nil {
+		p.Steps = []balance.Step{{Kind: balance.StepConfirm, From: id}}
+	}
+	return s.export(p)
 }
 
 // DrainLeaders plans to move all leaders off a process. Its replicas stay, and nothing is stored.
@@ -242,6 +251,9 @@ func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) 
 		return Plan{}, err
 	}
 	p, err := s.processes.DeleteGroup(g)
+	if err == nil {
+		err = s.processes.CheckEnd(g, len(s.unreachable))
+	}
 	if err != nil {
 		return Plan{}, errors.Join(fmt.Errorf("placement: can't delete %s: %w", g, err),
 			errors.Join(s.unreachable...))

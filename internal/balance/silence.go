@@ -1,0 +1,71 @@
+package balance
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A drain and a deletion are done when something is gone. That it is in no answer proves nothing if
+// the processes that would know are silent. Nobody can tell how many voters an unseen group has, so
+// it is taken to have as many as the smallest that was seen.
+
+const usualVoters = 3
+
+// CheckAbsence returns an error if a process that has not answered may be a member of a group,
+// although no answer says so. silent is how many addresses have not answered.
+func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
+	if c[id] != nil {
+		return nil // it has named its replicas
+	}
+	p := c.newPlanner()
+	for _, g := range p.groups {
+		if !g.current() {
+			return fmt.Errorf("too few voters of %s answer to tell whether %s is one of them: start them",
+				g.ID, id)
+		}
+	}
+	if silent >= p.fewestVoters() {
+		return fmt.Errorf("%s may be a member of a group that only silent processes have: %s", id,
+			silence(silent))
+	}
+	return nil
+}
+
+// CheckEnd returns an error if the answers don't say who the voters of a group are, and a majority
+// of them may be silent.
+func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
+	p := c.newPlanner()
+	if g := p.find(id); g != nil && g.current() || 2*silent <= p.fewestVoters() {
+		return nil
+	}
+	return fmt.Errorf("silent processes may be a majority of %s, and go on with it: %s", id,
+		silence(silent))
+}
+
+func silence(addresses int) string {
+	return fmt.Sprintf("%d of the addresses don't answer. Start those processes, or leave out the "+
+		"ones that are gone for good", addresses)
+}
+
+// current reports whether no later configuration can be committed than the one that was seen. It
+// would be on a majority of that one's voters.
+func (g *group) current() bool {
+	voters := g.Voters()
+	witnesses := filter(voters, func(m Member) bool {
+		return g.views[m.ID] != nil && len(g.views[m.ID].Members) > 0
+	})
+	return g.led || 2*len(witnesses) > len(voters)
+}
+
+func (p *planner) fewestVoters() (fewest int) {
+	for _, g := range p.groups {
+		if n := len(g.Voters()); n > 0 && (fewest == 0 || n < fewest) {
+			fewest = n
+		}
+	}
+	if fewest == 0 {
+		return usualVoters
+	}
+	return fewest
+}
