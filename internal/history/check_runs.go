@@ -21,12 +21,8 @@ func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 			return g.lists(m.ID) && slices.ContainsFunc(g.conf.Members(), lags)
 		})
 	}
-	if changed == nil {
-		return
-	}
-	// A group that is new to a machine may have the new version already, or begin with it.
-	if c := &changed.conf; c.Version == newVersion || !slices.ContainsFunc(c.Members(), lags) {
-		for _, p := range without(c.Members(), before.Members()) {
+	if changed != nil && changed.conf.Version == newVersion { // it may have risen before it came
+		for _, p := range without(changed.conf.Members(), before.Members()) {
 			r.machine(p.ID).mayRevert = false
 		}
 	}

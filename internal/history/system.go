@@ -23,7 +23,9 @@ import (
 // System is a deployment under test. Its members have an election timeout of one second. Do, Member
 // and Holds are called concurrently with all methods.
 type System interface {
+	// Traits is asked once, before the first machine boots.
 	Traits() Traits
+	// Network returns what connects the members. The history delays and cuts its links.
 	Network() *transport.Network
 
 	// Boot starts the process of a machine, with whatever its disk has.
