@@ -165,6 +165,9 @@ func (d *directory) String() string {
 		line("log", "entries %d to %d, the last one is %v (term/index)", d.First, d.Last.Index,
 			raft.LogID(d.Last))
 		line("members", "%s", d.Members)
+		if d.givenUp() {
+			line("stopped", "the group was recovered without this member; see docs/RUNBOOK.md")
+		}
 	}
 	for _, s := range d.Snapshots {
 		line("snapshot", "up to %v, %d bytes", raft.LogID(s.Last), s.Bytes)

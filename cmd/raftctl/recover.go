@@ -179,6 +179,12 @@ func (r *recovery) decide(voters []raft.Peer) error {
 			}
 		}
 	}
+	for _, d := range r.Directories {
+		if d != r.survivor && d.givenUp() && (&raft.Configuration{Voters: voters}).IsVoter(d.ID) {
+			return failed(fmt.Errorf("%s was given up in an earlier recovery, and would never vote", d.ID),
+				"leave it out of --voter, and add it later with an empty directory")
+		}
+	}
 	r.Lost = []string{}
 	for _, p := range before.Members() {
 		if !slices.ContainsFunc(r.voters, func(v raft.Peer) bool { return v.ID == p.ID }) {

@@ -83,7 +83,11 @@ func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
 	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
 		g.stop(id)
 	}
-	out := ctl(t, 0, "dir", "recover", g.dir("n2"), "--yes")
+	require.Contains(t, ctl(t, 0, "dir", "status", g.dir("n3")), "recovered without this member")
+	out := ctl(t, exitFailed, "dir", "recover", g.dir("n2"), g.dir("n3"), "--yes",
+		"--voter", "n2=10.0.0.2:7000", "--voter", "n3=10.0.0.3:7000")
+	require.Contains(t, out, "would never vote")
+	out = ctl(t, 0, "dir", "recover", g.dir("n2"), "--yes")
 	require.Contains(t, out, "it was given up in an earlier recovery")
 	g.start("n2")
 	require.Equal(t, "ab", g.state("n2"))
