@@ -64,6 +64,14 @@ func TestOwnProblems(t *testing.T) {
 	}
 }
 
+func TestMemberThatLostItsConfigurationIsNotTakenForNew(t *testing.T) {
+	f := leaderOf("abc")
+	f.Status = &core.Status{LacksState: true}
+	problems := Judge(f).Problems
+	require.Len(t, problems, 2)
+	require.Contains(t, problems[0].Text+problems[1].Text, "no leader is known")
+}
+
 func TestProblemsOfAFollower(t *testing.T) {
 	for _, test := range []struct {
 		kind   string

@@ -22,7 +22,7 @@ func (j *judge) judgeSelf() {
 			j.problem(j.ID, kind, format, args...)
 		}
 	}
-	waits := len(s.Configuration.Voters) == 0
+	waits := len(s.Configuration.Voters) == 0 && !s.LacksState // else they were in a lost snapshot
 	if why := WhyGivenUp(s); why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
 	}
