@@ -45,6 +45,19 @@ func (c *Core) predatesRecovery(id raft.PeerID) bool {
 		(s == nil || s.recovered < term)
 }
 
+// givenUpUnnoted is predatesRecovery for a group whose configuration does not name its recovery,
+// because an earlier release has made that, or has led since. Only the log can tell then: it has a
+// reset that left the peer out, and no later configuration has the peer.
+func (c *Core) givenUpUnnoted(id raft.PeerID) bool {
+	if c.configuration().Recovery.Term != 0 {
+		return false
+	}
+	lists := func(k *raft.Configuration) bool { _, member := k.Peer(id); return member }
+	last := c.newestConfiguration(lists)
+	follows := func(k *raft.Configuration) bool { return k.Index > last.Index && !k.Founded() }
+	return last != nil && last.Founded() && c.newestConfiguration(follows) != nil
+}
+
 // tellRecovery tells a leader or a candidate of a recovery that it may have missed.
 func (c *Core) tellRecovery(m *raft.Message) {
 	switch m.Body.(type) {

@@ -162,3 +162,25 @@ func TestRecoveredGroupDoesNotBelieveTheOldSide(t *testing.T) {
 	require.Subset(t, []raft.PeerID{"a", "b"}, c.leaders())
 	require.Equal(t, []string{"x", "new"}, a.commands())
 }
+
+// A leader of an earlier release has dropped the note of the recovery. After an outage the lost
+// majority starts, and so does one recovered voter.
+func TestGivenUpVotersAreNotBelievedWithoutTheNote(t *testing.T) {
+	c := recovered(t, 1, "a", "b", "c")
+	a := c.member("a")
+	c.add("d", "e")
+	a.must(edit(message.EditAdd, "d", "e"))
+	unnoted := a.configuration().Clone()
+	unnoted.Recovery = raft.LogID{}
+	a.appendConfiguration(unnoted)
+	a.propose("acknowledged")
+	c.pass(testElection)
+	c.member("d").crash()
+	c.member("e").crash()
+	last := a.tail.Last()
+
+	c.startAll("a", "b", "c")
+	c.pass(40 * testElection)
+	require.Empty(t, a.Status().Believed)
+	require.Equal(t, last, a.tail.Last())
+}

@@ -61,6 +61,9 @@ func (c *Core) outwaited(id raft.PeerID) bool {
 	if c.doubt.waited < c.times.doubt || c.heardLately() || c.predatesRecovery(id) {
 		return false
 	}
+	if c.givenUpUnnoted(id) {
+		return false
+	}
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
 }
 
