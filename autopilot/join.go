@@ -219,7 +219,9 @@ func (j *joiner) observe() (idle bool, err error) {
 	j.mu.Lock() // first, so that no older status follows a newer one
 	defer j.mu.Unlock()
 	s := n.Status()
-	m := discovery.Member{Configuration: s.Configuration, Commit: s.Commit, Leader: s.Leader}
+	m := discovery.Member{
+		Configuration: s.Configuration, Commit: s.Commit, Leader: s.Leader, Removed: s.Removed,
+	}
 	for _, f := range n.Health().Problems {
 		if f.Kind == health.Silent {
 			m.Silent = append(m.Silent, f.Member)

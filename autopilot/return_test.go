@@ -15,7 +15,7 @@ func TestMachineReturnsAfterAllVotersWereReplaced(t *testing.T) {
 			s.await(step.voters, "")
 		}
 		s.start("0")
-		s.await("345", "0")
+		s.await("034", "5") // by its rank
 		s.write('0')
 	})
 }

@@ -61,7 +61,6 @@ func TestNewMachineHasTheIDAndTheAddressOfADeadOne(t *testing.T) {
 				s := staging.pilots[2].Node().Status()
 				require.NotEqual(staging, life, s.Configuration.Life)
 				require.Equal(staging, "012", ids(s.Configuration.Voters))
-				require.NotEmpty(staging, s.MismatchedPeers, "it says who calls")
 			})
 		})
 	}

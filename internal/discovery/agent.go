@@ -51,6 +51,7 @@ type Member struct {
 	Configuration raft.Configuration
 	Commit        raft.Index
 	Leader        raft.Peer
+	Removed       bool
 	Silent        []raft.PeerID // known to a leader
 }
 
@@ -145,7 +146,7 @@ func (a *Agent) Observe(m Member) error {
 		r.Copy != a.record.Copy {
 		err = cmp.Or(err, a.save(r))
 	}
-	if i := a.listing(a.o.Self.ID); i > a.record.Joined {
+	if i := a.ownListing(); i > a.record.Joined {
 		err = cmp.Or(err, a.remember(nil, i))
 	}
 	return err
@@ -194,7 +195,7 @@ func (a *Agent) card() Card {
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
 		// A member that was imported has no life until it has led, and not every leader reads origins.
 		imported := conf.Index > 1 && !conf.Founded()
-		c.Running = !imported && !a.leads() && !c.Copy
+		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 	}
 	return c
 }

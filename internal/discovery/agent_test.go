@@ -156,3 +156,24 @@ func TestLargestCardFitsIntoARequest(t *testing.T) {
 	require.Equal(t, raft.Index(1<<62+maxDepartures), a.record.Dead[maxDepartures-1].Index)
 	require.Less(t, len(Encode(a.card())), 32<<10, "half of transport.MaxRequestBytes")
 }
+
+func TestMemberThatIsRemovedAtOnceStaysOut(t *testing.T) {
+	a, boss := agent(t, Record{ID: "a", Dir: 1, Exists: true}, nil), raft.Peer{ID: "b", Addr: "b:1"}
+	m := Member{Commit: 4, Leader: boss, Configuration: raft.Configuration{
+		Index: 4, Voters: []raft.Peer{boss}, Learners: []raft.Peer{a.o.Self},
+		Incarnations: []raft.Incarnation{{ID: "b", Number: 2}},
+	}}
+	require.NoError(t, a.Observe(m))
+	require.False(t, a.card().Running, "it does not apply while it takes itself for a member")
+	m.Configuration.Index, m.Configuration.Learners, m.Commit, m.Removed = 5, nil, 5, true
+	require.NoError(t, a.Observe(m))
+
+	leader, err := New(Options{Self: boss, Save: func(Record) error { return nil }}, Record{})
+	require.NoError(t, err)
+	m.Removed = false
+	require.NoError(t, leader.Observe(m))
+	reply, err := leader.Answer(a.card(), true)
+	require.NoError(t, err)
+	require.True(t, reply.StaysOut)
+	require.Empty(t, leader.Applicants())
+}

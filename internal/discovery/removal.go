@@ -74,6 +74,15 @@ func (a *Agent) listing(id raft.PeerID) raft.Index {
 	return conf.Index
 }
 
+// ownListing returns an index for the record's Joined that needs no leader's reply, or 0. A member
+// that finds its removal in its log has been listed, even if no reply has said so yet.
+func (a *Agent) ownListing() raft.Index {
+	if _, member := a.member.Configuration.Peer(a.o.Self.ID); !member && a.member.Removed {
+		return 1
+	}
+	return a.listing(a.o.Self.ID)
+}
+
 // staysOut reports whether this member leads, and will not add a caller again.
 func (a *Agent) staysOut(c *Card) bool {
 	if !a.leads() || c.Joined == 0 {

@@ -61,7 +61,7 @@ func (m *machine) look() policy.Look {
 
 func (p *pilot) observe() {
 	s := p.core.Status()
-	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed}
+	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed, Removed: s.Removed}
 	m.Leader.ID = s.Leader
 	m.Leader.Addr, _ = p.core.Address(s.Leader)
 	for _, f := range p.look().Verdict.Problems {
