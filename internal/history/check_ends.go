@@ -17,7 +17,8 @@ import (
 const everythingEnds = "everything ends"
 
 const (
-	commandLimit = 10 * time.Minute
+	// commandLimit is enough to wait in vain for each machine in turn.
+	commandLimit = 5 * time.Minute
 	// mendingLimit is enough for an autopilot to take several machines for dead, one after the other.
 	mendingLimit = 3 * time.Minute
 	maxRounds    = 6
@@ -113,7 +114,7 @@ func (r *run) checkEverythingEnds() {
 	limit := mendingLimit
 	if r.Unattended {
 		r.finishRemovals()
-	} else if limit = lateness; !r.followRunbook() {
+	} else if limit = lateness; !r.followRunbook() && !r.hasFailed(everythingEnds) {
 		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
 	}
 	if !r.await(limit, func() bool { return r.remains() == "" }) {
@@ -152,7 +153,7 @@ func (r *run) finishRemovals() {
 // rebalance that refills or readdresses a process leaves the moves to the next one.
 func (r *run) followRunbook() bool {
 	clean := 0
-	for round := 0; round < maxRounds && clean < 2; round++ {
+	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {
 		r.pause(max(time.Until(r.disturbed.Add(lateness)), 3*time.Second))
 		var list []Command
 		for _, g := range filter(r.groups, func(g *group) bool { return g.doomed && !g.deleted }) {

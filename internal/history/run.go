@@ -98,6 +98,9 @@ func Play(seed uint64, open func(Program) System) Result {
 	writing, stopWriting := context.WithCancel(context.Background())
 	r.spawn(func() { r.keepWriting(writing, newDice(seed, 1)) })
 	for i, o := range draw(d, r.Unattended) {
+		if len(r.Failures) > 0 {
+			break
+		}
 		r.noteUndecided()
 		own := newDice(seed, 2+uint64(i)) // so that one that is left out does not shift the others
 		if o.play(r, own) {
@@ -136,9 +139,13 @@ func (r *run) logf(format string, args ...any) {
 func (r *run) failf(checker, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.logf("FAILED %s: %s", checker, text)
-	if !slices.ContainsFunc(r.Failures, func(f Failure) bool { return f.Checker == checker }) {
+	if !r.hasFailed(checker) {
 		r.Failures = append(r.Failures, Failure{checker, text})
 	}
+}
+
+func (r *run) hasFailed(checker string) bool {
+	return slices.ContainsFunc(r.Failures, func(f Failure) bool { return f.Checker == checker })
 }
 
 func (r *run) unlocked(f func()) {

@@ -17,28 +17,29 @@ type catch struct {
 }
 
 var caught = map[string]catch{
-	"a deletion ends every life of a group":      {"hosts", "nothing is lost", 1},
+	"a deletion ends every group":                {"hosts", "nothing is lost", 3},
 	"a move takes a vote away and gives none":    {"hosts", "spare is kept", 1},
 	"a move puts more voters into one zone":      {"hosts", "spare is kept", 1},
-	"a run that has skipped groups is done":      {"hosts", "done is true", 1},
-	"a drain is not stored":                      {"hosts", "done is true", 1},
+	"a run that has skipped groups is done":      {"hosts", "done is true", 3},
+	"a drain is not stored":                      {"hosts", "done is true", 3},
+	"a drain takes silence for absence":          {"hosts", "done is true", 29},
 	"a rebalance overlooks leftover replicas":    {"hosts", "done is true", 1},
-	"a step without progress never ends":         {"hosts", "everything ends", 1},
-	"a rebalance overlooks a new address":        {"hosts", "everything ends", 1},
+	"a step without progress never ends":         {"hosts", "everything ends", 11},
+	"a rebalance overlooks a new address":        {"hosts", "everything ends", 2},
 	"a rebalance does not spread voters":         {"hosts", "everything ends", 1},
-	"a Host lets its groups rise one by one":     {"hosts", "members run", 1},
+	"a Host lets its groups rise one by one":     {"hosts", "members run", 11},
 	"the autopilot gives up a working voter":     {"autopilots", "spare is kept", 1},
 	"a removed member rejoins":                   {"autopilots", "done is true", 1},
 	"a member that was taken for dead stays out": {"autopilots", "everything ends", 1},
-	"the autopilot ignores zones":                {"autopilots", "everything ends", 1},
+	"the autopilot ignores zones":                {"autopilots", "everything ends", 4},
 	"the autopilot does not say why it waits":    {"autopilots", "everything ends", 1},
 	"the autopilot stores no new address":        {"autopilots", "everything ends", 1},
 }
 
 // historyMutants are those of them that the simulator is not asked to find.
 var historyMutants = []mutant{
-	{"a deletion ends every life of a group", "internal/notice/board.go", [][2]string{
-		{"_, found := b.Deletion(g, life)", "found := b.Names(g)"}}},
+	{"a deletion ends every group", "internal/notice/board.go", [][2]string{
+		{"_, found := b.Deletion(g, life)", "found := len(b.Deletions) > 0"}}},
 	{"a move takes a vote away and gives none", "placement/steps.go", [][2]string{
 		{"if !source.Learner {", "if false {"}}},
 	{"a move puts more voters into one zone", "internal/balance/model.go", [][2]string{
@@ -47,6 +48,8 @@ var historyMutants = []mutant{
 		{"if len(skipped) > 0 {", "if false {"}}},
 	{"a drain is not stored", "internal/notice/board.go", [][2]string{
 		{"return b.Processes[at].State", "_ = at"}}},
+	{"a drain takes silence for absence", "internal/balance/silence.go", [][2]string{
+		{"if c[id] != nil {", "if true {"}}},
 	{"a rebalance overlooks leftover replicas", "internal/balance/plan.go", [][2]string{
 		{"g.add(StepDelete, id, \"\")", ""}}},
 	{"a step without progress never ends", "placement/job.go", [][2]string{
@@ -58,7 +61,7 @@ var historyMutants = []mutant{
 	{"a Host lets its groups rise one by one", "node/host_upgrades.go", [][2]string{
 		{"return runs - limit", "return 0"}}},
 	{"the autopilot gives up a working voter", "internal/policy/plan.go", [][2]string{
-		{"for _, out := range unfit[:need] {", "for _, out := range p.voters[:need] {"},
+		{"} else if n <= p.Voters {", "} else if n < p.Voters {"},
 		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
 	{"the autopilot does not say why it waits", "internal/policy/plan.go", [][2]string{
 		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
