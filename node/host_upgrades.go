@@ -75,10 +75,11 @@ func (l *loop) withheldVersions() uint32 {
 	return 0
 }
 
-// gapIn returns the gap of this member's group; zero: it waits for nobody.
-func (l *loop) gapIn(conf *raft.Configuration) versionGap {
-	o := &l.node.opts
-	if conf.Version >= o.Version || conf.Version == 0 && l.beganEmpty {
+// gapIn returns the gap of this member's group; zero: it waits for nobody. A member that was
+// removed would wait for ever, because it hears of no upgrade.
+func (l *loop) gapIn(s *Status) versionGap {
+	o, conf := &l.node.opts, &s.Configuration
+	if s.Removed || conf.Version >= o.Version || conf.Version == 0 && l.beganEmpty {
 		return versionGap{}
 	}
 	lags := func(p raft.Peer) bool {

@@ -21,7 +21,7 @@ func (l *loop) updateStatus(now time.Duration) {
 	facts := l.member.Facts()
 	c := facts.Status
 	s := l.statusOf(evidence{now, &facts, l.connected})
-	l.noteGap(l.gapIn(&c.Configuration))
+	l.noteGap(l.gapIn(s))
 	l.reportIdentity(c)
 	l.reportGivenUp(c)
 	l.report(l.node.status.Load(), s, c.Refused)
