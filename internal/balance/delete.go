@@ -27,6 +27,10 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 		return Plan{}, errForked
 	case len(lives) == 0 && !notices.Names(id):
 		return Plan{}, ErrNoGroup
+	case len(lives) > 0 && len(holders) == 0:
+		if err := p.checkVanished(); err != nil {
+			return Plan{}, err
+		}
 	}
 	for _, life := range lives {
 		if err := c.CheckDeletion(id, life, c.TakesDeletions); err != nil {
@@ -75,6 +79,22 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 		return []uint64{notice.NoLife}, holders
 	}
 	return lives[1:], holders // a replica without a life is new to the group
+}
+
+// checkVanished returns an error if a group that is known only from the processes that it has left
+// may run on others. It would go on there, until some later run brings the notice.
+func (p *planner) checkVanished() error {
+	const advice = "name the addresses of all processes, and drain those that are gone for good"
+	for _, l := range p.loads {
+		if p.Cluster[l.ID] == nil {
+			return fmt.Errorf("it has moved away, and may run on %s, which has not answered: %s", l.ID,
+				advice)
+		}
+	}
+	if !slices.ContainsFunc(p.ids, func(q raft.PeerID) bool { return p.Cluster[q].Trace == nil }) {
+		return errors.New("it has moved away from all processes that answer: " + advice)
+	}
+	return nil
 }
 
 func (p *Process) view(id raft.GroupID) *Group {
