@@ -182,7 +182,7 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return nil, err
 	}
-	if !k.stores(b.group) || k.hasSuccessor(b) {
+	if !k.stores(b.group) || k.notices.Succeeds(b.group, b.life) {
 		unlock()
 		return map[string]bool{"deleted": false}, nil
 	}
@@ -207,12 +207,6 @@ func (k *keeper) delete(ctx context.Context, _ http.ResponseWriter, r *http.Requ
 		return nil, fmt.Errorf("the deletion still waits for the state machine or the disk: %w",
 			ctx.Err())
 	}
-}
-
-// hasSuccessor reports whether the replica here is of a new group with a deleted one's name.
-func (k *keeper) hasSuccessor(b basis) bool {
-	life := k.notices.Life(b.group)
-	return life != 0 && life != b.life && k.notices.Board().Deleted(b.group, b.life)
 }
 
 // checkObsolete returns an error if the replica may have become a member since the basis, or works

@@ -62,6 +62,9 @@ func (h *Host) Start(o Options) (*Node, error) {
 	}
 	n := h.newNode(o)
 	n.store = h.store
+	if !before.stored {
+		n.predecessors = h.board().Lives(o.Group)
+	}
 	dir := n.opts.dataDir(n.log)
 	dir.Files, dir.Hosted, dir.Synced = h.files, true, before.synced
 	if err := n.start(dir); err != nil {

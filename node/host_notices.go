@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -127,6 +128,15 @@ func (k keeper) Expect(g raft.GroupID, life uint64) {
 	if n, ok := k.Group(g); ok {
 		n.expectedLife.Store(life)
 	}
+}
+
+// Succeeds implements notice.Keeper. A replica without a life does if it was made after the notice.
+func (k keeper) Succeeds(g raft.GroupID, deleted uint64) bool {
+	if life := k.knownLife(g); life != 0 {
+		return life != deleted && k.board().Deleted(g, deleted)
+	}
+	n, ok := k.Group(g)
+	return ok && deleted != notice.NoLife && slices.Contains(n.predecessors, deleted)
 }
 
 // Restored implements notice.Keeper.

@@ -66,6 +66,7 @@ type Node struct {
 	metrics     metrics
 
 	expectedLife atomic.Uint64 // see notice.Keeper.Expect
+	predecessors []uint64      // the deleted lives of its name, if its Host has made it after those
 
 	firstVersionBy atomic.Int64 // a time, see awaitFirstVersion
 

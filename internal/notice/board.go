@@ -105,6 +105,15 @@ func (b Board) Names(g raft.GroupID) bool {
 	return at < len(b.Deletions) && b.Deletions[at].Group == g
 }
 
+// Lives returns the deleted lives of a name.
+func (b Board) Lives(g raft.GroupID) (lives []uint64) {
+	at, _ := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g}, byLife)
+	for ; at < len(b.Deletions) && b.Deletions[at].Group == g; at++ {
+		lives = append(lives, b.Deletions[at].Life)
+	}
+	return lives
+}
+
 // Merge returns the notices of both boards. Of two about the same thing the newer one counts,
 // except that nothing ends a retirement.
 func (b Board) Merge(other Board) Board {

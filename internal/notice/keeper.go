@@ -22,6 +22,8 @@ type Keeper interface {
 	Trace(g raft.GroupID) (life uint64, found bool)
 	// Expect says which life a new replica is started for. It counts until the replica has one.
 	Expect(g raft.GroupID, life uint64)
+	// Succeeds reports whether a replica belongs to a later group than a deleted life of its name.
+	Succeeds(g raft.GroupID, life uint64) bool
 	// Restored returns how many bytes of installed snapshots a replica's state machine has read.
 	Restored(g raft.GroupID) int64
 	// OnDeletion sets what is called after a notice has deleted a replica, before the name is free.

@@ -1,0 +1,79 @@
+package placement_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Nobody tells such a replica that the members of its former group have been upgraded.
+func TestLeftoverReplicaHoldsNoUpgradeBack(t *testing.T) {
+	for name, down := range map[string]bool{"moved while it was down": true, "removed": false} {
+		t.Run(name, func(t *testing.T) {
+			withEmptyFleet(t, func(t *testing.T, f *fleet) {
+				version := uint32(1)
+				f.BeforeReplica = func(_ raft.PeerID, o *node.Options, _ *rig.State) error {
+					o.Version = version
+					return nil
+				}
+				f.boot("a", "b", "c", "d")
+				f.found(2, "a", "b", "c")
+				if down {
+					f.Kill("c")
+					settle()
+					f.run(f.Move(t.Context(), "g0", "c", "d"))
+					f.Boot("c")
+				} else {
+					_, err := f.Leader("g0").ChangePeers(t.Context(), node.Remove("c"))
+					require.NoError(t, err)
+				}
+				settle()
+
+				version++
+				for _, id := range f.Running() {
+					f.Stop(id)
+					f.Boot(id)
+					settle()
+				}
+				time.Sleep(20 * time.Second)
+				require.Contains(t, f.stored("c"), raft.GroupID("g0"))
+				require.Equal(t, version, f.Leader("g1").Status().Configuration.Version)
+			})
+		})
+	}
+}
+
+// The deletion would be done in name only, and end the group at some later rebalance.
+func TestGroupIsNotDeletedThroughProcessesThatItHasLeft(t *testing.T) {
+	for _, groups := range []int{1, 2} {
+		withFleet(t, groups, func(t *testing.T, f *fleet) {
+			f.run(f.Move(t.Context(), "g0", "a", "d"))
+			_, err := f.Operator("a").DeleteGroup(t.Context(), "g0")
+			require.ErrorContains(t, err, "name the addresses of all")
+			if groups > 1 { // the other one shows who is missing
+				_, err = f.Operator("a", "e").DeleteGroup(t.Context(), "g0")
+				require.ErrorContains(t, err, "may run on b")
+			}
+		})
+	}
+}
+
+// A program may found the name again as soon as its replicas are gone, before the run has ended.
+func TestDeletionSparesANewGroupThatHasNoLeaderYet(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		delete(f.written, "g0")
+		plan := f.must(f.DeleteGroup(t.Context(), "g0"))
+		f.run(placement.Plan{Steps: plan.Steps[:1]}, nil)
+		f.Found("g0", "a", "b", "c")
+		f.run(plan, nil)
+		require.Equal(t, "abc", f.holders("g0"))
+		f.write("g0")
+		f.requireWhole()
+	})
+}
