@@ -77,3 +77,14 @@ func TestDeletionSparesANewGroupThatHasNoLeaderYet(t *testing.T) {
 		f.requireWhole()
 	})
 }
+
+func TestFailedDeletionSaysThatItIsFinal(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		delete(f.written, "g0")
+		err := f.reaching("d").Run(t.Context(), f.must(f.DeleteGroup(t.Context(), "g0")), nil)
+		require.ErrorContains(t, err, "d has stored the deletion, so any later run completes it")
+		require.NoError(t, f.Apply("g0", "it still serves"))
+		f.run(f.Rebalance(t.Context()))
+		f.requireGone("g0")
+	})
+}

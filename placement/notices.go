@@ -109,13 +109,19 @@ func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) e
 		s.heed(news)
 	}
 	results := s.publish(ctx)
-	err := s.processes.CheckDeletion(g, life, func(id raft.PeerID) bool {
+	stores := func(id raft.PeerID) bool {
 		return s.processes.TakesDeletions(id) && s.processes[id].Notices.Deleted(g, life)
-	})
+	}
+	err := s.processes.CheckDeletion(g, life, stores)
 	if err == nil {
 		return nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(results)) {
+	ids := slices.Sorted(maps.Keys(results))
+	if at := slices.IndexFunc(ids, stores); at >= 0 {
+		err = fmt.Errorf("%s has stored the deletion, so any later run completes it, even if the group "+
+			"serves until then. For now %w", ids[at], err)
+	}
+	for _, id := range ids {
 		err = errors.Join(err, results[id])
 	}
 	return err
