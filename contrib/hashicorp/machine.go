@@ -33,6 +33,7 @@ type machine struct {
 	halt      chan struct{} // closed once the node is ending
 
 	changed atomic.Bool   // since the start
+	parked  atomic.Bool   // the applier waits until this server is added again
 	ahead   atomic.Uint64 // the last entry that got into the state without the member
 	leads   atomic.Uint64 // the term that this member leads; 0: none
 	led     atomic.Uint64 // the last term that it has led
@@ -59,12 +60,14 @@ const removedPause = 50 * time.Millisecond
 func (m *machine) awaitTurn(id jraft.LogID) {
 	// It waits until it is added again. But callers wait for the entries of a term that it has led.
 	for m.removed && uint64(id.Term) != m.led.Load() && m.outside() {
+		m.parked.Store(true)
 		select {
 		case <-time.After(removedPause):
 		case <-m.halt:
 			abandon()
 		}
 	}
+	m.parked.Store(false)
 	if !m.logs.stored.await(m.halt, func() bool { return m.logs.stored.has(id) }) {
 		abandon()
 	}

@@ -3,7 +3,9 @@
 package raft
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -11,7 +13,8 @@ import (
 )
 
 // Snapshot takes a snapshot and compacts the log. The error is [ErrNothingNewToSnapshot] if the
-// state machine has been given nothing since the start.
+// state machine has been given nothing since the start. A server that was removed may
+// refuse, until it is added again.
 func (r *Raft) Snapshot() SnapshotFuture {
 	f := &snapshotFuture{store: r.snapshots.store}
 	f.Future = async(func() error {
@@ -20,7 +23,7 @@ func (r *Raft) Snapshot() SnapshotFuture {
 		}
 		r.snapshots.setOutdated(true) // programs change their state outside the log, too
 		defer r.snapshots.setOutdated(false)
-		meta, err := r.Node().Snapshot(r.life)
+		meta, err := r.takeSnapshot()
 		for err == nil && !r.compacted(meta.Last.Index) && r.life.Err() == nil {
 			pause(r.life)
 		}
@@ -33,6 +36,29 @@ func (r *Raft) Snapshot() SnapshotFuture {
 		return err
 	})
 	return f
+}
+
+var errParked = fmt.Errorf("raft: no snapshot: %w; its log is kept", jraft.ErrRemoved)
+
+// takeSnapshot does not wait for the applier of a removed server, which may never go on.
+func (r *Raft) takeSnapshot() (jraft.SnapshotMeta, error) {
+	ctx, cancel := context.WithCancelCause(r.life)
+	defer cancel(nil)
+	go func() {
+		for tick := time.Tick(removedPause); !r.machine.parked.Load() || !r.outside(); {
+			select {
+			case <-tick:
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancel(errParked)
+	}()
+	meta, err := r.Node().Snapshot(ctx)
+	if err != nil && context.Cause(ctx) == errParked {
+		err = errParked
+	}
+	return meta, err
 }
 
 // compacted reports whether the member has dealt with a snapshot, and the store has followed.
