@@ -32,13 +32,13 @@ type CommitTrackingLogStore interface {
 
 // InmemCommitTrackingStore is a [CommitTrackingLogStore] in memory, for tests.
 type InmemCommitTrackingStore struct {
-	*InmemStore
+	InmemStore
 	commit atomic.Uint64
 }
 
 // NewInmemCommitTrackingStore returns an empty store.
 func NewInmemCommitTrackingStore() *InmemCommitTrackingStore {
-	return &InmemCommitTrackingStore{InmemStore: NewInmemStore()}
+	return &InmemCommitTrackingStore{InmemStore: *NewInmemStore()}
 }
 
 // StageCommitIndex implements [CommitTrackingLogStore].

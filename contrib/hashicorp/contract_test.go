@@ -379,7 +379,7 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			g.wrap = wrap
 			g.prepare = func(m *testMember) {
 				s := NewInmemCommitTrackingStore()
-				m.store, m.logs = s.InmemStore, func(stores) stores { return s }
+				m.store, m.logs = &s.InmemStore, func(stores) stores { return s }
 				restoreCommittedLogs(m.config).SetBool(true)
 			}
 			a := g.found(3)
@@ -433,6 +433,22 @@ func TestLeaderOfAStarvedProcessOutlastsASilence(t *testing.T) {
 		require.Equal(g, term, a.Stats()["term"])
 		time.Sleep(stretchTime)
 		require.Equal(g, a.config.HeartbeatTimeout, a.node().Tuning().ElectionTimeout)
+	})
+}
+
+func TestPausesLeaveWhatTheProgramHasTuned(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(1)
+		want := a.node().Tuning()
+		want.Snapshot.BytesPerSecond = 1 << 20
+		require.NoError(g, a.node().Tune(want))
+		a.api.(*Raft).notePause(time.Second)
+		require.Equal(g, want.Snapshot, a.node().Tuning().Snapshot)
+		require.Equal(g, maxStretch*want.ElectionTimeout, a.node().Tuning().ElectionTimeout)
+		want.ElectionTimeout = 10 * time.Second
+		require.NoError(g, a.node().Tune(want))
+		time.Sleep(2 * stretchTime)
+		require.Equal(g, want, a.node().Tuning())
 	})
 }
 

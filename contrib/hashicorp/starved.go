@@ -56,12 +56,15 @@ func (r *Raft) watchPauses() {
 func (r *Raft) notePause(late time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	was := r.stretch
-	r.stretch = r.pauses.note(time.Now(), late, tuning(r.config.Load()).ElectionTimeout)
-	if r.stretch == was {
+	conf, t := r.config.Load(), r.Node().Tuning()
+	was := r.stretched(conf)
+	r.stretch = r.pauses.note(time.Now(), late, tuning(conf).ElectionTimeout)
+	needed := r.stretched(conf)
+	// What the program has set with Node().Tune stays.
+	if was.Snapshot = t.Snapshot; t != was || t.ElectionTimeout == needed.ElectionTimeout {
 		return
 	}
-	t := r.stretched(r.config.Load())
+	t.ElectionTimeout, t.SuspicionTimeout = needed.ElectionTimeout, needed.SuspicionTimeout
 	r.log.Debug("raft: the timeout follows the pauses of this process", "timeout", t.ElectionTimeout)
 	_ = r.Node().Tune(t) // it fails only if the member has ended
 }
