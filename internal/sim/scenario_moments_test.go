@@ -77,6 +77,22 @@ func TestScenarioRestoreEndsAtEveryChunk(t *testing.T) {
 	}
 }
 
+// The last chunk of a backup reaches the leader, and its sender hears nothing more. When the caller
+// gives up, the restore has taken effect, and I36 forbids to say otherwise.
+func TestScenarioLastChunkWithoutAnAnswer(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		c.swarm.Limits.MaxCommandBytes = 80
+		leader, r := c.olderBackup()
+		m := c.but(leader)[0]
+		r.begin(m)
+		c.await("the last chunk is sent", func() bool { return r.lastAt != 0 }, c.now+c.swarm.Election)
+		c.cut(c.others(m.Index), []int{m.Index})
+		c.elapse(5 * c.swarm.Election)
+		c.check(len(c.history.Restored()) == 1, "I35 not vacuous", "the restore has not taken effect")
+		r.end(false)
+	})
+}
+
 // The state machines are so slow that clients of sessions repeat most commands, and the repetitions
 // meet them in one batch. I42 checks each answer.
 func TestScenarioSessionsInBatches(t *testing.T) {
