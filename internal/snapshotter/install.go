@@ -237,6 +237,9 @@ func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, err
 // onReply passes a reply to the machine, and keeps to the limit of bytes per second.
 func (i *install) onReply(r reply) {
 	i.inFlight--
+	if best := i.reminder.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
+		i.reminder.Store(&reminder{r.request.Bytes, len(r.body)}) // first: the store may take long
+	}
 	now := i.snapshotter.o.Now()
 	i.machine.Replied(now, r.request, r.body, r.err)
 	i.throttled = isThrottled(r.err)
@@ -244,9 +247,6 @@ func (i *install) onReply(r reply) {
 		wait := limit.ReserveN(time.Now(), min(len(r.body), limit.Burst())).Delay()
 		i.machine.Delay(now + wait)
 		i.throttled = wait > 0
-		if best := i.reminder.Load(); best == nil || len(r.body) < best.replyBytes {
-			i.reminder.Store(&reminder{r.request.Bytes, len(r.body)})
-		}
 	}
 	i.buffers = append(i.buffers, r.buffer[:0])
 	if i.machine.Stuck() && !i.throttled {
