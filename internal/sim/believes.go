@@ -61,5 +61,6 @@ func (m *member) believesStrangers() bool {
 	case m.assured():
 		return false
 	}
-	return !m.c.strict() || s.Role == core.Learner && !s.WasCurrent // it may replay old history
+	noVote := !witness.Same(s.Incarnation, witness.Listed(&s.Configuration, m.ID))
+	return !m.c.strict() || noVote && !s.WasCurrent // it may replay old history
 }
