@@ -67,6 +67,7 @@ func viewOf(n *node.Node) balance.Group {
 		g.Members = append(g.Members,
 			balance.Member{ID: p.ID, Addr: p.Addr, Priority: p.Priority, Learner: !c.IsVoter(p.ID)})
 	}
+	g.Empty = s.Last == 0 && len(g.Members) == 0
 	if g.Leader == s.ID {
 		verdict := n.Health()
 		g.Unconfirmed = verdict.Unconfirmed

@@ -252,3 +252,40 @@ func TestDoubtfulDeletionsAreRefused(t *testing.T) {
 		require.ErrorContains(t, errOf(f.DeleteGroup(ctx, "g0")), "of the same name")
 	})
 }
+
+func TestEmptyReplicaOfADeletedGroupIsCleanedUp(t *testing.T) {
+	for name, cleanUp := range map[string]func(*fleet){
+		"rebalance":    func(f *fleet) { f.run(f.Rebalance(f.t.Context())) },
+		"drain":        func(f *fleet) { f.run(f.Drain(f.t.Context(), "d")) },
+		"delete-group": func(f *fleet) { f.deleteGroup("g0") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 1, func(t *testing.T, f *fleet) {
+				_, err := f.Process("d").StartReplica(node.Options{Group: "g0"}) // as a move does
+				require.NoError(t, err)
+				settle()
+				f.Kill("d")
+				f.deleteGroup("g0")
+				f.Boot("d")
+				require.Equal(t, "d", f.holders("g0"))
+				cleanUp(f)
+				f.requireGone("g0")
+			})
+		})
+	}
+}
+
+func TestEmptyReplicaOfANewGroupIsNoOrphan(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		f.deleteGroup("g0")
+		f.foundAgain("g0", "a", "b", "c")
+		f.Kill("c")
+		f.Wipe("c")
+		f.Net.Partition([]string{"c:1"})
+		_, err := f.Open("c").StartReplica(node.Options{Group: "g0"})
+		require.NoError(t, err)
+		for _, step := range f.must(f.Rebalance(t.Context())).Steps {
+			require.NotEqual(t, "purge", step.Kind)
+		}
+	})
+}

@@ -97,6 +97,34 @@ func (p *planner) checkVanished() error {
 	return nil
 }
 
+// assignOrphans counts an empty replica as part of a deleted group of its name, unless a new group
+// has that name. A move leaves such a replica if its target restarts before the first entry. It has
+// no life that a notice could end, and no voters to ask.
+func (c Cluster) assignOrphans(b notice.Board) {
+	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
+	for _, p := range c { // order: this only collects
+		for i := range p.Groups {
+			switch view := &p.Groups[i]; {
+			case !b.Names(view.ID) || b.Deleted(view.ID, view.Life):
+			case view.Empty && view.Life == 0:
+				orphans[view] = p
+			default:
+				used[view.ID] = true
+			}
+		}
+	}
+	for view, p := range orphans { // order: each is changed by itself
+		if used[view.ID] {
+			continue
+		}
+		named := func(d notice.Deletion) bool { return d.Group == view.ID }
+		view.Life = b.Deletions[slices.IndexFunc(b.Deletions, named)].Life
+		if p.Trace != nil && p.Trace.ID == view.ID {
+			p.Trace.Life = view.Life
+		}
+	}
+}
+
 func (p *Process) view(id raft.GroupID) *Group {
 	if i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.ID == id }); i >= 0 {
 		return &p.Groups[i]

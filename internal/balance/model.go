@@ -52,6 +52,8 @@ type Group struct {
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
+	// Empty: the replica runs, and has neither entries nor members. Earlier releases don't say.
+	Empty bool `json:"empty,omitempty"`
 }
 
 // Member is a member of a [Group].
@@ -177,6 +179,7 @@ func (c Cluster) Heed(b notice.Board) {
 	for id, p := range c { // order: each is changed by itself
 		p.State = b.State(id)
 	}
+	c.assignOrphans(b)
 }
 
 // KeepsNotices reports whether any process can store a notice.
