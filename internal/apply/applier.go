@@ -238,19 +238,18 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 		a.batch.Entries = nil
 		a.kept = commands[len(commands)-1].Index
 	}
-	finished = true
-	if err != nil {
+	switch {
+	case err != nil:
 		a.fault = fmt.Errorf("apply: state machine failed on a batch of %d commands from index %d: %w",
 			size, a.at, err)
-		return
-	}
-	if len(a.series.parts) > 0 {
+	case len(a.series.parts) > 0:
 		a.finishSeries(entries[:size], waiters)
-		return
+	default:
+		for i := range size {
+			a.advance(&entries[i], a.batch.Result(i), waiters[i])
+		}
 	}
-	for i := range size {
-		a.advance(&entries[i], a.batch.Result(i), waiters[i])
-	}
+	finished = true // only now: after a panic on the way, the rest of the results would be lost
 }
 
 // checkNext reports whether e is the next entry, and fails the member if it is not: with an entry

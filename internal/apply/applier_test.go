@@ -176,6 +176,23 @@ func TestPanicCountsNothingAsApplied(t *testing.T) {
 	}
 }
 
+// badLeader is a batcher whose OnLeaderStart panics.
+type badLeader struct{ batcher }
+
+func (*badLeader) OnLeaderStart(raft.Term) { panic("boom") }
+
+func TestPanicAmidTheResultsOfABatch(t *testing.T) {
+	a := New(&badLeader{}, 0)
+	require.NoError(t, a.Lead(1, nil))
+	list, ws, all := entries(1, 1, 4)
+	require.ErrorContains(t, a.Apply(list, ws), "boom")
+	require.NoError(t, all[0].err)
+	for _, w := range all[1:] {
+		require.ErrorIs(t, w.err, raft.ErrFailed, "no caller gets nil in place of its result")
+		require.Equal(t, raft.Committed, raft.OutcomeOf(w.err))
+	}
+}
+
 func TestBatches(t *testing.T) {
 	m := &batcher{}
 	a := New(m, 0)
