@@ -88,6 +88,7 @@ func (c *Cluster) heal() {
 	c.endFaults()
 	c.loseVoter()
 	c.retire()
+	c.emptyStragglers()
 	c.repair()
 }
 

@@ -43,6 +43,15 @@ func (m *member) loseDisk(first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
+// emptyStragglers does what decision 15 asks of an operator, for directories of an earlier life.
+func (c *Cluster) emptyStragglers() {
+	for _, m := range c.members {
+		if !m.gone && c.history.StayedBehind(m.Member) {
+			m.loseDisk(raft.Configuration{}, &episode{})
+		}
+	}
+}
+
 // survivesLossOf reports whether the others can decide without the member's data, also after they
 // have restarted.
 func (c *Cluster) survivesLossOf(m *member) bool {

@@ -10,6 +10,7 @@ const (
 	LostMajority      Excuse = iota // I20, I25: reset.go. No majority of the disks is lost otherwise
 	EarlyLoss                       // no voter fails for good before all first voters know the group
 	SecondFounding                  // a majority of the first voters is never empty at once
+	SecondLife                      // I33, I40: such a directory is called foreign, and is emptied
 	UnnoticedRollback               // a rolled-back member meets only the leader that can notice it
 	DamagedState                    // I38: such a member is not healthy. Only a minority is damaged
 	NobodyMayLead                   // I33, I38, I92: one of the healthy voters must be electable
@@ -34,6 +35,7 @@ func (e Excuse) String() string {
 		LostMajority:      "A majority loses its data",
 		EarlyLoss:         "A voter fails while the group is new",
 		SecondFounding:    "Empty members found a second group",
+		SecondLife:        "A removed member misses a downgrade",
 		UnnoticedRollback: "A rollback goes unnoticed",
 		DamagedState:      "A snapshot is damaged",
 		NobodyMayLead:     "No running voter may lead",

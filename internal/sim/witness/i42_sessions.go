@@ -3,6 +3,7 @@ package witness
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -137,6 +138,9 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
+	if at == o.At && o.Member.Status.Role == core.Leader { // a follower's caller may be told late
+		spoil(value)
+	}
 }
 
 // ResultLost checks a command that is reported as applied, without its result. That must have no

@@ -80,10 +80,16 @@ func (r Results) right(serial uint64, got any) bool {
 		clear(v)
 	case *receipt:
 		v.Parts[0]++
-	case *handle:
-		v.serial++
 	}
 	return ok
+}
+
+// spoil changes a result that a session keeps as it is, so that a repetition must not get it. All
+// callers on a member share such a value: only the first may change it, before any other has it.
+func spoil(result any) {
+	if v, ok := result.(*handle); ok {
+		v.serial++
+	}
 }
 
 // perishable reports whether the result of a command has no encoding.
