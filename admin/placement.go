@@ -16,7 +16,7 @@ import (
 
 // placementRoutes adds the routes that package placement uses.
 func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
-	k := &keeper{Replicas: h.replicas, host: h.host, notices: notice.Unwrap(h.host.AdminHandle()),
+	k := &keeper{Replicas: h.replicas, host: h.host, notices: notice.Unwrap(h.host),
 		busy: map[raft.GroupID]chan struct{}{}}
 	if k.Deleted != nil {
 		k.notices.OnDeletion(k.freeDeleted)

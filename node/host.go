@@ -30,6 +30,8 @@ import (
 //
 // It corresponds to com.alipay.sofa.jraft.NodeManager.
 type Host struct {
+	adminHandle
+
 	opts      HostOptions
 	private   bool // made by Start for one member, with which it ends
 	log       *slog.Logger

@@ -30,6 +30,7 @@ func (h *Host) board() notice.Board {
 }
 
 func (h *Host) loadNotices() error {
+	h.adminHandle = notice.Wrap(keeper{h})
 	b, err := h.dataDir().LoadNotices()
 	h.notices.stored.Store(&b)
 	return err
@@ -86,9 +87,8 @@ const noticePatience = 2
 var errRetired = errors.New("this process is retired, and takes no new groups; use another one, " +
 	"or give the machine a new id and an empty directory")
 
-// AdminHandle is for package admin, which stores drains and deletions through it. Applications can
-// do nothing with it.
-func (h *Host) AdminHandle() notice.Handle { return notice.Wrap(keeper{h}) }
+// adminHandle lets package admin store drains and deletions in the Host that embeds it.
+type adminHandle = notice.Handle
 
 // keeper is the part of a Host that only package admin uses.
 type keeper struct{ *Host }

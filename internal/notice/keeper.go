@@ -30,11 +30,17 @@ type Keeper interface {
 	OnDeletion(f func(raft.GroupID) error)
 }
 
-// Handle carries a Keeper through the public API, where it has no methods that could be relied on.
-type Handle struct{ keeper Keeper }
+// Handle gives package admin the Keeper of a Host without adding to the Host's API. The Host embeds
+// it, and it has no exported method.
+type Handle struct{ held Keeper }
+
+func (h Handle) keeper() Keeper { return h.held }
+
+// Holder is whatever embeds a [Handle].
+type Holder interface{ keeper() Keeper }
 
 // Wrap returns the Handle of a Keeper.
 func Wrap(k Keeper) Handle { return Handle{k} }
 
 // Unwrap undoes [Wrap].
-func Unwrap(h Handle) Keeper { return h.keeper }
+func Unwrap(h Holder) Keeper { return h.keeper() }
