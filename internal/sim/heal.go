@@ -88,7 +88,6 @@ func (c *Cluster) heal() {
 	c.endFaults()
 	c.loseVoter()
 	c.retire()
-	c.emptyStragglers()
 	c.repair()
 }
 

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
@@ -43,11 +45,25 @@ func (m *member) loseDisk(first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyStragglers does what decision 15 asks of an operator, for directories of an earlier life.
-func (c *Cluster) emptyStragglers() {
+// emptyRemoved does what ASSUMPTIONS asks of an operator whose group has gone back to a release
+// without lives: it empties or discards the removed members that still have one.
+func (c *Cluster) emptyRemoved() {
+	l := c.leader()
+	if l == nil || c.history.Members().Life != 0 {
+		return
+	}
 	for _, m := range c.members {
-		if !m.gone && c.history.StayedBehind(m.Member) {
+		_, member := c.history.Members().Peer(m.ID)
+		joins := slices.ContainsFunc(l.Status.Peers, func(p core.PeerStatus) bool {
+			return p.ID == m.ID && p.Match >= c.history.Members().Index
+		})
+		stayed := !member && !joins && m != l && !m.gone && m.OnDisk().Life != 0
+		switch {
+		case !c.history.Excuse(witness.SecondLife, stayed):
+		case c.survivesLossOf(m):
 			m.loseDisk(raft.Configuration{}, &episode{})
+		case c.worksWithout(m):
+			m.vanish()
 		}
 	}
 }

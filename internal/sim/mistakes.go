@@ -30,10 +30,14 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 // all begin so, and each restart in the founded group may upgrade a member, or take that back.
 func (m *member) runsOldRelease() bool {
 	c := m.c
-	if c.Script != nil || c.User != nil || c.site != nil || witness.Mix(c.Seed^0x01d)%8 != 0 {
+	if !c.mixesReleases() {
 		return false
 	}
 	return c.history.Commit() < 2 || witness.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
+}
+
+func (c *Cluster) mixesReleases() bool {
+	return c.Script == nil && c.User == nil && c.site == nil && witness.Mix(c.Seed^0x01d)%8 == 0
 }
 
 // labels returns those of a member that starts now. In one seed of eight each start has new ones,

@@ -100,7 +100,11 @@ func (m *member) observe(o *core.Output) {
 	for i := range out.Placed { // the witness knows commands by their serial numbers
 		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
 	}
+	committed := m.c.history.Members().Index
 	m.c.history.Observe(m.Member, &out, m.core.Status(), m.received, m.inputs == 1)
+	if k := m.c.history.Members(); k.Index != committed && k.Life == 0 && m.c.mixesReleases() {
+		m.c.after(0, m.c.emptyRemoved)
+	}
 	m.inputs, m.received = 0, nil
 	m.c.history.Remembers(m.Member, m.core.Sizes())
 	m.countChanges(&before)

@@ -26,21 +26,9 @@ func (h *History) claims(s *step) {
 		"m%d reports that it was removed, and never was", s.m.Index)
 	for _, id := range s.after.MismatchedPeers {
 		n := h.member(id)
-		h.Check(n != nil && (n.Hostile || n.OtherPeers || s.m.OtherPeers ||
-			slices.ContainsFunc(append(h.lives(id), h.lives(s.m.ID)...), h.StayedBehind)), name,
+		h.Check(n != nil && (n.Hostile || n.OtherPeers || s.m.OtherPeers), name,
 			"m%d reports that %s belongs to another group", s.m.Index, id)
 	}
-}
-
-// StayedBehind reports whether a directory is of an earlier life of its group, which got another
-// one after a downgrade while the member was not in it.
-func (h *History) StayedBehind(m *Member) bool {
-	own, now := m.OnDisk(), h.Members()
-	committed := own.Life != 0 && slices.ContainsFunc(h.committed, func(x commitment) bool {
-		return x.config.Life == own.Life
-	})
-	return h.Excuse(SecondLife, committed && now.Life != 0 && now.Life != own.Life &&
-		slices.Contains(h.absent, m.ID) && !now.IsVoter(m.ID))
 }
 
 // forgets notes that a member's directory has lost entries, and kept its incarnation.
