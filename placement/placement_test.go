@@ -129,17 +129,23 @@ func TestOperatorsWorkAgainstEachOther(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		var operators sync.WaitGroup
 		for seed := range uint64(3) {
+			var mu sync.Mutex // notices are posted to all processes at once
 			r := rand.New(rand.NewPCG(seed, 0))
+			draw := func(n int) int {
+				mu.Lock()
+				defer mu.Unlock()
+				return r.IntN(n)
+			}
 			slow := f.through(func(q *http.Request) (*http.Response, error) {
 				if q.Method == http.MethodPost {
-					time.Sleep(time.Duration(r.IntN(8)*r.IntN(40)) * time.Millisecond)
+					time.Sleep(time.Duration(draw(8)*draw(40)) * time.Millisecond)
 				}
 				return f.RoundTrip(q)
 			})
 			slow.Parallel = 1
 			operators.Go(func() {
 				for range 8 {
-					plan, err := slow.Drain(t.Context(), raft.PeerID('a'+r.Int32N(5)))
+					plan, err := slow.Drain(t.Context(), raft.PeerID('a'+rune(draw(5))))
 					assert.NoError(t, err)
 					_ = slow.Run(t.Context(), plan, nil) // another operator may have come first
 				}
