@@ -16,7 +16,8 @@ var pipelineScripted = []mutant{
 	{"a voter that a read has spared is never asked", "internal/core/pipeline.go", [][2]string{
 		{", c.sparedUntil())", ")"}}},
 	{"a batch forwarded before a restart is appended twice", "internal/core/forwarded.go",
-		[][2]string{{"const maxStarts = 64", "const maxStarts = 1"}}},
+		[][2]string{
+			{"const maxStarts = 64", "const maxStarts = 1"}, {"past.add(t.from, t.starts[:1])", ""}}},
 	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
 		{"case c.lacksState():", "case true:"}}},
 }
