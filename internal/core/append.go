@@ -24,6 +24,9 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		})
 		return
 	}
+	if c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0 {
+		return // if they were rejected, the leader would send them again at once; a heartbeat tells it
+	}
 	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
 		hint := c.tail.NewestWithin(b.Prev.Index-1, b.Prev.Term)
 		c.send(from, &message.AppendEntriesReply{
