@@ -183,8 +183,21 @@ func (u *upgrade) crashLeader(m *member) {
 
 func (u *upgrade) catchUpBySnapshot(m, leader *member) {
 	u.t.Logf("%v installs a snapshot of %v", m, leader)
+	// A status may be some milliseconds old, so the member may turn out to have had enough entries.
+	eventually(u.t, fmt.Sprint(m, " has the leader's snapshot"), func() error {
+		u.restartBehindTheLog(m, leader)
+		if has, want := m.status().Snapshot, leader.status().Snapshot; has != want {
+			return fmt.Errorf("it has %v, and the leader has %v", has, want)
+		}
+		return nil
+	})
+}
+
+// restartBehindTheLog keeps a member down until the leader has compacted the entries that it lacks.
+func (u *upgrade) restartBehindTheLog(m, leader *member) {
 	u.under(leader, func() {
 		m.kill()
+		u.verify()
 		needed := leader.status().Log.Last + 1
 		eventually(u.t, "the leader compacts its log", func() error {
 			u.verify()
@@ -198,7 +211,6 @@ func (u *upgrade) catchUpBySnapshot(m, leader *member) {
 		u.must("a repeated write", u.once.repeat, m) // the result comes from the snapshot
 		u.verify()
 	})
-	require.Equal(u.t, leader.status().Snapshot, m.status().Snapshot)
 }
 
 func (u *upgrade) joinAndLeave(m *member, v version, leader *member) {
