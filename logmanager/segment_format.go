@@ -9,7 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The disk format, see docs/FORMAT.md. All numbers are little endian, all checksums CRC-32C.
+// The disk format, see docs/internals/FORMAT.md. All numbers are little endian, all checksums
+// CRC-32C.
 const (
 	segmentMagic   = "JRAFTLOG"
 	segmentVersion = 1

@@ -6,5 +6,5 @@
 // them elsewhere than in the member's directory, implement [Store]; [OpenDir] opens the default
 // one.
 //
-// docs/FORMAT.md describes the files, and the requests and replies of an install.
+// docs/internals/FORMAT.md describes the files, and the requests and replies of an install.
 package snapshot

@@ -34,7 +34,7 @@ func (a *Applier) offerDigest(exact bool) {
 }
 
 // Sum hashes a pinned state, and releases it. Members of all releases must get the same result:
-// docs/FORMAT.md defines it.
+// docs/internals/FORMAT.md defines it.
 func Sum(ctx context.Context, state fsm.Saver) (message.Sum, error) {
 	if state == nil {
 		return message.Sum{}, errors.New("the state machine returned neither a Saver nor an error")

@@ -85,7 +85,7 @@ func (t *Table) doubt(p *peer, groups []*Links) {
 	}
 }
 
-// These hashes are part of the wire format, see docs/FORMAT.md.
+// These hashes are part of the wire format, see docs/internals/FORMAT.md.
 
 func (l *Links) bucket() int { return int(l.hash % message.BeatBuckets) }
 

@@ -12,5 +12,5 @@
 // in every turn, so a group with a caller does not wait for the others.
 //
 // All of this is about liveness. No read, lease or commit rests on it. The package is pure: it has
-// no clock, goroutine or I/O. Docs: docs/decisions/0020-sleep-and-the-beat.md.
+// no clock, goroutine or I/O. Docs: docs/internals/decisions/0020-sleep-and-the-beat.md.
 package beat

@@ -17,7 +17,7 @@ import (
 // While there is no answer, the follower asks the leader whether it has a batch, with a message
 // that has no commands and keeps its place behind the batch. Only if the leader does not have it is
 // the batch sent again: on a slow link each copy would take as long as the first. Docs:
-// docs/decisions/0002-forwarding.md.
+// docs/internals/decisions/0002-forwarding.md.
 type forwards struct {
 	queue     []Proposal // not sent yet; the data is a copy
 	sent      []batch    // with consecutive numbers; the first one has no reply

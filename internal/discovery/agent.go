@@ -1,5 +1,5 @@
 // Package discovery lets machines with the same configuration find their group, or agree on who
-// founds it. See docs/decisions/0017-seeds-agree-on-the-founders.md.
+// founds it. See docs/internals/decisions/0017-seeds-agree-on-the-founders.md.
 //
 // An [Agent] works in rounds. It sends its [Card] to some addresses, and each answers with its own.
 // The host does the sending and the waiting: package autopilot, or the simulator.

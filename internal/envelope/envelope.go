@@ -5,7 +5,7 @@ package envelope
 
 // Revision numbers the additions to wire version 1. A member that understands a revision
 // understands all earlier ones. A release that adds a message, a field or a kind of entry adds a
-// revision; one that is released never changes. docs/FORMAT.md lists what each has added.
+// revision; one that is released never changes. docs/internals/FORMAT.md lists what each has added.
 type Revision uint8
 
 // The revisions.

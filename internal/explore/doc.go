@@ -9,5 +9,5 @@
 // one, and what two of them say to each other is computed once (states_test.go). So the search can
 // miss a state, and it plays every finding again without the shortcuts before it reports it.
 //
-// docs/SIMULATION.md says how to run it, what is exhausted, and what is left out.
+// docs/internals/SIMULATION.md says how to run it, what is exhausted, and what is left out.
 package explore

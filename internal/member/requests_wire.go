@@ -54,7 +54,8 @@ type AdminReply struct {
 	Unknown       bool // with Err: the request may have been carried out, or may still be
 }
 
-// The wire format, see docs/FORMAT.md: magic, version, one msgpack map, and a checksum of all that.
+// The wire format, see docs/internals/FORMAT.md: magic, version, one msgpack map, and a checksum of
+// all that.
 const (
 	adminRequestMagic = "JRPQ"
 	adminReplyMagic   = "JRPA"

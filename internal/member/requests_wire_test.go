@@ -28,8 +28,8 @@ var changeRequest = AdminRequest{
 	},
 }
 
-// TestAdminWireFormat pins the bytes of version 1, see docs/FORMAT.md: members of several releases
-// speak to each other.
+// TestAdminWireFormat pins the bytes of version 1, see docs/internals/FORMAT.md: members of several
+// releases speak to each other.
 func TestAdminWireFormat(t *testing.T) {
 	b, err := EncodeAdminRequest(&changeRequest)
 	require.NoError(t, err)

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestInvariantTable holds docs/INVARIANTS.md to the code: every planted defect and scenario that
-// it names exists, and so does every file of a checker.
+// TestInvariantTable holds docs/internals/INVARIANTS.md to the code: every planted defect and
+// scenario that it names exists, and so does every file of a checker.
 func TestInvariantTable(t *testing.T) {
-	text, err := os.ReadFile("../../docs/INVARIANTS.md")
+	text, err := os.ReadFile("../../docs/internals/INVARIANTS.md")
 	require.NoError(t, err)
 	mutants := map[string]bool{}
 	for _, m := range everyMutant() {

@@ -30,7 +30,7 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 
 // forgetful is a member with an older copy of its directory. Until it has a new incarnation, only a
 // leader reaches it that knows what it has forgotten, in the same term. The others would trust it:
-// docs/decisions/0010-incarnations.md, known limits.
+// docs/internals/decisions/0010-incarnations.md, known limits.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term

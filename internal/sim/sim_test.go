@@ -21,7 +21,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
-// docs/SIMULATION.md explains the flags.
+// docs/internals/SIMULATION.md explains the flags.
 var (
 	seedFlag = flag.Int64("seed", -1,
 		"the one seed that TestSeed runs; with -v it prints every event")
@@ -294,7 +294,7 @@ func TestSlowClustersAreNoticed(t *testing.T) {
 }
 
 // usualHalf and usualMost are how long half of the clusters, and nine of ten, take at most, in
-// election timeouts. docs/SIMULATION.md has the measurements.
+// election timeouts. docs/internals/SIMULATION.md has the measurements.
 const usualHalf, usualMost = 1.5, 5.5
 
 // enoughSeeds is the size of a batch in which each class of faults must fire. The rarest class

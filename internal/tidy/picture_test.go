@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "draw docs/architecture.svg anew")
+var update = flag.Bool("update", false, "draw docs/internals/architecture.svg anew")
 
 const (
-	pictureText = "docs/architecture.txt"
-	pictureFile = "docs/architecture.svg"
+	pictureText = "docs/internals/architecture.txt"
+	pictureFile = "docs/internals/architecture.svg"
 )
 
 // draw makes an SVG of rows of boxes. Arrows between two rows show what passes between them.

@@ -117,10 +117,10 @@ func TestReferences(t *testing.T) {
 	)
 }
 
-// tour requires docs/TOUR.md to be a list of numbered stops, each of which names a place in the
-// code.
+// tour requires docs/internals/TOUR.md to be a list of numbered stops, each of which names a place
+// in the code.
 func tour(t *tree) []string {
-	const doc = "docs/TOUR.md"
+	const doc = "docs/internals/TOUR.md"
 	text, ok := t.texts[doc]
 	if !ok {
 		return []string{doc + ": missing; it follows a proposal through the code, stop by stop"}
@@ -149,11 +149,11 @@ func tour(t *tree) []string {
 
 func TestTour(t *testing.T) {
 	text := func(last string) files {
-		return files{"docs/TOUR.md": strings.Repeat("1. Here\n`x/a.go:f`\n", 5) + last}
+		return files{"docs/internals/TOUR.md": strings.Repeat("1. Here\n`x/a.go:f`\n", 5) + last}
 	}
 	enforce(t, tour, text("6. There: `x/a.go:T.M`.\n"),
 		files{},
-		files{"docs/TOUR.md": "1. Once: `x/a.go:f`\n"},
+		files{"docs/internals/TOUR.md": "1. Once: `x/a.go:f`\n"},
 		text("6. No place.\n"),
 		text("6. No name in `x/a.go`.\n\n7. Here: `x/a.go:f`\n"),
 	)

@@ -4,7 +4,7 @@
 //
 //	JRAFT_LONG=1 go test ./test/compat
 //
-// Each directory testdata/VERSION-COMMIT stands for one release; docs/RELEASING.md says how to add
-// one. The source of a release comes from git. In a checkout without that history, the tests that
-// need it are skipped.
+// Each directory testdata/VERSION-COMMIT stands for one release; docs/internals/RELEASING.md says
+// how to add one. The source of a release comes from git. In a checkout without that history, the
+// tests that need it are skipped.
 package compat

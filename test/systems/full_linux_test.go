@@ -169,7 +169,8 @@ func TestLongLogThatIsCopiedOnWrite(t *testing.T) {
 	})
 }
 
-// docs/FORMAT.md: a segment has "the disk space for it", while another program keeps trying.
+// docs/internals/FORMAT.md: a segment has "the disk space for it", while another program keeps
+// trying.
 func TestLongReusedSegmentKeepsItsSpace(t *testing.T) {
 	isolated(t, []string{"ext4", "xfs", "overlay-on-xfs"}, func(t *testing.T, system string) {
 		disk := mount(t, system, 128)

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants, as docs/INVARIANTS.md has them.
+// The invariants, as docs/internals/INVARIANTS.md has them.
 const (
 	neverMix   = "I45 lives never mix"
 	keepsData  = "I46 no repair erases data"

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants, as docs/INVARIANTS.md has them.
+// The invariants, as docs/internals/INVARIANTS.md has them.
 const (
 	oneGroup   = "I80 the seeds found one group"
 	doesNoHarm = "I81 the autopilot does no harm"

@@ -9,7 +9,7 @@ import (
 
 // incarnations is I37, which the paper takes for granted by its stable storage: a voter that lost
 // its directory has forgotten its votes and its log, and must not decide with an empty one. See
-// docs/decisions/0010-incarnations.md.
+// docs/internals/decisions/0010-incarnations.md.
 //
 // Each configuration lists the directories that count. The first leader lists those that voted for
 // it. After that a voter gets another directory only by way of a configuration that lists none for
