@@ -20,6 +20,7 @@ var mayImport = map[string][]string{
 	"internal/envelope":        nil,
 	"internal/vfs":             nil,
 	"internal/invariant":       nil,
+	"internal/launch":          nil,
 	"internal/logs":            nil, // the logger of who sets none
 	"internal/netproxy":        nil,
 	"internal/tidy":            nil,
@@ -185,6 +186,9 @@ func forbidden(f *goFile, p string) string {
 	if !ok {
 		return ""
 	}
+	if f.test && ours == "internal/launch" {
+		return "" // it knows nothing of the library, so the tests of examples may use it, too
+	}
 	if f.in(publicOnly...) {
 		top := strings.Split(f.dir, "/")[0]
 		if strings.HasPrefix(ours, "internal/") && !strings.HasPrefix(ours, top) {
@@ -221,6 +225,7 @@ func TestImportTable(t *testing.T) {
 			"node/a_test.go":               imports(module + "/transport/grpctransport"),
 			"transport/grpctransport/a.go": imports("google.golang.org/grpc/codes"),
 			"examples/x/main.go":           imports(module + "/node"),
+			"examples/x/main_test.go":      imports(module + "/internal/launch"),
 			"examples/y/main.go":           imports("go.etcd.io/bbolt"),
 			"bench/go.mod":                 "module x\n",
 			"bench/a.go":                   imports("google.golang.org/grpc"),
@@ -233,6 +238,7 @@ func TestImportTable(t *testing.T) {
 		files{"fsm/a.go": "package x\nimport . \"time\"\n"},
 		files{"node/a.go": imports(module + "/transport/grpctransport")},
 		files{"examples/x/main.go": imports(module + "/internal/core")},
+		files{"examples/x/main.go": imports(module + "/internal/launch")},
 		files{"node/a_test.go": imports("google.golang.org/grpc/codes")},
 		files{"snapshot/a.go": imports("go.etcd.io/bbolt")},
 		files{"helpers/a.go": "package helpers\n"},

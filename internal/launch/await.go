@@ -1,0 +1,26 @@
+package launch
+
+import (
+	"testing"
+	"time"
+)
+
+// Patience bounds every wait. It is no measure of speed: only a test that has failed uses it up.
+const Patience = 90 * time.Second
+
+// Await calls try until it returns nil. It ends the test after [Patience], or as soon as the test
+// has failed for another reason.
+func Await(t testing.TB, what string, try func() error) {
+	t.Helper()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(Patience); ; <-tick.C {
+		err := try()
+		if err == nil {
+			return
+		}
+		if t.Failed() || time.Now().After(deadline) {
+			t.Fatalf("gave up waiting until %s: %v", what, err)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package launch
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"testing"
+)
+
+// The ports that Addr chooses from. Systems take the ports of outgoing connections from 32768 up,
+// so none of these is taken that way while its process is down.
+const firstPort, endOfPorts = 10_000, 32_768
+
+// Addr returns a TCP address on loopback on which nothing listens. Until the test ends, no other
+// call returns it, not even in another test binary.
+func Addr(t testing.TB) string {
+	t.Helper()
+	var err error
+	for range 1000 {
+		addr := fmt.Sprint("127.0.0.1:", firstPort+rand.N(endOfPorts-firstPort))
+		if err = reserve(t, addr); err == nil {
+			return addr
+		}
+	}
+	t.Fatalf("found no free port: %v", err)
+	return ""
+}
+
+// Addrs returns n addresses from [Addr].
+func Addrs(t testing.TB, n int) []string {
+	t.Helper()
+	addrs := make([]string, n)
+	for i := range addrs {
+		addrs[i] = Addr(t)
+	}
+	return addrs
+}
+
+// reserve uses the UDP port of the same number as a lock, which all processes see and which ends
+// with its owner.
+func reserve(t testing.TB, addr string) error {
+	lock, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	if err := checkFree(addr); err != nil {
+		_ = lock.Close()
+		return err
+	}
+	t.Cleanup(func() { _ = lock.Close() })
+	return nil
+}
+
+func checkFree(addr string) error {
+	// A child that is being started has copies of all sockets until it runs its program. A copy of
+	// this listener would keep the port busy.
+	starting.Lock()
+	defer starting.Unlock()
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
