@@ -15,6 +15,7 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 	if !m.core.Take(o) {
 		m.updateTenure(o) // it depends on more than the core
 		m.discardInstalled()
+		m.finishResets()
 		return false
 	}
 	m.Readable.Publish(&o.Readable) // these two first: a message may let another member lead

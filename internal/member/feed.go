@@ -50,6 +50,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	m.feedAdmin(now, in)
 	m.feedReads(now, in)
 	m.feedShed(now, in, saved)
+	m.feedOperator(now, &in.Operator)
 	return nil
 }
 

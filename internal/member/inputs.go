@@ -13,6 +13,7 @@ import (
 // Inputs is what has happened to a member since its last turn. The host bounds the lists.
 type Inputs[C Proposer] struct {
 	Storage
+	Operator
 	Messages []raft.Message
 	Streams  []StreamEvent // see AddStreamEvent
 	Commands []C
@@ -106,8 +107,15 @@ type StreamEvent struct {
 	peer  raft.PeerID
 }
 
-// StreamInput is the method that tells the core, such as [core.Core.StreamBroken].
+// StreamInput is a kind of [StreamEvent].
 type StreamInput func(*core.Core, time.Duration, raft.PeerID)
+
+// The kinds are explained at the methods of [core.Core] with the same names.
+var (
+	StreamBroken StreamInput = (*core.Core).StreamBroken
+	StreamReset  StreamInput = (*core.Core).StreamReset
+	Delivering   StreamInput = (*core.Core).Delivering
+)
 
 // AddStreamEvent notes an event after the messages that came before it.
 func (in *Inputs[C]) AddStreamEvent(input StreamInput, peer raft.PeerID) {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -32,12 +31,15 @@ type Member[C Proposer] struct {
 	commands  Commands[C]
 	reads     readGroups
 	admin     *AdminServer
+	resets    []Reset // that are not durable yet
 	installed Installed
 	tenure    tenure
 
 	levels   Levels     // as the core knows them
 	applied  raft.Index // likewise
 	applying apply.Work // what the applier is to be given next
+
+	minApplyBytes, maxApplyBytes int // see TrimCache
 
 	sharedLog bool
 	shedding  bool // feedShed waits for a snapshot
@@ -53,6 +55,8 @@ type Options struct {
 	Hooks   Hooks
 
 	SharedLog bool // other groups write to the same log, see room.go
+	// MinApplyBytes replaces Core.MaxApplyBytes while memory is short, see [Member.TrimCache].
+	MinApplyBytes int
 }
 
 // New starts a member. It does not call the host before its first turn.
@@ -66,6 +70,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 		id: o.Core.ID, host: o.Host, hooks: o.Hooks, sharedLog: o.SharedLog,
 		core: c, admin: NewAdminServer(o.Core.ElectionTimeout),
 		levels: Levels{Room: UnlimitedRoom}, applied: o.Applier.Applied(),
+		minApplyBytes: o.MinApplyBytes, maxApplyBytes: o.Core.MaxApplyBytes,
 	}
 	m.commands.StartAt(m.applied)
 	m.Readable.Start(c.ClockTolerance())
@@ -82,18 +87,6 @@ func (m *Member[C]) SetTimeouts(now time.Duration, t core.Timeouts) {
 	m.core.SetTimeouts(now, t)
 	m.admin.unit = adminUnit(t.Election)
 	m.Readable.Start(m.core.ClockTolerance())
-}
-
-// Unplaced returns the command that a [core.Placed] is about, during [Hooks].Output.
-func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
-
-// Facts returns what the member contributes to a verdict on its health. It shares no memory that
-// the member changes.
-func (m *Member[C]) Facts() health.Facts {
-	status, seen := m.core.Status(), m.core.Observations()
-	return health.Facts{
-		ID: m.id, ElectionTimeout: m.core.Timeouts().Election, Status: &status, Seen: &seen,
-	}
 }
 
 // Deadline returns when the member needs a turn even if nothing happens.
@@ -132,6 +125,10 @@ func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late
 	m.applying = apply.Work{}
 	m.commands.End(cause)
 	m.admin.End(cause)
+	for _, r := range m.resets {
+		r.Done(raft.Unknown, cause)
+	}
+	m.resets = nil
 	m.discardInstalled()
 	for _, r := range m.reads.drain() {
 		r.Caller.Ready(cause)
@@ -151,6 +148,9 @@ func (m *Member[C]) Refuse(cause error, in *Inputs[C]) {
 		if a := &in.Admin[i]; a.Withdrawn == nil {
 			a.Caller.AdminReplied(AdminReply{Err: cause})
 		}
+	}
+	for _, r := range in.Resets {
+		r.Done(raft.NotAppended, cause)
 	}
 	for i := range in.Installed {
 		if r := in.Installed[i].Reader; r != nil {
