@@ -129,105 +129,91 @@ func (c *Core) challengeLeader() {
 	c.invited = k.reason == leaderInvites
 }
 
-// onRequestVote answers a candidate (§5.2, §5.4.1), or a member that asks for a pre-vote. Whether
-// the vote counts is for the candidate to decide: its configuration may be newer than this one.
+// onRequestVote answers a candidate, or a member that asks for a pre-vote, as vote.go decides.
+// Whether the vote counts is for the candidate to say: its configuration may be newer.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberCandidate(m.From, b)
 	c.inquire(m)
-	if !c.mayCommand(m.From) {
-		if b.Pre { // it may not know yet that it was removed
-			c.send(m.From, &message.RequestVoteReply{
-				Pre: true, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,
-			})
-			return
+	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
+	v := c.voter(r, b.Released)
+	no := v.objections(r)
+	switch {
+	case v.ignores(r, no):
+		if no.has(notAVoter) {
+			c.refuse(r.from, "it asks for a vote, but is not a voter of the group")
 		}
-		c.refuse(m.From, "it asks for a vote, but is not a voter of the group")
-		return
+	case r.pre:
+		c.answerPreVote(r, no)
+	default:
+		c.answerVote(r, no)
 	}
-	if b.Pre {
-		c.onRequestPreVote(m, b)
-		if !b.Transfer || c.Asleep() {
-			c.remind(m.From)
-		}
-		return
+	if r.pre && !no.has(notAVoter) && (!r.transfer || c.Asleep()) {
+		c.remind(r.from)
 	}
-	if m.Term > c.term() {
-		if c.hearsLeader() && !b.Transfer || c.promisedVote(m.Term, b.Released) {
-			// While the leader is heard nobody can depose it (thesis §4.2.3), nor raise the term.
-			return
-		}
-		c.becomeFollower(m.Term, "", errHigherTerm)
+}
+
+// voter gathers what the answer to a request depends on. The candidate's leader has released its
+// leases up to the given round.
+func (c *Core) voter(r *voteRequest, released uint64) voter {
+	v := voter{
+		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
+		leader: c.leader, beforeReset: c.lastWithoutDoubt(),
+		stranger:    !c.mayCommand(r.from),
+		hearsLeader: c.hearsLeader(),
+		promised:    c.promisedVote(r.term, released),
+		stalled:     c.stalled(c.o.ElectionTimeout),
+		founded:     c.founded(),
 	}
-	hard := c.tail.HardState()
-	// A vote once given stands: the candidate may ask again because the answer was lost. It does not
-	// matter any longer if another candidate has won the term.
-	given := m.Term == hard.Term && hard.Vote == m.From && (c.leader == "" || c.leader == m.From)
-	if given && !c.founded() {
-		// The candidate may have led this term, and lost its log since. Nothing else would stop it here,
-		// because in a new group every log is as short as an empty one.
-		return
+	if l := c.leading; l != nil {
+		v.leads, v.successor = true, l.transfer.to
 	}
-	free := m.Term == hard.Term && hard.Vote == "" && c.leader == ""
-	if !given && (!free || c.outdated(b.Last) || c.promisedVote(m.Term, b.Released)) {
+	return v
+}
+
+// answerVote enters the candidate's term, and answers. A vote leaves once it is durable.
+func (c *Core) answerVote(r *voteRequest, no objections) {
+	if r.term > c.term() {
+		c.becomeFollower(r.term, "", errHigherTerm)
+	}
+	if no != 0 {
 		c.retrySplitVote()
-		c.send(m.From, &message.RequestVoteReply{Asked: m.Term})
+		c.send(r.from, &message.RequestVoteReply{Asked: r.term})
 		return
 	}
-	if hard.Vote == "" {
-		c.tail.SetHardState(raft.HardState{Term: m.Term, Vote: m.From})
+	if c.tail.HardState().Vote != r.from {
+		c.tail.SetHardState(raft.HardState{Term: r.term, Vote: r.from})
 	}
-	invariant.Check(c.role != Leader && (c.leader == "" || c.leader == m.From),
-		"nobody votes against the leader of the term", uint64(c.role), uint64(m.Term))
+	invariant.Check(c.role != Leader && (c.leader == "" || c.leader == r.from),
+		"nobody votes against the leader of the term", uint64(c.role), uint64(r.term))
 	if c.role == PreCandidate {
 		c.setRole(Follower, "", nil)
 	}
 	c.awaitElection()
-	c.promise(m.From, &message.RequestVoteReply{Granted: true, Asked: m.Term, Blank: c.blank()})
+	c.promise(r.from, &message.RequestVoteReply{Granted: true, Asked: r.term, Blank: c.blank()})
 }
 
-// onRequestPreVote answers whether this member would vote for another. The answer promises nothing.
-func (c *Core) onRequestPreVote(m *raft.Message, b *message.RequestVote) {
-	granted := m.Term > c.term() && !c.protectsLeader(m.From, b) && !c.outdated(b.Last) &&
-		!c.promisedVote(m.Term, b.Released)
-	if granted && c.stalled(c.o.ElectionTimeout) { // the disk would not take the vote in time
-		if !c.founded() {
-			return // to refuse would say that the group has begun already
-		}
-		granted = false
-	}
+// answerPreVote says whether this member would vote for another. The answer promises nothing. It
+// also tells a member that it was removed, which it may not know yet.
+func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	switch {
-	case granted:
-		c.noteGrantedCandidate(m.From)
-		c.deferElectionTo(m.From)
-		c.overtake(m, b)
-		c.giveWay(m.From)
-		if l := c.leading; l != nil && l.transfer.to == m.From {
+	case no.has(notAVoter):
+	case no == 0:
+		c.noteGrantedCandidate(r.from)
+		c.deferElectionTo(r.from)
+		c.overtake(r)
+		c.giveWay(r.from)
+		if l := c.leading; l != nil && l.transfer.to == r.from {
 			l.transfer.agreed = true
 		}
-	case b.Last.Less(c.tail.Last()):
-		c.askForConfiguration(m.From)
-		c.noteRefusedCandidate(m.From)
+	case r.last.Less(c.tail.Last()):
+		c.askForConfiguration(r.from)
+		c.noteRefusedCandidate(r.from)
 		c.outdoCandidate()
 	}
-	c.send(m.From, &message.RequestVoteReply{
-		Pre: true, Granted: granted, Removed: c.hasRemoved(m.From, b.Last), Asked: m.Term,
-		Blank: c.blank(),
+	c.send(r.from, &message.RequestVoteReply{
+		Pre: true, Granted: no == 0, Removed: c.hasRemoved(r.from, r.last), Asked: r.term,
+		Blank: c.blank() && !no.has(notAVoter),
 	})
-}
-
-// outdated reports whether a candidate's log is behind this member's (§5.4.1).
-func (c *Core) outdated(last raft.LogID) bool {
-	return last.Less(c.tail.Last()) && !c.lastWithoutDoubt().Less(last)
-}
-
-// protectsLeader reports whether a candidate is refused a pre-vote because there is a leader. A
-// candidate that the leader has asked to take over is not; the leader itself knows whether it still
-// wants that.
-func (c *Core) protectsLeader(candidate raft.PeerID, b *message.RequestVote) bool {
-	if c.role == Leader {
-		return !c.blocked() && (!b.Transfer || c.leading.transfer.to != candidate)
-	}
-	return c.hearsLeader() && !b.Transfer
 }
 
 // hearsLeader reports whether a leader is alive and well as far as this member knows: it was heard

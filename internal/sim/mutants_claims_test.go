@@ -34,8 +34,8 @@ var claimMutants = []mutant{
 		{"c.inquire(m); !c.mayCommand(m.From) {", "c.inquire(m); false {"}}},
 	{"a non-member can raise the term", "internal/core/identity_authority.go", [][2]string{
 		{"if !c.mayRaiseTerm(m.From) {", "if false {"}}},
-	{"a non-member gets votes", "internal/core/election.go", [][2]string{
-		{"if !c.mayCommand(m.From) {", "if false {"}}},
+	{"a non-member gets votes", "internal/core/vote.go", [][2]string{
+		{"if v.stranger {", "if false {"}}},
 }
 
 // claimScripted are found by a scenario.

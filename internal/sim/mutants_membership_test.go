@@ -36,9 +36,8 @@ var memberMutants = []mutant{
 			"invariant.Check(true, \"leadership"}}},
 	{"a leader accepts commands during a transfer", "internal/core/propose.go", [][2]string{
 		{"case c.role == Leader && c.leading.transfer.to != \"\":", "case false:"}}},
-	{"a pre-vote is granted although the leader is heard", "internal/core/election.go", [][2]string{
-		{"granted := m.Term > c.term() && !c.protectsLeader(m.From, b) &&",
-			"granted := m.Term > c.term() &&"}}},
+	{"a pre-vote is granted although the leader is heard", "internal/core/vote.go", [][2]string{
+		{"if v.hearsLeader &&", "if v.hearsLeader && !r.pre &&"}}},
 	{"a follower that suspects its leader campaigns without pre-votes",
 		"internal/core/candidacy.go", [][2]string{
 			{"\tif ask {",
@@ -76,13 +75,13 @@ var memberScripted = []mutant{
 	{"a member stands in for a voter that has died", "internal/core/standin.go",
 		[][2]string{{"c.now-l.grants.last < c.grantLife()", "true"}}},
 	{"a member stands in for a voter that campaigns", "internal/core/election.go",
-		[][2]string{{"\t\tc.noteGrantedCandidate(m.From)\n", ""}}},
+		[][2]string{{"\t\tc.noteGrantedCandidate(r.from)\n", ""}}},
 	{"a truncation does not undo a configuration", "logmanager/tail.go", [][2]string{
 		{"n > 0 && t.configurations[n-1].Index >= i; n-- {", "n > len(t.configurations); n-- {"}}},
-	{"a vote is granted although the leader is heard", "internal/core/election.go", [][2]string{
-		{"if c.hearsLeader() && !b.Transfer || c.promisedVote", "if c.promisedVote"}}},
-	{"a vote is refused to the target of a transfer", "internal/core/election.go",
-		[][2]string{{"if c.hearsLeader() && !b.Transfer ||", "if c.hearsLeader() ||"}}},
+	{"a vote is granted although the leader is heard", "internal/core/vote.go", [][2]string{
+		{"if v.hearsLeader &&", "if v.hearsLeader && r.pre &&"}}},
+	{"a vote is refused to the target of a transfer", "internal/core/vote.go", [][2]string{
+		{"invited := r.transfer &&", "invited := r.transfer && r.pre &&"}}},
 	{"a follower stops following when a stream breaks",
 		"internal/core/candidacy.go", [][2]string{
 			{"c.plan(leaderSuspected, c.now+c.turn())",
@@ -106,12 +105,9 @@ var memberScripted = []mutant{
 				""}}},
 	{"a blocked leader does not report it", "internal/core/heartbeat.go", [][2]string{
 		{"Blocked: c.blocked(),", ""}}},
-	{"followers of a blocked leader elect nobody else",
-		"internal/core/election.go", [][2]string{
-			{"trusted && c.candidacy.reason != leaderBlocked",
-				"trusted"},
-			{"return c.hearsLeader() && !b.Transfer",
-				"return c.hearsLeader()"}}},
+	{"followers of a blocked leader elect nobody else", "internal/core/election.go", [][2]string{
+		{"trusted && c.candidacy.reason != leaderBlocked", "trusted"},
+		{"transfer: b.Transfer}", "transfer: b.Transfer && (!b.Pre || c.role == Leader)}"}}},
 	{"the target of a transfer campaigns without pre-votes",
 		"internal/core/candidacy.go", [][2]string{
 			{"c.requestPreVotes() // at once",

@@ -49,7 +49,7 @@ var snapshotScripted = []mutant{
 	{"a member campaigns with a lost configuration", "internal/core/fitness.go", [][2]string{
 		{"if !c.knowsConfiguration() {", "if false {"}}},
 	{"a lost configuration is not learned again", "internal/core/election.go", [][2]string{
-		{"c.askForConfiguration(m.From)", ""}}},
+		{"c.askForConfiguration(r.from)", ""}}},
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",
 		[][2]string{{"case verdict.Err != nil:", "case false:"}}},
 	{"a Restore that fails is taken to have changed nothing", "internal/apply/trial.go",

@@ -14,9 +14,8 @@ var mutants = []mutant{
 		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
 	{"a truncation does not lower the durable index", "logmanager/tail.go", [][2]string{
 		{"t.marks[m].agrees = min(t.marks[m].agrees, i)", "_ = m"}}},
-	{"a vote is granted without comparing logs", "internal/core/election.go", [][2]string{
-		{"(!free || c.outdated(b.Last) ||", "(!free ||"},
-		{"!c.protectsLeader(m.From, b) && !c.outdated(b.Last)", "!c.protectsLeader(m.From, b)"}}},
+	{"a vote is granted without comparing logs", "internal/core/vote.go", [][2]string{
+		{"return logBehind", "return 0"}}},
 	{"an entry of an earlier term is committed by counting replicas", "ballotbox/box.go", [][2]string{
 		{"if held < b.termStart || held <= b.commit {", "if held <= b.commit {"}}},
 	{"term and vote are not written to disk", "logmanager/tail_write.go", [][2]string{
@@ -50,10 +49,8 @@ var mutants = []mutant{
 	{"a forwarded command without a reply is reported as not appended", "internal/core/forward.go",
 		[][2]string{
 			{"Err: raft.ErrLeadershipLost, Unknown: true}", "Err: raft.ErrLeadershipLost}"}}},
-	{"a member votes twice in a term", "internal/core/election.go", [][2]string{
-		{"free := m.Term == hard.Term && hard.Vote == \"\" && c.leader == \"\"",
-			"free := m.Term == hard.Term && c.leader == \"\""},
-		{"if hard.Vote == \"\" {", "if true {"}}},
+	{"a member votes twice in a term", "internal/core/vote.go", [][2]string{
+		{"(v.votedFor != \"\" || v.leader != \"\")", "v.leader != \"\""}}},
 	{"the log is written without a sync", "logmanager/segment_write.go", [][2]string{
 		{"if err := seg.file.SyncData(); err != nil {", "if err := error(nil); err != nil {"}}},
 	{"truncations are not written to the log", "logmanager/segment_write.go", [][2]string{
