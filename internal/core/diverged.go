@@ -51,13 +51,13 @@ func (c *Core) soundFrom() raft.Index {
 func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.soundFrom()) }
 
 // withdrawOffer ends an install that began before this leader was named.
-func (c *Core) withdrawOffer(p *replicator.Progress) {
+func (c *Core) withdrawOffer(p *follower) {
 	if p.State == replicator.Snapshot && p.Installing.Last.Index < c.soundFrom() {
 		p.Retreat(p.Next)
 	}
 }
 
 // withholdsSnapshot reports whether a peer needs a snapshot, and this leader has none to offer.
-func (c *Core) withholdsSnapshot(p *replicator.Progress) bool {
+func (c *Core) withholdsSnapshot(p *follower) bool {
 	return p.Next < c.firstToSend() && c.diverged(c.configuration())
 }

@@ -39,8 +39,9 @@ func (c *Core) allowsVersionAnew() bool {
 func (c *Core) versionRises() bool {
 	conf := c.configuration()
 	holdsBack := func(p raft.Peer) bool {
-		r := c.leading.reports.newest[p.ID]
-		return conf.Description(p.ID).Version <= conf.Version || r != nil && r.Allows() <= conf.Version
+		f := c.peer(p.ID)
+		return conf.Description(p.ID).Version <= conf.Version ||
+			f != nil && f.report != nil && f.report.Allows() <= conf.Version
 	}
 	return c.o.Version-c.withheld.versions > conf.Version &&
 		!slices.ContainsFunc(conf.Members(), holdsBack)

@@ -21,7 +21,7 @@ var omissions = []omission{
 	{why: "it is an output, or is only reported", fields: []string{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
 		"core.Core.readable", "core.Core.observer", "core.Core.refused", "core.Core.refusals",
-		"core.roleState.appendCommit",
+		"core.roleState.appendCommit", "core.follower.seen",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{
 		"explore.machine.now", "core.Core.now", "explore.machine.written",
@@ -40,7 +40,7 @@ var omissions = []omission{
 	}},
 	{why: "no member changes its revision, address or description, or diverges", fields: []string{
 		"core.Core.speakers", "core.Core.learnedAddrs", "core.Core.searchAt", "core.Core.verifier",
-		"core.leadership.reports", "replicator.Progress.HasReplied",
+		"core.leadership.reviewAt", "core.follower.report", "replicator.Progress.HasReplied",
 	}},
 	{why: "it counts probes, without end", fields: []string{
 		"core.leadership.lastProbe", "core.catchUp.probeBase", "replicator.Progress.firstProbe",
@@ -57,7 +57,7 @@ var omissions = []omission{
 			"core.leadership.announce", "core.leadership.committedAt",
 		}},
 	{why: "it measures how fast a link, a peer or a state machine is", fields: []string{
-		"core.leadership.replies", "core.Core.horizon", "core.Core.appliedAt", "core.detector.lateness",
+		"core.follower.replies", "core.Core.horizon", "core.Core.appliedAt", "core.detector.lateness",
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.gainedAt",
 		"core.catchUp.lapEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",

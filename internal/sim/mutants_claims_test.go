@@ -58,8 +58,8 @@ var claimScripted = []mutant{
 			{"c.becomeFollower(reach, \"\", errHigherTerm)", ""}}},
 	{"the log is kept forever for a follower without progress", "replicator/progress.go", [][2]string{
 		{"return now-p.gainedAt >= d", "return false"}}},
-	{"a peer that is added again gets the probe numbers that it had before", "internal/core/change.go",
-		[][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
+	{"a peer that is added again gets the probe numbers that it had before",
+		"internal/core/follower.go", [][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
 	{"the trailing log has no limit in bytes", "internal/core/snapshot.go", [][2]string{
 		{"tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))", ""}}},
 }

@@ -21,5 +21,5 @@ var electionScripted = []mutant{
 	{"bytes that move are no progress", "internal/core/blocked.go", [][2]string{
 		{"p != nil && c.awaits(p) {", "p != nil && false {"}}},
 	{"leadership is handed to a member that replays", "internal/core/fitness.go", [][2]string{
-		{"return c.leading.replies[p.ID].replaying ||", "return false &&"}}},
+		{"return p.replies.replaying ||", "return false &&"}}},
 }

@@ -8,7 +8,7 @@ var hostScripted = []mutant{
 	{"on a host, a version rises although a member withholds it", "internal/message/report.go",
 		[][2]string{{" - min(r.Withheld, r.Version)", ""}}},
 	{"on a host, a withheld version keeps a group awake", "internal/core/version.go", [][2]string{
-		{" || r != nil && r.Allows() <= conf.Version", " || r != nil && false"}}},
+		{"f.report.Allows() <= conf.Version", "false"}}},
 	{"on a host, a sleeping group misses that its version may rise", "internal/core/version.go",
 		[][2]string{{"return c.now < c.withheld.tellUntil &&", "return false &&"}}},
 	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{

@@ -34,7 +34,7 @@ var searchMutants = []mutant{
 	{"a new incarnation is not stored", "logmanager/tail.go", [][2]string{
 		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
 	{"what a lost log has acknowledged counts for the next one", "internal/core/incarnation.go",
-		[][2]string{{"*p = *c.newProgress(p.ID)", ""}}},
+		[][2]string{{"c.startOver(p)", ""}}},
 }
 
 var (
