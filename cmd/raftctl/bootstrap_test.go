@@ -19,8 +19,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// launch starts a machine that waits for an order to found a group of two, and returns its URL.
-func launch(t *testing.T, network *transport.Network, id raft.PeerID) string {
+// launchPilot starts a machine that waits for an order to found a group of two, and returns its URL.
+func launchPilot(t *testing.T, network *transport.Network, id raft.PeerID) string {
 	p, err := autopilot.Launch(t.Context(), node.Options{
 		ID: id, Dir: t.TempDir(), StateMachine: &text{}, Transport: network.Transport(peerOf(id).Addr),
 		ElectionTimeout: 200 * time.Millisecond, Bootstrap: node.BootstrapNever,
@@ -47,7 +47,7 @@ func awaitMembers(t *testing.T, want string) {
 
 func TestBootstrap(t *testing.T) {
 	network := transport.NewNetwork(1)
-	first := launch(t, network, "n1")
+	first := launchPilot(t, network, "n1")
 	t.Setenv(addrVariable, first)
 	awaitMembers(t, "autopilot of n1: no seed knows of a group")
 	require.Contains(t, ctl(t, exitFailed, "members", "--check"),
@@ -55,7 +55,7 @@ func TestBootstrap(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "transfer"), "the member does not run yet")
 	require.Contains(t, ctl(t, exitUnknown, "bootstrap", "--timeout=1s"), "there is no group yet")
 
-	second := launch(t, network, "n2")
+	second := launchPilot(t, network, "n2")
 	t.Setenv(addrVariable, second+","+first)
 	awaitMembers(t, "autopilot of n2: no seed knows of a group")
 	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) })

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
 // shards is processes of examples/shards, with four groups.
@@ -20,15 +22,17 @@ type shards struct{ *processes }
 
 var buildingShards sync.Mutex
 
+func buildShards(d *drill) {
+	buildingShards.Lock()
+	defer buildingShards.Unlock()
+	launch.Compile(d, "../../examples/shards", d.bin, ".")
+}
+
 // newShards starts n1 to n3 with some keys, and prepares n4 to n6.
 func newShards(d *drill) shards {
-	buildingShards.Lock()
-	out, err := exec.Command("go", "build", "-o", d.bin, "../../examples/shards").CombinedOutput()
-	buildingShards.Unlock()
-	require.NoError(d, err, string(out))
-
+	buildShards(d)
 	g := shards{newProcesses(d)}
-	g.members["n6"] = &process{raft: freeAddr(), http: freeAddr()}
+	g.members["n6"] = newProcess(d)
 	d.env = append(d.env, "SHARDS_PASSWORD=secret")
 	g.list("n1", "n2", "n3")
 	g.flags = []string{"--bootstrap"}
@@ -99,7 +103,7 @@ func replacedHosts(d *drill) {
 func readdressedHost(d *drill) {
 	g := newShards(d)
 	g.kill("n3")
-	g.members["n3"].raft = freeAddr()
+	g.members["n3"].raft = launch.Addr(d)
 	d.steps = map[string]func(){
 		"start n3 at its new address, with its directory": func() {
 			g.list("n1", "n2", "n3")

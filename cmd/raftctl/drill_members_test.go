@@ -62,7 +62,7 @@ func corruptLog(d *drill) {
 	g.has("n3", "color", "green")
 	g.kill("n3")
 	flip(d.T, filepath.Join(g.data("n3"), "log", "*.seg"), `"damaged"`)
-	g.launch("n3")
+	g.spawn("n3")
 	g.says("n3", "corrupt data")
 
 	d.steps = map[string]func(){

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +23,7 @@ func TestLongProduction(t *testing.T) {
 		d.script = append(d.script, strings.Split(string(block[1]), "\n")...)
 	}
 	g := newProcesses(d)
-	trial := &process{raft: freeAddr(), http: freeAddr()}
+	trial := newProcess(t)
 	g.members["trial"] = trial
 	d.real = append(d.real, "localhost:7000", trial.raft, "localhost:8080", trial.http)
 	started := map[string]string{} // the commands, by the id of the member
@@ -35,9 +34,7 @@ func TestLongProduction(t *testing.T) {
 	}
 	again := func(id string) func() {
 		return func() {
-			m := g.members[id]
-			require.NoError(t, m.Process.Signal(syscall.SIGTERM))
-			require.NoError(t, m.Wait(), "it ends in order")
+			g.members[id].Stop()
 			g.start(id)
 		}
 	}

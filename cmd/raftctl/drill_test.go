@@ -7,8 +7,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,12 +14,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
 // TestLongDrills breaks real groups in each way that docs/RUNBOOK.md describes, and then does what
@@ -191,27 +189,12 @@ type processes struct {
 }
 
 type process struct {
-	*exec.Cmd
-	raft, http string
-	log        *output
+	*launch.Process // its latest run
+	raft, http      string
 }
 
-// output may be read while a process writes.
-type output struct {
-	sync.Mutex
-	strings.Builder
-}
-
-func (o *output) Write(p []byte) (int, error) {
-	o.Lock()
-	defer o.Unlock()
-	return o.Builder.Write(p)
-}
-
-func (o *output) String() string {
-	o.Lock()
-	defer o.Unlock()
-	return o.Builder.String()
+func newProcess(t testing.TB) *process {
+	return &process{raft: launch.Addr(t), http: launch.Addr(t)}
 }
 
 // newProcesses prepares members n1 to n5, and starts none.
@@ -221,7 +204,7 @@ func newProcesses(d *drill) *processes {
 	d.real = []string{"/data/", g.dir + "/"}
 	for i := range 5 {
 		id := fmt.Sprint("n", i+1)
-		m := &process{raft: freeAddr(), http: freeAddr()}
+		m := newProcess(d)
 		g.members[id] = m
 		d.real = append(d.real, fmt.Sprintf("10.0.0.%d:7000", i+1), m.raft,
 			fmt.Sprintf("10.0.0.%d:8080", i+1), m.http, fmt.Sprintf("10.0.0.%d", i+1), "127.0.0.1")
@@ -233,21 +216,6 @@ func newProcesses(d *drill) *processes {
 	d.env = append(d.env, "KV_PASSWORD=secret", headerVariable+"=Authorization: Basic "+secret)
 	g.ask("n1", "n2", "n3")
 	return g
-}
-
-// lastPort is the port that [freeAddr] has returned last. No system uses those below 32768 for
-// outgoing connections, so a port stays free until its member starts.
-var lastPort atomic.Int32
-
-func freeAddr() string {
-	lastPort.CompareAndSwap(0, 10_000+rand.Int32N(10_000))
-	for {
-		addr := fmt.Sprint("127.0.0.1:", lastPort.Add(1))
-		if l, err := net.Listen("tcp", addr); err == nil {
-			_ = l.Close()
-			return addr
-		}
-	}
 }
 
 // ask sets whom raftctl asks.
@@ -266,7 +234,7 @@ func (g *processes) data(id string) string { return filepath.Join(g.dir, id) }
 func (g *processes) start(ids ...string) {
 	g.Helper()
 	for _, id := range ids {
-		g.launch(id)
+		g.spawn(id)
 	}
 	g.await("healthz", ids...)
 }
@@ -285,8 +253,8 @@ func (g *processes) await(probe string, ids ...string) {
 	}
 }
 
-// launch starts the process of a member, with the flags that it always has.
-func (g *processes) launch(id string) {
+// spawn starts the process of a member, with the flags that it always has.
+func (g *processes) spawn(id string) {
 	g.Helper()
 	m := g.members[id]
 	args := []string{"member", "--id", id, "--peers", g.peers[1:], "--addr", m.raft, "--http", m.http,
@@ -305,25 +273,16 @@ func (g *processes) launch(id string) {
 // run starts the process of a member.
 func (g *processes) run(id string, c *exec.Cmd) {
 	g.Helper()
-	m, log := g.members[id], &output{}
-	c.Env, c.Stderr, c.Dir = g.env, log, g.dir
-	m.Cmd, m.log = c, log
-	require.NoError(g, c.Start())
-	g.Cleanup(func() {
-		_ = c.Process.Kill()
-		_ = c.Wait()
-		if g.Failed() {
-			g.Logf("%s:\n%s", id, log)
-		}
-	})
+	c.Env, c.Dir = g.env, g.dir
+	g.members[id].Process = launch.Start(g, id, c)
 }
 
 // kill ends members like a loss of power, but for what the system still writes.
 func (g *processes) kill(ids ...string) {
 	g.Helper()
 	for _, id := range ids {
-		require.NoError(g, g.members[id].Process.Kill())
-		_ = g.members[id].Wait() // it says that the process was killed
+		require.False(g, g.members[id].Ended(), "%s has ended by itself", id)
+		g.members[id].Kill()
 	}
 }
 
@@ -392,7 +351,5 @@ func (g *processes) has(id, key, value string) {
 // says waits until a member has logged a text.
 func (g *processes) says(id, text string) {
 	g.Helper()
-	require.Eventually(g, func() bool {
-		return strings.Contains(g.members[id].log.String(), text)
-	}, patience, 10*time.Millisecond, text)
+	g.members[id].AwaitLog(regexp.QuoteMeta(text))
 }

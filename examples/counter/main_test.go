@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -19,21 +18,12 @@ import (
 
 	"github.com/jraft-go/jraft/examples/counter/demo"
 	"github.com/jraft-go/jraft/examples/counter/service"
+	"github.com/jraft-go/jraft/internal/launch"
 )
-
-func build(t *testing.T) string {
-	program := filepath.Join(t.TempDir(), "counter")
-	if runtime.GOOS == "windows" {
-		program += ".exe"
-	}
-	out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput()
-	require.NoError(t, err, string(out))
-	return program
-}
 
 // TestProgram runs the program as its users do: real processes, one of them killed.
 func TestProgram(t *testing.T) {
-	program := build(t)
+	program := launch.Build(t, ".")
 	t.Run("demonstration", func(t *testing.T) {
 		s, text := runDemonstration(t, program, "--duration", "2s")
 		require.Len(t, s.Pauses, 1)
@@ -67,7 +57,7 @@ func TestLongProgram(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("runs six groups of processes: set JRAFT_LONG=1")
 	}
-	program := build(t)
+	program := launch.Build(t, ".")
 	t.Run("demonstration of membership changes", func(t *testing.T) {
 		s, text := runDemonstration(t, program, "--reconfigure", "--tls", "--duration", "3s")
 		require.Len(t, s.Pauses, 4, "one for each step")
@@ -105,20 +95,13 @@ func runDemonstration(t *testing.T, program string, args ...string) (s demo.Summ
 // usePage sends what the buttons of the page send: the leader is cut off, a member joins, and
 // another one leaves. No increment may be lost or applied twice.
 func usePage(t *testing.T, program string) {
-	cmd := exec.Command(program, "--ui")
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
+	ui := launch.Start(t, "counter", exec.Command(program, "--ui"))
 	t.Cleanup(func() {
-		if cmd.Process.Signal(os.Interrupt) != nil { // not every system has it
-			_ = cmd.Process.Kill()
+		if ui.Signal(os.Interrupt) == nil { // not every system has it
+			_ = ui.Wait()
 		}
-		_ = cmd.Wait()
 	})
-	page := ""
-	for lines := bufio.NewScanner(out); page == "" && lines.Scan(); {
-		_, page, _ = strings.Cut(lines.Text(), "Open ")
-	}
+	page := ui.AwaitLog(`Open (\S+)\n`)[1]
 	press := func(path string, form url.Values) {
 		response, err := http.PostForm(page+path, form)
 		require.NoError(t, err)
@@ -175,9 +158,7 @@ func byHand(t *testing.T, program string, flags ...string) {
 	flags = append(flags, "--http", elsewhere)
 	start := func(id string, args ...string) {
 		args = append([]string{"node", "--id", id, "--dir", filepath.Join(home, id)}, args...)
-		cmd := exec.Command(program, append(args, flags...)...)
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+		launch.Start(t, id, exec.Command(program, append(args, flags...)...))
 	}
 	counter := func(want string, args ...string) {
 		t.Helper()

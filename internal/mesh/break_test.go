@@ -3,12 +3,12 @@ package mesh_test
 import (
 	"bufio"
 	"os"
-	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/launch"
 	"github.com/jraft-go/jraft/internal/mesh"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/raft"
@@ -33,23 +33,17 @@ func TestKilledProcess(t *testing.T) {
 		b := via.open(t, local)
 		h := &meshtest.Breaks{From: make(chan raft.PeerID, 10)}
 		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, h))
-		other := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		other.Env = append(os.Environ(), toBeKilled+"="+b.Addr())
-		in, err := other.StdinPipe()
-		require.NoError(t, err)
-		require.NoError(t, other.Start())
+		other := launch.Start(t, "the sender", launch.Rerun(t, toBeKilled+"="+b.Addr()))
 		meshtest.Until(t, func() bool {
-			_, _ = in.Write([]byte{0}) // it sends once more
+			_, _ = other.Stdin.Write([]byte{0}) // it sends once more
 			return len(h.Messages()) > 0
 		}, "the other process sends")
 		require.Empty(t, h.From)
 		start := time.Now()
-		require.NoError(t, other.Process.Kill())
+		other.Kill()
 		require.Equal(t, raft.PeerID("A"), <-h.From)
 		t.Logf("notified after %v", time.Since(start))
 		require.Less(t, time.Since(start), time.Second)
-		_ = other.Wait()
-		_ = in.Close()
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,8 +77,8 @@ var memberFaults = []fault{
 		return h.start
 	}},
 	{"pause", func(_ *group, h *host) func() {
-		h.signal(syscall.SIGSTOP)
-		return func() { h.signal(syscall.SIGCONT) }
+		h.freeze()
+		return h.thaw
 	}},
 	{"removal", func(g *group, h *host) func() { return g.takeVote(h) }},
 	{"demotion", func(g *group, h *host) func() { return g.takeVote(h, h.settings.Self) }},

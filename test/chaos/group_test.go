@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/rpc"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/launch"
 	"github.com/jraft-go/jraft/internal/netproxy"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -46,7 +46,7 @@ type host struct {
 }
 
 type process struct {
-	cmd     *exec.Cmd
+	*launch.Process
 	client  *rpc.Client
 	addr    string
 	service string // Member or Members
@@ -121,16 +121,12 @@ func (h *host) start() {
 	log, err := os.OpenFile(h.settings.Dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(h.t, err)
 	defer log.Close()
-	cmd := exec.Command(os.Args[0], "-member")
-	cmd.Env, cmd.Stderr = append(os.Environ(), "GORACE=halt_on_error=1"), log
+	cmd := launch.Self([]string{"GORACE=halt_on_error=1"}, "-member")
+	cmd.Stderr = log
 	// If the test dies, the kernel hangs up on a paused process that has a process group of its own.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	in, err := cmd.StdinPipe()
-	require.NoError(h.t, err)
-	out, err := cmd.StdoutPipe()
-	require.NoError(h.t, err)
-	require.NoError(h.t, cmd.Start())
-	p := &process{cmd: cmd, client: rpc.NewClient(duplex{out, in}), service: "Member"}
+	p := &process{Process: launch.StartPiped(h.t, h.name, cmd), service: "Member"}
+	p.client = rpc.NewClient(duplex{p.Stdout, p.Stdin})
 	if h.settings.Groups > 0 {
 		p.service = "Members"
 	}
@@ -141,14 +137,13 @@ func (h *host) start() {
 
 func (h *host) kill() {
 	if p := h.process.Swap(nil); p != nil {
-		_ = p.cmd.Process.Kill() // Wait tells
-		assert.ErrorContains(h.t, p.cmd.Wait(), "killed", "%s has ended by itself", h.name)
+		p.Kill()
+		assert.ErrorContains(h.t, p.Wait(), "killed", "%s has ended by itself", h.name)
 	}
 }
 
-func (h *host) signal(s syscall.Signal) {
-	require.NoError(h.t, h.process.Load().cmd.Process.Signal(s))
-}
+func (h *host) freeze() { h.process.Load().Freeze() }
+func (h *host) thaw()   { h.process.Load().Thaw() }
 
 func (h *host) dial() (net.Conn, error) {
 	if p := h.process.Load(); p != nil {
@@ -167,7 +162,7 @@ func (h *host) call(method string, argument, result any) error {
 
 func (p *process) call(method string, argument, result any) error {
 	// A process that hangs writes its goroutines to its log, and ends.
-	hung := time.AfterFunc(patience, func() { _ = p.cmd.Process.Signal(syscall.SIGQUIT) })
+	hung := time.AfterFunc(patience, func() { _ = p.Signal(syscall.SIGQUIT) })
 	defer hung.Stop()
 	return p.client.Call(p.service+"."+method, argument, result)
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -123,7 +122,7 @@ func TestFrozenLeaderIsReplaced(t *testing.T) {
 	for range *freezes {
 		leader, term := g.settledLeader()
 		time.Sleep(time.Duration(g.rand.Int64N(int64(time.Second)))) // anywhere between heartbeats
-		leader.signal(syscall.SIGSTOP)
+		leader.freeze()
 		frozen := time.Now()
 		for s := (Status{}); s.Term <= term || s.Leader == ""; s = g.next(leader).status() {
 			require.Less(t, time.Since(frozen), patience, "nobody leads")
@@ -131,7 +130,7 @@ func TestFrozenLeaderIsReplaced(t *testing.T) {
 		}
 		took = append(took, time.Since(frozen).Round(time.Millisecond))
 		time.Sleep(3 * time.Second) // a leader that returns sooner counts as a false alarm
-		leader.signal(syscall.SIGCONT)
+		leader.thaw()
 	}
 	slices.Sort(took)
 	t.Logf("median %v of %v", took[len(took)/2], took)

@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
 // patience bounds every wait. It only ends a test that has failed: nothing here is timed.
@@ -41,11 +40,9 @@ type process struct {
 	t              *testing.T
 	id, addr, http string
 	args           []string
-	log            *os.File // of all its runs
 
 	version version
-	running *exec.Cmd // nil while it is down
-	input   io.Closer
+	running *launch.Process // nil while it is down
 }
 
 // member is a process as the member of one group.
@@ -64,7 +61,7 @@ func membersOf(group string, processes ...*process) (members []*member) {
 // newProcesses prepares n processes, of which the first three are founders.
 func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	var peers []string
-	addrs := freeAddrs(t, 2*n)
+	addrs := launch.Addrs(t, 2*n)
 	for i := range n {
 		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i]}
 		processes, peers = append(processes, p), append(peers, p.id+"="+p.addr)
@@ -72,10 +69,6 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	for _, p := range processes {
 		p.args = append([]string{"--id", p.id, "--dir", t.TempDir(), "--addr", p.addr,
 			"--http", p.http, "--peers", strings.Join(peers[:3], ",")}, args...)
-		var err error
-		p.log, err = os.Create(filepath.Join(t.TempDir(), "log"))
-		require.NoError(t, err)
-		t.Cleanup(p.finish)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -85,62 +78,31 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	return processes
 }
 
-// freeAddrs avoids the ephemeral ports, which a connection could take while a member is down.
-func freeAddrs(t *testing.T, n int) (addrs []string) {
-	for len(addrs) < n {
-		var l net.Listener
-		eventually(t, "a port is free", func() (err error) {
-			l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", 12000+rand.N(6000)))
-			return err
-		})
-		defer l.Close()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
-}
-
 func (p *process) String() string { return p.id + " (" + p.version.name + ")" }
-
-func (p *process) start(v version) {
-	p.version = v
-	fmt.Fprintln(p.log, "=== starting", p)
-	cmd := exec.Command(v.service, p.args...)
-	cmd.Stderr = p.log
-	input, err := cmd.StdinPipe()
-	require.NoError(p.t, err)
-	require.NoError(p.t, cmd.Start())
-	p.running, p.input = cmd, input
-}
-
-func (p *process) shutDown() {
-	cmd := p.running
-	p.running = nil
-	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
-	require.NoError(p.t, p.input.Close())
-	require.NoError(p.t, cmd.Wait(), "graceful shutdown of %v", p)
-}
-
-func (p *process) kill() {
-	_ = p.running.Process.Kill()
-	_ = p.running.Wait()
-	p.running = nil
-}
 
 // misunderstood matches what a member logs about data that it can't read. Retries could hide that
 // from the clients.
 var misunderstood = regexp.MustCompile(`(?i).*(corrupt|malformed|unknown kind|damaged|panic).*`)
 
-func (p *process) finish() {
-	if p.running != nil {
-		p.kill()
-	}
-	require.NoError(p.t, p.log.Close())
-	text, err := os.ReadFile(p.log.Name())
-	require.NoError(p.t, err)
-	assert.Empty(p.t, misunderstood.FindAllString(string(text), 3), "in the log of %s", p.id)
-	if all := lines(string(text)); p.t.Failed() {
-		p.t.Logf("the log of %v ends with:\n%s", p, strings.Join(all[max(0, len(all)-25):], "\n"))
-	}
+func (p *process) start(v version) {
+	p.version = v
+	name := p.String()
+	run := launch.Start(p.t, name, exec.Command(v.service, p.args...))
+	p.running = run
+	p.t.Cleanup(func() {
+		assert.Empty(p.t, misunderstood.FindAllString(run.Log(), 3), "in the log of %s", name)
+	})
+}
+
+func (p *process) shutDown() {
+	require.NoError(p.t, p.running.Stdin.Close())
+	require.NoError(p.t, p.running.Wait(), "graceful shutdown of %v", p)
+	p.running = nil
+}
+
+func (p *process) kill() {
+	p.running.Kill()
+	p.running = nil
 }
 
 var web = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}
@@ -218,13 +180,5 @@ func operate(v version, processes []*process, args ...string) {
 
 func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if t.Failed() || time.Now().After(deadline) {
-			t.Fatalf("gave up waiting until %s: %v", what, err)
-		}
-	}
+	launch.Await(t, what, try)
 }

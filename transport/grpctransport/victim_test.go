@@ -9,9 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -22,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/launch"
 	"github.com/jraft-go/jraft/internal/mesh/meshtest"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -29,10 +28,8 @@ import (
 // victim is member B in a process of its own, so that memory, processor time and descriptors are
 // its alone. It answers heartbeats, and serves chunks of 1 MiB in group s.
 type victim struct {
+	*launch.Process
 	addr string
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	out  *bufio.Reader
 }
 
 // The environment of a victim.
@@ -46,25 +43,14 @@ const (
 func startVictim(t testing.TB, a *Transport, own meshtest.Configs, files int) *victim {
 	t.Helper()
 	cpu(t) // skips on other systems
-	v := &victim{cmd: exec.Command(os.Args[0])}
-	v.cmd.Env = append(os.Environ(), victimPeer+"="+a.Addr())
+	env := []string{victimPeer + "=" + a.Addr()}
 	if own.Server != nil {
-		v.cmd.Env = append(v.cmd.Env, victimCerts+"="+writeCerts(t, own))
+		env = append(env, victimCerts+"="+writeCerts(t, own))
 	}
 	if files > 0 {
-		v.cmd.Env = append(v.cmd.Env, victimFiles+"="+strconv.Itoa(files))
+		env = append(env, victimFiles+"="+strconv.Itoa(files))
 	}
-	v.cmd.Stderr = os.Stderr
-	out, err := v.cmd.StdoutPipe()
-	require.NoError(t, err)
-	v.out = bufio.NewReader(out)
-	v.in, err = v.cmd.StdinPipe()
-	require.NoError(t, err)
-	require.NoError(t, v.cmd.Start())
-	t.Cleanup(func() {
-		_ = v.in.Close() // which ends it
-		_ = v.cmd.Wait()
-	})
+	v := &victim{Process: launch.StartPiped(t, "the victim", launch.Self(env))}
 	v.addr = v.ask(t, "addr")
 	return v
 }
@@ -72,9 +58,9 @@ func startVictim(t testing.TB, a *Transport, own meshtest.Configs, files int) *v
 // ask has the victim carry out a command, and returns its answer.
 func (v *victim) ask(t testing.TB, command string) string {
 	t.Helper()
-	_, err := fmt.Fprintln(v.in, command)
+	_, err := fmt.Fprintln(v.Stdin, command)
 	require.NoError(t, err)
-	line, err := v.out.ReadString('\n')
+	line, err := v.Stdout.ReadString('\n')
 	require.NoError(t, err)
 	return strings.TrimSpace(line)
 }

@@ -6,13 +6,13 @@ require (
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
 	github.com/hashicorp/raft-wal v0.4.2
+	github.com/jraft-go/jraft v0.0.0-20261226083624-eccae5fbe50a
 	github.com/stretchr/testify v1.12.1
 )
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
-	github.com/jraft-go/jraft v0.0.0-20261226083624-eccae5fbe50a // indirect
 )
 
 require (

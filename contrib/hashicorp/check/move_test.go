@@ -83,13 +83,13 @@ func TestProcessEndsWhenTheMemberFails(t *testing.T) {
 	g := startProcesses(t, role{Library: ours})
 	require.Eventually(t, func() bool {
 		_, leader, _ := g.look()
-		_, err := fmt.Fprintln(leader.stdin, "panic")
+		_, err := fmt.Fprintln(leader.run.Stdin, "panic")
 		return err != nil
 	}, patience, 20*time.Millisecond)
 	_, leader, _ := g.look()
 	<-leader.ended
-	require.Equal(t, 2, leader.cmd.ProcessState.ExitCode())
-	require.Regexp(t, "panic: raft: member .* has failed: .*a defect of the state", leader.log())
+	require.EqualError(t, leader.run.Wait(), "exit status 2")
+	require.Regexp(t, "panic: raft: member .* has failed: .*a defect of the state", leader.run.Log())
 }
 
 // BenchmarkLibraries measures three processes with default settings: the writes of two seconds, and

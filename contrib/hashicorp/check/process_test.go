@@ -4,11 +4,8 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/contrib/hashicorp/raft"
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
 const patience = time.Minute
@@ -117,20 +115,17 @@ func (r role) play() {
 
 type process struct {
 	role
-	cmd    *exec.Cmd
-	stdin  io.Writer
+	run    *launch.Process
 	states chan []string
-	ended  chan struct{}
+	ended  chan struct{} // closed when all its output has been read
 }
 
 func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill()
+	if p.run != nil {
+		p.run.Kill()
 		<-p.ended
 	}
 }
-
-func (p *process) log() string { return string(must(os.ReadFile(p.Dir + ".log"))) }
 
 // processes is a group of three real processes under load.
 type processes struct {
@@ -143,38 +138,16 @@ type processes struct {
 	deaths int      // by DieAfter
 }
 
-// freeAddress stays below the ports of outgoing connections, which could take it during a restart.
-func freeAddress() (raft.ServerAddress, io.Closer) {
-	for {
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 20000+rand.N(10000))); err == nil {
-			return raft.ServerAddress(l.Addr().String()), l
-		}
-	}
-}
-
 func startProcesses(t testing.TB, r role) *processes {
 	g := &processes{TB: t}
-	var reserved []io.Closer
-	for range 3 {
-		addr, l := freeAddress()
-		r.Servers = append(r.Servers, raft.Server{ID: raft.ServerID(addr), Address: addr})
-		reserved = append(reserved, l)
-	}
-	for _, l := range reserved {
-		require.NoError(t, l.Close())
+	for _, addr := range launch.Addrs(t, 3) {
+		r.Servers = append(r.Servers,
+			raft.Server{ID: raft.ServerID(addr), Address: raft.ServerAddress(addr)})
 	}
 	for _, r.Self = range r.Servers {
 		r.Dir = t.TempDir()
 		g.all = append(g.all, &process{role: r})
 	}
-	t.Cleanup(func() {
-		for _, p := range g.all {
-			if p.kill(); t.Failed() {
-				log := p.log()
-				t.Logf("%s on %s:\n%s", p.Self.ID, p.Library, log[max(len(log)-3000, 0):])
-			}
-		}
-	})
 	g.restart(r.Library, "", g.all...)
 	g.progress(50)
 	g.check()
@@ -188,15 +161,10 @@ func (g *processes) restart(l library, dieAfter string, some ...*process) {
 	}
 	for _, p := range some {
 		p.Library, p.DieAfter = l, dieAfter
-		p.cmd = exec.Command(os.Args[0])
-		p.cmd.Env = append(os.Environ(), "JRAFT_ROLE="+string(must(json.Marshal(p.role))))
-		log := must(os.Create(p.Dir + ".log"))
-		p.cmd.Stderr, p.stdin = log, must(p.cmd.StdinPipe())
+		cmd := launch.Self([]string{"JRAFT_ROLE=" + string(must(json.Marshal(p.role)))})
+		p.run = launch.StartPiped(g, fmt.Sprint(p.Self.ID, " on ", l), cmd)
 		p.states, p.ended = make(chan []string, 1), make(chan struct{})
-		out := must(p.cmd.StdoutPipe())
-		require.NoError(g, p.cmd.Start())
-		require.NoError(g, log.Close())
-		go g.listen(p, bufio.NewReader(out))
+		go g.listen(p, p.run.Stdout)
 	}
 }
 
@@ -213,7 +181,6 @@ func (g *processes) listen(p *process, out *bufio.Reader) {
 		}
 		g.mu.Unlock()
 	}
-	_ = p.cmd.Wait()
 	close(p.states)
 	close(p.ended)
 }
@@ -242,7 +209,7 @@ func (g *processes) check() {
 	var previous []string
 	for _, p := range g.all {
 		for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-			fmt.Fprintln(p.stdin, "state")
+			fmt.Fprintln(p.run.Stdin, "state")
 			state, alive := <-p.states
 			require.True(g, alive, "%s has ended", p.Self.ID)
 			has := map[string]bool{}

@@ -3,14 +3,12 @@
 package uitest
 
 import (
-	"bufio"
 	"context"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +16,8 @@ import (
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
 var pictures = flag.String("pictures", "", "write the pictures of the README to this `directory`")
@@ -89,34 +89,13 @@ func findBrowser() string {
 
 // startCounter runs the example, and returns the address of its page.
 func startCounter(t *testing.T) string {
-	program := filepath.Join(t.TempDir(), "counter.exe") // a name that works everywhere
-	build := exec.Command("go", "build", "-o", program, ".")
-	build.Dir = ".."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	cmd := exec.Command(program, "--ui")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	ui := launch.Start(t, "counter", exec.Command(launch.Build(t, ".."), "--ui"))
 	t.Cleanup(func() {
-		if cmd.Process.Signal(os.Interrupt) != nil { // not every system has it
-			_ = cmd.Process.Kill()
+		if ui.Signal(os.Interrupt) == nil { // not every system has it
+			_ = ui.Wait()
 		}
-		_ = cmd.Wait()
 	})
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if url, ok := strings.CutPrefix(lines.Text(), "Open "); ok {
-			return url
-		}
-	}
-	t.Fatal("the program has not said where the page is")
-	return ""
+	return ui.AwaitLog(`Open (\S+)\n`)[1]
 }
 
 // open opens the page. An error in its script, or something that it may not load, fails the test.
