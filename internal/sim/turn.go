@@ -42,6 +42,7 @@ func (m *member) arrived() {
 func (m *member) input(f func(now time.Duration)) {
 	m.feed()
 	f(m.clock())
+	m.feed()
 	m.arrived()
 }
 
