@@ -26,10 +26,12 @@ type Readable struct {
 // Start must be called before anything else, and when the tolerance has changed.
 func (r *Readable) Start(tolerance time.Duration) { r.tolerance.Store(int64(tolerance)) }
 
+// Tolerance is [core.Core.ClockTolerance].
+func (r *Readable) Tolerance() time.Duration { return time.Duration(r.tolerance.Load()) }
+
 // Publish must be called with each output, before anything else of it is carried out.
 func (r *Readable) Publish(now *core.Readable) {
-	tolerance := time.Duration(r.tolerance.Load())
-	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, tolerance) { // a jump, not a drift
+	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // a jump, not a drift
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
 	}
@@ -61,7 +63,7 @@ func (r *Readable) Within(d, now time.Duration, wall time.Time) (raft.Index, boo
 }
 
 func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
-	return core.ClocksAgree(offset, wall.UnixNano()-int64(now), time.Duration(r.tolerance.Load()))
+	return core.ClocksAgree(offset, wall.UnixNano()-int64(now), r.Tolerance())
 }
 
 // LeaseLeft returns how much is left of the lease; 0: there is none.

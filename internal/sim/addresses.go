@@ -3,6 +3,7 @@ package sim
 import (
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/shard"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -23,7 +24,7 @@ func (c *Cluster) memberAt(addr string) *member {
 // resolve returns the machine at the address that the member has for a message. It returns nil if
 // the address is not known, or if nobody listens there: then a message is lost.
 func (m *member) resolve(msg *raft.Message) *member {
-	if addr, ok := m.core.Destination(msg); ok {
+	if addr, ok := shard.Destination(msg, m.machine); ok {
 		if to := m.c.memberAt(addr); to != nil {
 			return to
 		}

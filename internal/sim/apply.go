@@ -13,7 +13,7 @@ import (
 
 // applyNext begins to apply all that is in the queue, unless the applier is busy.
 func (m *member) applyNext() {
-	if m.applying || m.hung || m.core == nil {
+	if m.applying || m.hung || !m.up() {
 		return
 	}
 	a := checkedApplier{m.snapshots.Applier, m}
@@ -31,7 +31,7 @@ func (m *member) applyNext() {
 	}
 	m.after(d, func() {
 		work.Do(a)
-		if m.core == nil {
+		if !m.up() {
 			return // applying has stopped the member
 		}
 		m.applying, m.levels.AppliedTime = false, a.Time()
@@ -42,7 +42,7 @@ func (m *member) applyNext() {
 }
 
 // hang keeps the state machine from returning, until the member is restarted or the cluster heals.
-func (m *member) hang() { m.hung = m.core != nil }
+func (m *member) hang() { m.hung = m.up() }
 
 // wake lets the state machine return.
 func (m *member) wake() {
@@ -58,7 +58,7 @@ type checkedApplier struct {
 
 // Apply implements apply.Target.
 func (a checkedApplier) Apply(batch []raft.Entry, waiters []apply.Waiter) error {
-	if a.m.core != nil && len(batch) > 0 {
+	if a.m.up() && len(batch) > 0 {
 		a.m.apply(batch, waiters)
 	}
 	return nil
@@ -66,7 +66,7 @@ func (a checkedApplier) Apply(batch []raft.Entry, waiters []apply.Waiter) error 
 
 // Restore implements apply.Target.
 func (a checkedApplier) Restore(s apply.Snapshot) error {
-	if a.m.core != nil {
+	if a.m.up() {
 		a.m.snapshots.Restore(s)
 	}
 	return nil
@@ -74,7 +74,7 @@ func (a checkedApplier) Restore(s apply.Snapshot) error {
 
 // Answer implements apply.Target.
 func (a checkedApplier) Answer(at raft.LogID, w apply.Waiter) {
-	if a.m.core != nil {
+	if a.m.up() {
 		a.Applier.Answer(at, w)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -54,10 +55,10 @@ func (o *operator) act() {
 	if user && !astray {
 		m = c.anyWithLeader(whose)
 	}
-	if m.core == nil {
+	if !m.up() {
 		return
 	}
-	conf := m.core.Status().Configuration
+	conf := m.machine.Status().Configuration
 	edits := c.swarm.Edits(o.draw, &conf, c.peers())
 	if again = again && o.last != nil; again {
 		edits = o.last
@@ -100,7 +101,7 @@ func (o *operator) act() {
 // survivesChange reports whether the group would survive the change now. It would not if a majority
 // of the new voters had lost their logs, and nobody knew yet.
 func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
-	conf := m.core.Status().Configuration
+	conf := m.machine.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)
 	return err != nil ||
 		!c.history.Excuse(witness.LostMajority, !c.majorityKeepsDirectories(m, target.Voters, nil))
@@ -123,25 +124,26 @@ func (c *Cluster) askChange(
 	m *member, edits []message.Edit, ifIndex raft.Index, patience time.Duration,
 ) *witness.Request {
 	r := &witness.Request{Life: m.Life}
-	m.callCore(func(now time.Duration) {
-		s := m.core.Status()
+	ask := func() {
+		s := m.machine.Status()
 		r = c.history.Ask(m.Member, &s, edits)
 		r.IfIndex = ifIndex
 		m.note("change", r.ID, uint64(edits[0].Kind), uint64(len(edits)), uint64(ifIndex))
 		for _, e := range edits {
 			c.report.Membership.Kinds[e.Kind]++
 		}
-		m.core.Change(now, core.Change{ID: r.ID, Edits: edits, IfIndex: ifIndex})
+		m.admin.askRaw(r, decide.AdminRequest{Op: decide.OpChangePeers, Edits: edits, IfIndex: ifIndex})
 		if patience == 0 {
 			return
 		}
 		m.after(patience, func() {
 			if !r.Answered {
 				m.note("abandon", r.ID)
-				m.input(func(now time.Duration) { m.core.AbandonChange(now, r.ID, errImpatient) })
+				m.input(func() { m.admin.withdrawRaw(r) })
 			}
 		})
-	})
+	}
+	m.call(func() { m.input(ask) })
 	return r
 }
 
@@ -183,12 +185,13 @@ func expectedRefusal(err error) bool {
 // askTransfer asks a member to transfer its leadership.
 func (c *Cluster) askTransfer(m *member, to raft.PeerID) *witness.Request {
 	r := &witness.Request{Life: m.Life}
-	m.callCore(func(now time.Duration) {
-		s := m.core.Status()
+	ask := func() {
+		s := m.machine.Status()
 		r = c.history.AskTransfer(m.Member, &s, to)
 		m.note("transfer", r.ID)
-		m.core.Transfer(now, r.ID, to)
-	})
+		m.admin.askRaw(r, decide.AdminRequest{Op: decide.OpTransfer, To: to})
+	}
+	m.call(func() { m.input(ask) })
 	return r
 }
 

@@ -62,7 +62,7 @@ func (cl *client) issue() {
 	if l := cl.c.anyLeader(who); follow && l != nil {
 		m = l
 	}
-	if m.core == nil {
+	if !m.up() {
 		cl.next(think)
 		return
 	}
@@ -266,6 +266,3 @@ func (m *member) call(f func()) {
 	}
 	f()
 }
-
-// callCore is a call that goes straight to the core.
-func (m *member) callCore(f func(now time.Duration)) { m.call(func() { m.input(f) }) }

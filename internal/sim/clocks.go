@@ -37,7 +37,7 @@ func (m *member) endSuspension() {
 // mayDisturb reports whether a clock of the member may be disturbed for d now. One disturbance may
 // hide another that comes soon after it, and nothing inside a machine could notice that.
 func (m *member) mayDisturb(d time.Duration) bool {
-	if m.core == nil || m.paused ||
+	if !m.up() || m.paused ||
 		m.c.history.Excuse(witness.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {
 		return false
 	}

@@ -269,7 +269,7 @@ func (c *Cluster) start() {
 func (c *Cluster) leader() *member {
 	var best *member
 	for _, m := range c.members {
-		if m.core != nil && m.Status.Role == core.Leader && (best == nil ||
+		if m.up() && m.Status.Role == core.Leader && (best == nil ||
 			m.Status.Term > best.Status.Term) {
 			best = m
 		}
@@ -282,7 +282,7 @@ func (c *Cluster) leader() *member {
 func (c *Cluster) anyLeader(u float64) *member {
 	var all []*member
 	for _, m := range c.members {
-		if m.core != nil && m.Status.Role == core.Leader {
+		if m.up() && m.Status.Role == core.Leader {
 			all = append(all, m)
 		}
 	}

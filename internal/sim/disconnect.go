@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/beat"
-	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
@@ -20,10 +20,10 @@ func (l *link) disconnect() {
 	from, to := l.c.members[l.from], l.c.members[l.to]
 	l.c.after(at-l.c.now, func() {
 		if to.host != nil && !l.isCut(control) {
-			to.host.streamEnded(from, (*beat.Table).StreamBroken, (*core.Core).StreamBroken)
+			to.host.streamEnded(from, (*beat.Table).StreamBroken, decide.StreamBroken)
 			return
 		}
-		if to.core == nil || l.isCut(control) {
+		if !to.up() || l.isCut(control) {
 			return
 		}
 		to.after(0, func() {
@@ -32,7 +32,7 @@ func (l *link) disconnect() {
 			to.note("broken", uint64(from.Index), record.Bit(leader))
 			l.c.report.Membership.Suspicions += int(record.Bit(leader))
 			to.Disconnected()
-			to.streamEvent((*core.Core).StreamBroken, from)
+			to.streamEvent(decide.StreamBroken, from)
 		})
 	})
 }
@@ -44,10 +44,10 @@ func (l *link) reset(reconnect time.Duration) {
 	l.c.after(reconnect, l.c.cut([]int{l.from}, []int{l.to}))
 	to.after(max(l.lastAt[control], l.lastAt[bulk], l.c.now)-l.c.now+1, func() {
 		if to.host != nil {
-			to.host.streamEnded(from, (*beat.Table).StreamReset, (*core.Core).StreamReset)
-		} else if to.core != nil {
+			to.host.streamEnded(from, (*beat.Table).StreamReset, decide.StreamReset)
+		} else if to.up() {
 			to.note("reset", uint64(from.Index))
-			to.streamEvent((*core.Core).StreamReset, from)
+			to.streamEvent(decide.StreamReset, from)
 		}
 	})
 }

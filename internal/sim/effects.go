@@ -55,7 +55,7 @@ func (e effects) Install(i core.Install) { e.snapshots.Install(i) }
 
 // Restored implements member.Host.
 func (e effects) Restored(r snapshot.Reader) {
-	if e.core != nil { // else its files are gone with the process
+	if e.up() { // else its files are gone with the process
 		e.Discard(r)
 	}
 }

@@ -245,7 +245,7 @@ func (c *Cluster) crashInSnapshot(e *episode) {
 
 // snapOne has a member take a snapshot although none is due.
 func (c *Cluster) snapOne(e *episode) {
-	if m := c.pickMember(e); m.core != nil && !m.paused && m.snapshots.Applier.Applied() > 0 {
+	if m := c.pickMember(e); m.up() && !m.paused && m.snapshots.Applier.Applied() > 0 {
 		m.snapshots.Request()
 	}
 }
@@ -261,7 +261,7 @@ func (c *Cluster) pauseOne(e *episode) { c.pickMember(e).pause(e.span) }
 // crash takes a member down, by loss of power or by killing its process, and schedules its restart.
 // A member that is already down keeps its restart.
 func (m *member) crash(power bool, restart time.Duration) {
-	if m.core == nil {
+	if !m.up() {
 		return
 	}
 	if m.host != nil {
@@ -310,7 +310,7 @@ func (m *member) crashIfPoweredOff(err error) bool {
 func (m *member) restartAfter(d time.Duration) {
 	life := m.Life
 	m.c.after(d, func() {
-		if m.Life == life && m.core == nil {
+		if m.Life == life && !m.up() {
 			m.c.report.Restarts++
 			m.boot()
 		}

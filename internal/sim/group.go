@@ -192,10 +192,10 @@ func (c *Cluster) checkRemoved() {
 	l := c.leader()
 	for _, m := range c.members {
 		_, member := l.Status.Configuration.Peer(m.ID)
-		if !member && m.core != nil && m.Configuration().IsVoter(m.ID) && !m.Status.Removed {
+		if !member && m.up() && m.Configuration().IsVoter(m.ID) && !m.Status.Removed {
 			c.report.Membership.Unaware++
 		}
-		c.check(member || m.core == nil || m.Status.Role != core.Leader, "I18 non-members",
+		c.check(member || !m.up() || m.Status.Role != core.Leader, "I18 non-members",
 			"m%d leads, and is not a member", m.Index)
 	}
 }

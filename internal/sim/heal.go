@@ -33,7 +33,7 @@ func (c *Cluster) liveness() {
 	c.await("one leader", led, deadline)
 	for _, m := range c.group() {
 		c.retryUntilAcked("a read is served by m"+string('0'+rune(m.Index)), deadline, func() *op {
-			if m.core != nil {
+			if m.up() {
 				return c.readIn(mode{}, nil, m, 0)
 			}
 			return nil
@@ -114,7 +114,7 @@ func (c *Cluster) repair() {
 		if m.gone {
 			continue
 		}
-		if m.core == nil {
+		if !m.up() {
 			m.snapshots.Repair()
 			m.restartAfter(time.Duration(m.draw.Unit() * float64(c.swarm.Election)))
 			continue
@@ -218,7 +218,7 @@ func (c *Cluster) retryUntilAcked(what string, deadline time.Duration, try func(
 func (c *Cluster) allFollowLeader() bool {
 	l := c.leader()
 	for _, m := range c.group() {
-		if l == nil || m.core == nil || m.Status.Term != l.Status.Term || m.Status.Leader != l.ID {
+		if l == nil || !m.up() || m.Status.Term != l.Status.Term || m.Status.Leader != l.ID {
 			return false
 		}
 	}
@@ -230,7 +230,7 @@ func (c *Cluster) allFollowLeader() bool {
 func (c *Cluster) allAgree() bool {
 	last := c.history.Commit()
 	for _, m := range c.group() {
-		if m.core == nil || m.Status.Applied != last || m.Current.Last() != last ||
+		if !m.up() || m.Status.Applied != last || m.Current.Last() != last ||
 			m.Durable.Last() != last || len(m.open) > 0 || m.Status.PendingBytes > 0 ||
 			!m.snapshots.Idle() || !m.disk.Idle() {
 			return false
@@ -265,7 +265,7 @@ func (c *Cluster) checkStability() {
 	}
 	c.runUntil(c.now + 5*c.swarm.Election)
 	for _, m := range c.group() {
-		c.check(m.core != nil && m.Status.Term == term, "I34 stable leadership",
+		c.check(m.up() && m.Status.Term == term, "I34 stable leadership",
 			"m%d moves from term %d to %d in a healthy cluster", m.Index, term, m.Status.Term)
 	}
 	c.check(l.Life == life && l.Status.Role == core.Leader, "I34 stable leadership",

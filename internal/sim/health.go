@@ -85,7 +85,7 @@ func (c *Cluster) brokenFor(l, m *member) bool {
 	n := len(c.members)
 	out, in := c.links[l.Index*n+m.Index], c.links[m.Index*n+l.Index]
 	reports := m == l || !m.reportsNothing && !l.reportsNothing
-	return m.core == nil || m.disk.Held || out.dead[control] || out.dead[bulk] || in.dead[control] ||
+	return !m.up() || m.disk.Held || out.dead[control] || out.dead[bulk] || in.dead[control] ||
 		reports && (m.hung || in.dead[bulk])
 }
 

@@ -54,7 +54,7 @@ func newHost(s *site, index, machines int) *host {
 		After: h.after, Count: s.count,
 		Crash: func(power bool) { h.crash(power, h.draw.Wait(s.election)) },
 		Refused: func(g raft.GroupID, err error) {
-			if m := h.member(g); m.core != nil {
+			if m := h.member(g); m.up() {
 				m.Left(err)
 			}
 		},
@@ -175,7 +175,7 @@ func (h *host) crash(power bool, restart time.Duration) {
 	h.s.count("a crash")
 	h.life++
 	for _, m := range h.members {
-		if m.core != nil {
+		if m.up() {
 			m.halt()
 			m.disk.Crash(power)
 		}
@@ -191,7 +191,7 @@ func (h *host) pause(d time.Duration) {
 	h.note("host pauses", uint64(d))
 	h.paused, h.resumeAt = true, h.s.now+d
 	for _, m := range h.members {
-		m.paused = m.core != nil
+		m.paused = m.up()
 	}
 	h.s.first().after(d, func() {
 		if h.resumeAt == h.s.now {
@@ -252,7 +252,7 @@ func (h *host) tick() {
 		h.send(h.beats.Beats[i].Addr, &h.beats.Beats[i].Message)
 	}
 	for _, g := range h.beats.Wake {
-		if m := h.member(g); m.core != nil {
+		if m := h.member(g); m.up() {
 			m.note("woken")
 			m.arrived()
 		}
@@ -299,7 +299,7 @@ func (h *host) streamEnded(
 	h.after(0, func() {
 		h.note("stream ends", uint64(peer.Index))
 		for _, m := range h.members {
-			if m.Disconnected(); h.sleepless && m.core != nil {
+			if m.Disconnected(); h.sleepless && m.up() {
 				m.streamEvent(toCore, peer)
 			}
 		}

@@ -131,7 +131,7 @@ func (m *member) sendShared(msg *raft.Message) {
 	if m.c.member(msg.To).works() {
 		m.sentAt = m.c.now
 	}
-	m.seat.Send([]raft.Message{*msg}, m.core)
+	m.seat.Send([]raft.Message{*msg}, m.machine)
 }
 
 // digest reports the state for a comparison, after a while in which the group could fall asleep.
@@ -154,7 +154,7 @@ func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 
 // askToShed has a running member take a snapshot, and then drop its trailing entries.
 func (m *member) askToShed() bool {
-	if m.core == nil {
+	if !m.up() {
 		return false
 	}
 	m.in.Shed, m.askedToShed = true, true
@@ -170,10 +170,8 @@ func (m *member) freeMemory() {
 		m.applyQueue.Shrink()
 		m.snapshots.Applier.Shrink()
 	case 1:
-		m.core.EvictCommitted()
-		m.core.SetMaxApplyBytes(1)
+		m.machine.TrimCache(func(int) bool { return false })
 	case 2, 3, 4:
-		m.core.EvictUnneeded()
-		m.core.SetMaxApplyBytes(m.c.swarm.Limits.MaxApplyBytes)
+		m.machine.TrimCache(func(int) bool { return true })
 	}
 }

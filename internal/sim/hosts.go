@@ -130,7 +130,7 @@ func (s *site) repair() {
 		h.volume.SetSpace(-1)
 		h.volume.Release()
 		for _, m := range h.members {
-			if m.bug = noBug; m.core != nil && m.levels.WantsTenure { // that would keep it awake
+			if m.bug = noBug; m.up() && m.levels.WantsTenure { // that would keep it awake
 				m.levels.WantsTenure = false
 				m.arrived()
 			}

@@ -117,7 +117,7 @@ func (s *site) watchSleepers() {
 // misled reports whether a running member waits for nothing although its leader, which may be the
 // member itself, has ended or has been replaced.
 func (m *member) misled() bool {
-	return m.core != nil && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
+	return m.up() && m.host.runs() && m.Status.Leader != "" && m.idle() && !m.followsLeader()
 }
 
 // idle reports whether no timer of the member would soon look for a leader or a quorum.
@@ -127,7 +127,7 @@ func (m *member) idle() bool {
 }
 
 // works reports whether a member of a healed site runs, and is not hit by an outage.
-func (m *member) works() bool { return m.core != nil && !m.out() }
+func (m *member) works() bool { return m.up() && !m.out() }
 
 func (m *member) out() bool { return slices.Contains(m.host.s.out, m) }
 
@@ -186,7 +186,7 @@ func (s *site) lags(g *Cluster) string {
 		return "no leader commits its log"
 	}
 	for _, m := range s.working(g) {
-		if m.core == nil || m.Status.Term != l.Status.Term || m.Status.Leader != l.ID ||
+		if !m.up() || m.Status.Term != l.Status.Term || m.Status.Leader != l.ID ||
 			m.Status.Applied != commit || m.Durable.Last() != commit {
 			return fmt.Sprintf("m%d lags", m.Index)
 		}

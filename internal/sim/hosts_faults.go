@@ -17,7 +17,7 @@ func (s *site) scheduleFault(gap time.Duration) {
 		}
 		s.scheduleFault(gap)
 		switch m := g.pickMember(&e); {
-		case m.core == nil || m.paused:
+		case !m.up() || m.paused:
 		case e.more < 0.15:
 			s.count("a member stops")
 			m.stop(e.span)
@@ -75,7 +75,7 @@ func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 		for _, m := range h.members {
 			m.forget()
 		}
-	case m.core != nil && h.volume.Accepts(m.disk) && !m.needed():
+	case m.up() && h.volume.Accepts(m.disk) && !m.needed():
 		m.remove(restart)
 	}
 }

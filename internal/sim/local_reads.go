@@ -95,7 +95,7 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 	c.await("every state is known to be fresh", func() bool {
 		return !slices.ContainsFunc(c.group(), func(m *member) bool {
-			if m.core == nil {
+			if !m.up() {
 				return true
 			}
 			_, fresh := m.machine.Readable.Within(c.swarm.Election, m.clock(), m.wallClock())
@@ -108,7 +108,7 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 // tolerance may pass without notice while a machine is suspended: the wall clock may have been
 // wrong by as much in the one direction before, and is now in the other.
 func (m *member) atMost(d time.Duration) time.Duration {
-	return time.Duration(float64(d+2*m.core.ClockTolerance())/m.rate) + 2
+	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }
 
 // reader runs what a user's goroutine does beside the loop. After a pause it may come first: then
@@ -136,7 +136,7 @@ func (m *member) readAwake() {
 
 // holdsLease reports whether a reader of this member would find a lease now.
 func (m *member) holdsLease() bool {
-	if m.core == nil {
+	if !m.up() {
 		return false
 	}
 	_, ok := m.machine.Readable.Lease(m.clock(), m.wallClock())

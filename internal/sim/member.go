@@ -24,7 +24,6 @@ type member struct {
 	tenancy
 
 	machine *decide.Member[*op] // nil while it is down
-	core    *core.Core          // that of machine
 	turn
 	cause error // why it has stopped by itself
 
@@ -77,6 +76,9 @@ func newMember(c *Cluster, watched *witness.Member) *member {
 	m.disk, m.snapshots = storage.New(env)
 	return m
 }
+
+// up reports whether the member runs, or is paused.
+func (m *member) up() bool { return m.machine != nil }
 
 // storageEnv is the member as its storage sees it.
 func (m *member) storageEnv() storage.Env {
@@ -182,7 +184,7 @@ func (m *member) boot() {
 	if err == nil {
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
 			Core: o, Log: stored, State: state, Applier: m.snapshots.Applier, Host: effects{m},
-			SharedLog: m.host != nil,
+			SharedLog: m.host != nil, MinApplyBytes: 1,
 			Hooks: decide.Hooks{
 				Output: m.observe, Reads: m.onReads,
 				AdminAccepted: m.admin.accepted, AdminDecided: m.admin.decided,
@@ -202,7 +204,7 @@ func (m *member) boot() {
 	if stored.Base.Index > newest.Last.Index {
 		m.c.report.Snapshots.Lacking++
 	}
-	m.core, m.cause = m.machine.Core(), nil
+	m.cause = nil
 	if m.c.Protocol != nil {
 		m.translator = m.c.Protocol(m.wire())
 	}
@@ -210,7 +212,7 @@ func (m *member) boot() {
 	m.assurance = assurance{m.c.now, map[raft.PeerID]time.Duration{}}
 	m.turn = turn{levels: decide.Levels{Room: decide.UnlimitedRoom}}
 	m.findWork()
-	m.Status = m.core.Status()
+	m.Status = m.machine.Status()
 	m.note("boot", uint64(m.Status.Term), uint64(m.Status.Last.Index), uint64(newest.Last.Index),
 		uint64(stored.Base.Index))
 	if m.host != nil {
@@ -243,7 +245,7 @@ func (m *member) options() core.Options {
 // halt ends this life of the member: the core is gone, and so is everything in progress.
 func (m *member) halt() {
 	m.Life++
-	m.machine, m.core, m.timer = nil, nil, -1
+	m.machine, m.timer = nil, -1
 	m.paused, m.deferred, m.deferredCalls = false, nil, nil
 	m.readers, m.tenure, m.Tenure = nil, decide.Tenure{}, false
 	m.endSuspension()
@@ -292,7 +294,7 @@ func (m *member) send(msg *raft.Message) {
 
 // pause stops the member for d. When it resumes, its clock has moved on.
 func (m *member) pause(d time.Duration) {
-	if m.core == nil || m.paused {
+	if !m.up() || m.paused {
 		return
 	}
 	if m.host != nil {

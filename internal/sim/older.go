@@ -41,14 +41,14 @@ type forgetful struct {
 // then knows that the member had acknowledged more. Damaged directories are not copied, because a
 // copy does not record its damage.
 func (c *Cluster) putBackLater(m *member, e *episode) {
-	if m.core == nil || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
+	if !m.up() || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
 		return
 	}
 	older := m.copyDisk()
 	c.after(time.Duration(e.sides[2]*5*float64(c.swarm.Election)), func() {
 		l := c.anyLeader(e.sides[3])
-		if !c.firing || l == nil || l == m || m.gone || m.core == nil || c.forgetful != nil ||
+		if !c.firing || l == nil || l == m || m.gone || !m.up() || c.forgetful != nil ||
 			m.snapshots.EverDamaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
 			return
 		}
@@ -75,7 +75,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	if f == nil || to != f.m && msg.From != f.m.ID {
 		return true
 	}
-	if l := f.leader; l.core == nil || l.Status.Role != core.Leader || l.Status.Term != f.term {
+	if l := f.leader; !l.up() || l.Status.Role != core.Leader || l.Status.Term != f.term {
 		c.endForgetting()
 		return false
 	}

@@ -26,7 +26,7 @@ type Translator interface {
 // receive decodes a message that a link delivers.
 func (m *member) receive(data []byte) {
 	if m.translator != nil {
-		if m.core != nil {
+		if m.up() {
 			m.translator.Receive(data)
 		}
 		return
@@ -43,7 +43,7 @@ func (m *member) receive(data []byte) {
 
 // hear gives a message to the core.
 func (m *member) hear(msg raft.Message) {
-	if m.core == nil || !m.c.reaches(m, &msg) {
+	if !m.up() || !m.c.reaches(m, &msg) {
 		return
 	}
 	from := m.c.member(msg.From)

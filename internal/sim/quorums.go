@@ -58,7 +58,7 @@ func (c *Cluster) canLead(left func(*member) bool) bool {
 func (c *Cluster) upcoming() (list []*raft.Configuration) {
 	for _, m := range c.members {
 		list = append(list, c.history.Uncommitted(m.Member)...)
-		if k := m.Status.Changing; k != nil && m.core != nil {
+		if k := m.Status.Changing; k != nil && m.up() {
 			list = append(list, k)
 		}
 	}
@@ -75,7 +75,7 @@ func (c *Cluster) held() (list []*raft.Configuration) {
 
 // hasState reports whether a member has its state, or is sure to have it after its start.
 func (m *member) hasState() bool {
-	lacks := m.core != nil && m.Status.LacksState || m.core == nil && m.snapshots.Damaged()
+	lacks := m.up() && m.Status.LacksState || !m.up() && m.snapshots.Damaged()
 	return !m.c.history.Excuse(witness.DamagedState, lacks)
 }
 

@@ -35,7 +35,7 @@ type call struct {
 func (c *Cluster) anyWithLeader(u float64) *member {
 	first := swarm.Scale(u, len(c.members))
 	for i := range c.members {
-		if m := c.members[(first+i)%len(c.members)]; m.core != nil && m.Status.Leader != "" {
+		if m := c.members[(first+i)%len(c.members)]; m.up() && m.Status.Leader != "" {
 			return m
 		}
 	}
@@ -55,7 +55,7 @@ func (m *member) userCalls(w *witness.Call, ifIndex raft.Index, patience time.Du
 }
 
 func (m *member) newCall(w *witness.Call, ifIndex raft.Index, patience time.Duration) *call {
-	s := m.core.Status()
+	s := m.machine.Status()
 	m.c.history.Call(w, &s)
 	m.note("call", w.Number, record.Bit(w.Transfer), uint64(len(w.Edits)), uint64(ifIndex))
 	r := decide.AdminRequest{ID: w.Number * callIDs, Op: decide.OpChangePeers, Edits: w.Edits,
@@ -78,9 +78,9 @@ func (x *call) giveUp() {
 func (x *call) run() {
 	m, life := x.m, x.m.Life
 	for m.Life == life {
-		s := m.core.Status()
+		s := m.machine.Status()
 		leader := raft.Peer{ID: s.Leader}
-		leader.Addr, _ = m.core.Address(s.Leader)
+		leader.Addr, _ = m.machine.Address(s.Leader)
 		step, a := x.client.Next(m.clock(), leader, s.Configuration.Index, s.Removed)
 		switch step {
 		case decide.AdminDone:
@@ -233,7 +233,7 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	var reply func(x decide.AdminReply)
 	reply = func(x decide.AdminReply) {
 		m.feed() // a message may have changed who votes
-		if conf := m.core.Status().Configuration; x.Unauthorized && conf.IsVoter(from) {
+		if conf := m.machine.Status().Configuration; x.Unauthorized && conf.IsVoter(from) {
 			r.Allowed = true
 			m.admin.receive(r, reply)
 			return
@@ -247,16 +247,42 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
+// rawID marks the id of a request that no client has sent. The other bits are the witness's id.
+const rawID = 1 << 63
+
+// askRaw adds a request to the inputs without a client, so the member also gets requests that a
+// client would never send. The witness sees the core's decision.
+func (a *admin) askRaw(w *witness.Request, r decide.AdminRequest) {
+	r.ID = rawID | w.ID
+	a.m.in.Admin = append(a.m.in.Admin, decide.AdminInput{Request: r, Caller: nobody{}})
+}
+
+func (a *admin) withdrawRaw(w *witness.Request) {
+	r := decide.AdminRequest{ID: rawID | w.ID}
+	a.m.in.Admin = append(a.m.in.Admin, decide.AdminInput{Request: r, Withdrawn: errImpatient})
+}
+
+type nobody struct{}
+
+// AdminReplied implements member.AdminCaller.
+func (nobody) AdminReplied(decide.AdminReply) {}
+
 // accepted shows the witness a task of the server. The core gets it under the witness's id.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
+	if t.Request.ID&rawID != 0 {
+		if t.Number = t.Request.ID &^ rawID; t.Withdrawn == nil {
+			a.ids = append(a.ids, t.Number)
+		}
+		return t
+	}
 	if t.Withdrawn != nil {
 		m.inputs++ // the server may withdraw a request in any turn
 		t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
 		m.note("withdraw", t.Number)
 		return t
 	}
-	s := m.core.Status()
+	s := m.machine.Status()
 	var r *witness.Request
 	if t.Request.Op == decide.OpTransfer {
 		r = h.AskTransfer(m.Member, &s, t.Request.To)
@@ -281,5 +307,5 @@ func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []cor
 	}
 }
 
-// number returns the server's number of a request; 0: it went straight to the core.
+// number returns the server's number of a request.
 func (a *admin) number(id uint64) uint64 { return uint64(slices.Index(a.ids, id) + 1) }

@@ -50,7 +50,7 @@ func (c *Cluster) restoreOld(e *episode) {
 	}
 	c.after(e.span, func() {
 		m := c.members[swarm.Scale(e.sides[4], len(c.members))]
-		if m.core == nil || !c.firing {
+		if !m.up() || !c.firing {
 			return
 		}
 		r.begin(m)
@@ -63,7 +63,7 @@ func (c *Cluster) restoreOld(e *episode) {
 // backup prepares a restore of a member's newest snapshot. It returns nil if there is none, or if
 // it is too large.
 func (c *Cluster) backup(m *member, e *episode) *restore {
-	if m.core == nil {
+	if !m.up() {
 		return nil
 	}
 	newest, ok := m.snapshots.Files.Newest()

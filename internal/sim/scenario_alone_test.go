@@ -30,7 +30,7 @@ func TestScenarioFounderWithAnEmptyDisk(t *testing.T) {
 				return 1
 			}
 			founder.loseDisk(raft.Configuration{}, &episode{})
-			c.runWhile(func() bool { return founder.core == nil || founder.Current.Last() == 0 },
+			c.runWhile(func() bool { return !founder.up() || founder.Current.Last() == 0 },
 				c.now+20*c.swarm.Election)
 			c.check(founder.Current.Last() == 1, "I35 not vacuous", "it holds %d entries",
 				founder.Current.Last())
@@ -68,7 +68,7 @@ func TestScenarioFounderFollowsANewLeader(t *testing.T) {
 			return 1
 		}
 		founder.loseDisk(raft.Configuration{}, &episode{})
-		c.runWhile(func() bool { return founder.core == nil || founder.Current.Last() < 2 },
+		c.runWhile(func() bool { return !founder.up() || founder.Current.Last() < 2 },
 			c.now+20*c.swarm.Election)
 		c.check(founder.Current.Last() == 2, "I35 not vacuous", "it holds %d entries",
 			founder.Current.Last())

@@ -103,7 +103,7 @@ func TestScenarioPromiseOutlivesARestart(t *testing.T) {
 				for _, m := range loyal {
 					m.disk.Held = true
 				}
-				l.input(func(now time.Duration) { l.core.HoldLease(now, true, false) })
+				l.input(func() { l.levels.WantsTenure = true })
 				c.elapse(3 * c.swarm.Heartbeat)
 			}
 			c.cutFor(never, []int{l.Index}, c.others(l.Index))

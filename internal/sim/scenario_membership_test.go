@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -250,7 +251,7 @@ func TestScenarioFalseAlarm(t *testing.T) {
 		c.elapse(c.swarm.Election)
 		f := c.but(l)[0]
 		f.Disconnected()
-		f.streamEvent((*core.Core).StreamBroken, l)
+		f.streamEvent(decide.StreamBroken, l)
 		o := c.writeOne(f)
 		c.check(f.Status.Leader == l.ID, "I34 stable leadership",
 			"m%d follows nobody after a false alarm", f.Index)

@@ -164,7 +164,7 @@ func TestScenarioCallsOnAnyMember(t *testing.T) {
 
 // attempt returns the attempt that the client makes when a leads.
 func (x *call) attempt(a *member) decide.AdminAttempt {
-	s := x.m.core.Status()
+	s := x.m.machine.Status()
 	_, next := x.client.Next(x.m.clock(), raft.Peer{ID: a.ID, Addr: a.addr}, s.Configuration.Index,
 		s.Removed)
 	return next

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
@@ -22,8 +23,14 @@ func of(voters []*member) raft.Configuration {
 // for good.
 func (m *member) resetPeers(voters []*member) (err error) {
 	conf := of(voters)
-	m.input(func(now time.Duration) {
-		if err = m.core.ResetPeers(now, conf.Voters); err == nil {
+	refused := func(o raft.Outcome, cause error) {
+		if o == raft.NotAppended {
+			err = cause
+		}
+	}
+	m.input(func() {
+		m.in.Resets = []decide.Reset{{Voters: conf.Voters, Done: refused}}
+		if m.feed(); err == nil {
 			m.c.history.Reset(m.Member, &conf)
 		}
 	})

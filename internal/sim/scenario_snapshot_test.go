@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/register"
@@ -117,7 +117,9 @@ func TestScenarioLogOvertakesTheSnapshot(t *testing.T) {
 		}
 		c.check(err == nil, "I35 not vacuous", "publish: %v", err)
 		c.history.Published(late.Member, meta)
-		late.input(func(now time.Duration) { late.core.Installed(now, meta, true) })
+		reader, err := late.snapshots.Files.Open(meta.Last)
+		c.check(err == nil, "I35 not vacuous", "open: %v", err)
+		late.input(func() { late.in.Installed = []decide.InstallEnd{{Meta: meta, Reader: reader}} })
 		c.check(late.Status.First <= late.Status.Applied+1, "I27 snapshots never go back",
 			"the log was compacted up to %d, applied is %d", late.Status.First-1, late.Status.Applied)
 		c.swarm.ApplyTime = c.swarm.Heartbeat / 100
@@ -178,7 +180,7 @@ func TestScenarioDamagedSnapshot(t *testing.T) {
 			}
 			l.restartAfter(0)
 			c.elapse(c.swarm.Election / 10)
-			c.check(l.core != nil && l.Status.LacksState == all &&
+			c.check(l.up() && l.Status.LacksState == all &&
 				l.Status.Snapshot.Last.Index < newest.Index, "I29 corruption is loud",
 				"m%d starts from a damaged snapshot: %v", l.Index, l.cause)
 			c.elapse(10 * c.swarm.Election)

@@ -133,7 +133,7 @@ func TestScenarioNobodyStandsInForTheDead(t *testing.T) {
 }
 
 func (c *Cluster) nobodyCampaigns(among []*member, d time.Duration) {
-	campaigns := func(m *member) bool { return m.core != nil && m.Status.Role != core.Follower }
+	campaigns := func(m *member) bool { return m.up() && m.Status.Role != core.Follower }
 	found := c.runWhile(func() bool { return !slices.ContainsFunc(among, campaigns) }, c.now+d)
 	c.check(!found, "I18 non-members", "a member stands in%s", c.summary())
 }

@@ -82,7 +82,7 @@ func report(t *testing.T, f *record.Failure) {
 func (c *Cluster) elect(among ...*member) *member {
 	found := func() *member {
 		for _, m := range c.members {
-			if m.core != nil && m.Status.Role == core.Leader && (len(among) == 0 || contains(among, m)) {
+			if m.up() && m.Status.Role == core.Leader && (len(among) == 0 || contains(among, m)) {
 				return m
 			}
 		}

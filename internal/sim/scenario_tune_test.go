@@ -5,16 +5,15 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 )
 
 // tune changes the election timeout of a running member.
 func (m *member) tune(election time.Duration) {
 	m.note("tune", uint64(election))
-	m.input(func(now time.Duration) {
-		t := m.core.Timeouts()
-		t.Election = election
-		m.machine.SetTimeouts(now, t)
-	})
+	t := m.c.firstTuning()
+	t.timeouts.Election = election
+	m.input(func() { m.in.Tune = &decide.Tuning{Timeouts: t.timeouts, Retention: t.retention} })
 }
 
 // A leader that is cut off raises its timeout, twice. Nobody has promised it that much.

@@ -72,7 +72,7 @@ func (v *visitor) send(x *visit) {
 	if !c.serving || x.over {
 		return
 	}
-	if m.core == nil || m.hostile != nil {
+	if !m.up() || m.hostile != nil {
 		c.after(v.draw.Wait(c.swarm.Election), func() { v.send(x) })
 		return
 	}

@@ -31,7 +31,7 @@ func (c *Cluster) summary() string {
 		s := &m.Status
 		fmt.Fprintf(&b, "\n    m%d up=%v %s term %d leader %q last %v durable %d committed %d "+
 			"applied %d, open %d "+
-			"reads %d pending %d, %v of %d", m.Index, m.core != nil, s.Role, s.Term,
+			"reads %d pending %d, %v of %d", m.Index, m.up(), s.Role, s.Term,
 			s.Leader, s.Last, s.Durable,
 			s.Committed, s.Applied, len(m.open), s.PendingReads, s.PendingBytes,
 			&s.Configuration, s.Configuration.Index)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
@@ -67,18 +68,18 @@ func (c *Cluster) endTuning() {
 
 // retune does what Node.Tune does.
 func (m *member) retune(t tuning) {
-	if m.core == nil {
+	if !m.up() {
 		return
 	}
-	m.callCore(func(now time.Duration) {
+	set := func() {
 		if !m.c.firing { // the member was paused until now
 			t = m.c.firstTuning()
 		}
 		m.note("tune", uint64(t.timeouts.Election), uint64(t.timeouts.Heartbeat),
 			uint64(t.retention.TrailingEntries), uint64(t.snapshotEvery))
 		m.LongestTimeout = max(m.LongestTimeout, t.timeouts.Election)
-		m.machine.SetTimeouts(now, t.timeouts)
-		m.core.SetRetention(now, t.retention)
+		m.in.Tune = &decide.Tuning{Timeouts: t.timeouts, Retention: t.retention}
 		m.snapshots.SetPolicy(t.snapshotEvery)
-	})
+	}
+	m.call(func() { m.input(set) })
 }

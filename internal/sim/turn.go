@@ -37,11 +37,11 @@ func (m *member) arrived() {
 	}
 }
 
-// input lets f use the core itself, after all that has gathered. So the core also gets requests
-// that the admin client would never send.
-func (m *member) input(f func(now time.Duration)) {
+// input lets f add to the inputs when all that has gathered is fed, and feeds the member at once.
+// So what f has seen of the member still holds.
+func (m *member) input(f func()) {
 	m.feed()
-	f(m.clock())
+	f()
 	m.feed()
 	m.arrived()
 }
@@ -55,7 +55,7 @@ func (m *member) streamEvent(input decide.StreamInput, peer *member) {
 // fetchFailed reports a read error. No other input can stop the member, so this one does not wait.
 func (m *member) fetchFailed(f decide.Fetched) {
 	m.in.Fetched = append(m.in.Fetched, f)
-	if m.feed(); m.core != nil {
+	if m.feed(); m.up() {
 		m.arrived()
 	}
 }
@@ -102,12 +102,12 @@ func (m *member) observe(o *core.Output) {
 		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
 	}
 	committed := m.c.history.Members().Index
-	m.c.history.Observe(m.Member, &out, m.core.Status(), m.received, m.inputs == 1)
+	m.c.history.Observe(m.Member, &out, m.machine.Status(), m.received, m.inputs == 1)
 	if k := m.c.history.Members(); k.Index != committed && k.Life == 0 && m.c.mixesReleases() {
 		m.c.after(0, m.c.emptyRemoved)
 	}
 	m.inputs, m.received = 0, nil
-	m.c.history.Remembers(m.Member, m.core.Sizes())
+	m.c.history.Remembers(m.Member, m.machine.Sizes())
 	m.countChanges(&before)
 	if m.Status.Role == core.Leader {
 		m.ledAt = m.c.now
