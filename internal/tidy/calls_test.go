@@ -18,6 +18,11 @@ var mayPanic = allowance{
 	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
+
+	"typed/app.go:New":                  "a mistake in the program, found when it starts",
+	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
+	"typed/command.go:CommandOf.Encode": "it says so; Do returns the error",
+	"typed/machine.go:machine.Apply":    "Apply can't say otherwise that it did nothing",
 }
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.

@@ -80,6 +80,11 @@ var mayImport = map[string][]string{
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
+	// rafttest, transport and autopilot: only in tests
+	"typed": {
+		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
+	},
+	"typed/internal/pack": nil,
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {
 		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",

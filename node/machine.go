@@ -1,0 +1,7 @@
+package node
+
+import "github.com/jraft-go/jraft/fsm"
+
+// StateMachine returns [Options].StateMachine, for instance to read a group that [Host.Group] has
+// found. Commands are applied to it concurrently, see [Query].
+func (n *Node) StateMachine() fsm.StateMachine { return n.opts.StateMachine }

@@ -1,0 +1,148 @@
+package typed
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// App is an application with the state S: its commands and queries. It holds no state itself, so
+// one App serves any number of members and groups.
+type App[S any] struct {
+	registry
+	state stateType[S]
+}
+
+// registry is what an [App] is apart from the type of its state.
+type registry struct {
+	options
+
+	mu       sync.Mutex
+	sealed   bool // a machine exists, so nothing changes any longer
+	version  uint32
+	commands map[string]*method
+	queries  map[string]*method
+}
+
+// method is a command or a query, apart from its types.
+type method struct {
+	app    *registry
+	name   string
+	since  uint32
+	errors map[string]error // those of [Errors], by their text
+	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
+	// error is that of the decoding.
+	run func(state any, e raft.Entry, arg []byte) ([]byte, error)
+	// describeArg and describeResult return encoded values as text.
+	describeArg, describeResult func([]byte) string
+}
+
+// New returns an application without commands and queries. Its state begins as the zero value of S,
+// except that maps which are fields of S are never nil.
+//
+// Commands wait while the state is encoded for a snapshot. If that takes too long, give *S the
+// methods Snapshot and Restore of [fsm.StateMachine], and for node.Node.Verify the method Digest of
+// [fsm.Digester]. S may then contain anything. Restore is called on a new S.
+//
+// New panics if S would not survive a snapshot, or if an option is invalid.
+func New[S any](opts ...Option) *App[S] {
+	a := &App[S]{}
+	a.commands, a.queries = map[string]*method{}, map[string]*method{}
+	a.limits = defaultLimits
+	err := a.options.set(forNew, opts)
+	if err == nil {
+		a.state, err = newStateType[S](a.codec)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("typed.New[%v]: %v", reflect.TypeFor[S](), err))
+	}
+	return a
+}
+
+// NewMachine returns an empty state machine for node.Options.StateMachine. Each member needs a new
+// one whenever it starts. All commands and queries must be registered before the first call.
+//
+// To wrap it in a state machine of your own, give that a method Unwrap() fsm.StateMachine.
+func (a *App[S]) NewMachine() fsm.StateMachine {
+	a.mu.Lock()
+	a.sealed = true
+	a.mu.Unlock()
+	m := &machine[S]{app: a, state: a.state.empty(), version: unknownVersion}
+	if a.state.digests {
+		return digester[S]{m}
+	}
+	return m
+}
+
+// Version returns the highest version of any command, see [Since], for node.Options.Version.
+func (a *App[S]) Version() uint32 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.version
+}
+
+const maxNameBytes = 255
+
+// register adds a command or a query.
+func (r *registry) register(kind usage, m *method, opts []Option) error {
+	o := options{errors: slices.Clone(r.errors)}
+	if err := o.set(kind, opts); err != nil {
+		return err
+	}
+	m.app, m.since, m.errors = r, o.since, map[string]error{}
+	for _, err := range o.errors {
+		m.errors[err.Error()] = err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := r.commands
+	if kind == forQuery {
+		all = r.queries
+	}
+	switch {
+	case m.name == "" || len(m.name) > maxNameBytes:
+		return fmt.Errorf("a name has 1 to %d bytes", maxNameBytes)
+	case all[m.name] != nil:
+		return fmt.Errorf("the name is taken; there are %q", slices.Sorted(maps.Keys(all)))
+	case r.sealed:
+		return fmt.Errorf("NewMachine was called already, and its member might have needed this: " +
+			"register everything first, best in package variables")
+	}
+	all[m.name] = m
+	r.version = max(r.version, m.since)
+	return nil
+}
+
+// newMethod registers f, and returns it with the codecs of its argument and its result.
+func newMethod[S, A, R any](
+	app *App[S], kind usage, name string, f func(*S, raft.Entry, A) (R, error), opts []Option,
+) (*method, coder[A], coder[R]) {
+	check := func(what string, err error) {
+		if err != nil {
+			panic(fmt.Sprintf("typed.%s %q: %s%v", kind, name, what, err))
+		}
+	}
+	args, err := newCoder[A](app.codec, false)
+	check("in the argument, ", err)
+	results, err := newCoder[R](app.codec, false)
+	check("in the result, ", err)
+	m := &method{name: name, describeArg: args.describe, describeResult: results.describe}
+	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
+		var arg A
+		if err := args.decode(encoded, &arg); err != nil {
+			return nil, err
+		}
+		result, err := f(state.(*S), e, arg)
+		if err != nil {
+			return m.refusalReply(err), nil
+		}
+		return resultReply(results, &result), nil
+	}
+	check("", app.register(kind, m, opts))
+	return m, args, results
+}

@@ -1,0 +1,65 @@
+package typed
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// ownCodec is what [Codec] was given.
+type ownCodec struct {
+	marshal   func(any) ([]byte, error)
+	unmarshal func([]byte, any) error
+}
+
+// coder encodes the values of one type.
+type coder[T any] struct {
+	own    *ownCodec // nil: packed
+	packed *pack.Type
+}
+
+// newCoder returns why values of T would not survive, if so. See [pack.Rules] for lasting.
+func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
+	rules := pack.Rules{Lasting: lasting, Foreign: own != nil}
+	packed, err := pack.Compile(reflect.TypeFor[T](), rules)
+	return coder[T]{own, packed}, err
+}
+
+func (c coder[T]) append(b []byte, v *T) ([]byte, error) {
+	if c.own == nil {
+		return c.packed.Append(b, v)
+	}
+	encoded, err := c.own.marshal(v)
+	return append(b, encoded...), err
+}
+
+// decode fails for anything in b that T has no place for.
+func (c coder[T]) decode(b []byte, v *T) error {
+	if c.own == nil {
+		return c.packed.Decode(b, v)
+	}
+	return c.own.unmarshal(bytes.Clone(b), v) // it may keep them, and they belong to the log
+}
+
+// decodeResult drops what a later release has added: no state depends on a result.
+func (c coder[T]) decodeResult(b []byte, v *T) error {
+	if c.own == nil {
+		return c.packed.DecodeKnown(b, v)
+	}
+	return c.decode(b, v)
+}
+
+// describe returns an encoded value as text, for people.
+func (c coder[T]) describe(b []byte) string {
+	var v T
+	if c.decode(b, &v) != nil {
+		return fmt.Sprintf("%q", b)
+	}
+	if text, err := json.Marshal(&v); err == nil { // follows pointers, unlike fmt
+		return string(text)
+	}
+	return fmt.Sprintf("%+v", v)
+}

@@ -1,0 +1,211 @@
+package typed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Target is the group to which a call goes. Pass the [*node.Node] of any member whose state machine
+// is from [App.NewMachine]. Commands also work through anything that passes Apply on to one.
+type Target interface {
+	Apply(ctx context.Context, cmd []byte, opts ...node.ApplyOption) (node.Result, error)
+}
+
+// CommandOf is a command with the argument A and the result R. Its methods may be called
+// concurrently.
+type CommandOf[A, R any] struct {
+	method  *method
+	args    coder[A]
+	results coder[R]
+}
+
+// Command registers a method that changes the state. The log knows it by the name, so that must
+// never change. Use struct{} for an argument or a result that it does not need.
+//
+// Every member calls f, one command at a time, and again when it replays its log. So f must depend
+// only on the state, the entry and the argument: use the entry's Time, which is in UTC, instead of
+// the clock, and don't depend on the order of a map. The entry's Index is a unique id; its Data is
+// nil. The state may keep the argument, and the result may be a part of the state.
+//
+// To refuse the command, f returns an error. Nothing is rolled back, so check first and then
+// change. If f panics, every member fails at that entry until it runs a corrected program.
+//
+// Command panics if A or R would not survive encoding, or if the name is taken.
+func Command[S, A, R any](
+	app *App[S], name string, f func(*S, raft.Entry, A) (R, error), opts ...Option,
+) *CommandOf[A, R] {
+	m, args, results := newMethod(app, forCommand, name, f, opts)
+	return &CommandOf[A, R]{m, args, results}
+}
+
+// DoOption is an option of [CommandOf.Do].
+type DoOption struct{ key string }
+
+// Key makes sure that a command is applied once, however often and on whatever member it is called
+// with that key. Each call gets an equal result or error, also after restarts, for as long as
+// [KeyLimits] say. With another command or argument, the key fails with [ErrKeyReused]: so don't
+// put the time or a random number into the argument anew for each retry.
+//
+// A key is any string, such as the header Idempotency-Key, or crypto/rand.Text. An empty one is no
+// key. All callers of a group share its keys, so put the user's name before a key that a user
+// chose.
+func Key(key string) DoOption { return DoOption{key} }
+
+// Do replicates the command, and returns its result once it is applied. It may be called on any
+// member, and waits for a leader until ctx ends.
+//
+// An error of the method is [ErrRefused]. For any other error, [raft.OutcomeOf] says whether the
+// command may have been applied. With a [Key] it is always safe to call Do again, and Do itself
+// retries when the leader changes. Without one, it never sends a command a second time.
+func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
+	var zero R
+	cmd, keyed, err := c.encode(&arg, opts)
+	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
+		_, err = c.method.machineOf(n)
+	}
+	if err != nil {
+		return zero, applying.fail(c.method, raft.NotAppended, "%w", err)
+	}
+	if keyed {
+		return c.doOnce(ctx, to, cmd)
+	}
+	return c.attempt(ctx, to, cmd)
+}
+
+func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte) (R, error) {
+	var gate []node.ApplyOption
+	if c.method.since > 0 {
+		gate = append(gate, node.NeedsVersion(c.method.since))
+	}
+	r, err := to.Apply(ctx, cmd, gate...)
+	if err != nil {
+		return *new(R), err
+	}
+	return c.Result(r.Value)
+}
+
+// doOnce repeats a command that has a key until the group has answered it.
+func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R, error) {
+	begun := time.Now()
+	result, err := c.attempt(ctx, to, cmd)
+	if !unanswered(err) {
+		return result, err
+	}
+	// A retry that came after the key has expired would be applied again.
+	ctx, cancel := context.WithDeadline(ctx, begun.Add(c.method.app.limits.keepFor()/2))
+	defer cancel()
+	earlier := raft.OutcomeOf(err)
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		select {
+		case <-time.After(pause):
+			result, err = c.attempt(ctx, to, cmd)
+		case <-ctx.Done():
+			return result, withOutcome(err, earlier, ctx.Err())
+		}
+		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrKeyReused) {
+			return result, err
+		}
+		if raft.OutcomeOf(err) == raft.Committed {
+			earlier = raft.Committed
+		}
+		// A member that is busy may soon have room. A full table of keys is an answer.
+		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
+			return result, withOutcome(err, earlier, nil)
+		}
+	}
+}
+
+// unanswered reports whether the command may have been applied, and another attempt on the same
+// member can tell.
+func unanswered(err error) bool {
+	if err == nil || errors.Is(err, ErrRefused) || errors.As(err, new(finalError)) {
+		return false
+	}
+	for _, end := range []error{raft.ErrStopped, raft.ErrFailed, raft.ErrRemoved} {
+		if errors.Is(err, end) {
+			return false
+		}
+	}
+	return !raft.IsTimeout(err) &&
+		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
+}
+
+// withOutcome returns the error of the last attempt with the outcome of all, and why they ended.
+func withOutcome(err error, earlier raft.Outcome, ended error) error {
+	all := raft.Error{Op: applying.name, Err: err}
+	if last := (*raft.Error)(nil); errors.As(err, &last) {
+		all = *last
+	}
+	if earlier != raft.NotAppended {
+		all.Outcome = earlier
+	}
+	if ended != nil {
+		all.Err = fmt.Errorf("%w: %w", all.Err, ended)
+	}
+	return &all
+}
+
+// machineOf returns the state machine of a member, if that is one of the method's application.
+func (m *method) machineOf(n *node.Node) (local, error) {
+	if n == nil {
+		return nil, fmt.Errorf("%w: the member is nil", raft.ErrStopped)
+	}
+	if l := localOf(n.StateMachine()); l != nil && l.registry() == m.app {
+		return l, nil
+	}
+	return nil, fmt.Errorf("the member's state machine, a %T, is not from NewMachine of this App",
+		n.StateMachine())
+}
+
+func (c *CommandOf[A, R]) encode(arg *A, opts []DoOption) (cmd []byte, keyed bool, err error) {
+	app := c.method.app
+	e := envelope{ownCodec: app.codec != nil, since: uint64(c.method.since),
+		name: []byte(c.method.name), limits: app.limits}
+	for _, o := range opts {
+		if o.key != "" {
+			e.keyed, e.key = true, hashOf([]byte(o.key))
+		}
+	}
+	head := e.append(make([]byte, 0, 128))
+	if cmd, err = c.args.append(head, arg); err == nil {
+		// In the log, an argument that can't be decoded would stop every member.
+		err = c.args.decode(cmd[len(head):], new(A))
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("the argument can't be encoded: %w", err)
+	}
+	return cmd, e.keyed, nil
+}
+
+// Encode returns the command as bytes: for rafttest.WithCommands, for node.Node.Submit, or for
+// node.Node.Apply with options. It panics where Do would fail to encode the argument, for instance
+// because that contains itself.
+func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
+	cmd, _, err := c.encode(&arg, opts)
+	if err != nil {
+		panic(fmt.Sprintf("typed: %q: %v", c.method.name, err))
+	}
+	return cmd
+}
+
+// Decode returns the argument, if the data of an entry is this command. It is for a rafttest.Model,
+// and for node.Node.FollowLog. The log also has the commands that were refused, and each retry of a
+// command with a [Key].
+func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
+	e, err := decodeEnvelope(cmd)
+	if err != nil || string(e.name) != c.method.name || c.args.decode(e.arg, &arg) != nil {
+		return *new(A), false
+	}
+	return arg, true
+}
+
+// Result returns what Do would, given the Value of the node.Result of a command from Encode.
+func (c *CommandOf[A, R]) Result(value any) (R, error) {
+	reply, _ := value.([]byte)
+	return decodeReply(applying, c.method, c.results, reply)
+}

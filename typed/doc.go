@@ -1,0 +1,46 @@
+// Package typed replicates a Go type. The state is a struct, commands and queries are its methods,
+// and calls take and return their types. The package does the rest: encoding, locking, snapshots,
+// digests, checking backups, the version gate, and retries that are applied once.
+//
+//	type Queue struct{ Jobs []Job }
+//
+//	func (q *Queue) Enqueue(e raft.Entry, payload string) (Job, error) { ... }
+//	func (q *Queue) List(f Filter) ([]Job, error)                      { ... }
+//
+//	var (
+//		app     = typed.New[Queue]()
+//		enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
+//		list    = typed.Query(app, "list", (*Queue).List)
+//	)
+//
+// Give [App.NewMachine] and [App.Version] to node.Start, autopilot.Start or Host.Start. Then call
+// any member:
+//
+//	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
+//	jobs, err := list.Do(ctx, n, Filter{})
+//
+// Test with rafttest.New(t, 3, app.NewMachine).
+//
+// # What can be stored
+//
+// The state, arguments and results may consist of booleans, numbers, strings, [time.Time], slices,
+// arrays, maps, structs, pointers, and types with the methods MarshalBinary and UnmarshalBinary.
+// Nil and empty stay different. A time keeps its instant, and comes back in UTC. [New], [Command]
+// and [Query] panic for a type that would not survive, such as one with an unexported field or an
+// interface, and say what to do.
+//
+// A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
+// not stored. Tags for JSON have no effect.
+//
+// Two pointers to one value come back as two values, and so do maps and slices that share memory.
+// So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
+// unless the field is tagged `codec:",unshared"`.
+//
+// # Changing a released application
+//
+// Fields may be added and reordered. A field that is zero is not written, so members of the earlier
+// release are not affected until it is used. Use it only in new commands, which have [Since]. Keep
+// the earlier commands, and what they do: logs contain them. A member that meets a command or a
+// field that it does not know stops with [raft.ErrFormat], and continues once it is upgraded.
+// docs/STATE_MACHINES.md has all the rules.
+package typed

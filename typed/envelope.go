@@ -1,0 +1,129 @@
+package typed
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// The format of commands and snapshots is in docs/internals/FORMAT.md.
+const (
+	commandMagic  = "\xc1t" // no text, JSON or MessagePack begins like this
+	formatVersion = 1
+
+	flagOwnCodec    = 1 << 0
+	flagKey         = 1 << 1 // of a command
+	flagOwnSnapshot = 1 << 1 // of a snapshot
+)
+
+// envelope is a command as it is in the log.
+type envelope struct {
+	ownCodec bool
+	since    uint64
+	name     []byte
+	keyed    bool
+	key      hash   // if keyed
+	limits   limits // likewise
+	arg      []byte
+}
+
+// hash is half of a SHA-256.
+type hash [16]byte
+
+func hashOf(b []byte) hash {
+	sum := sha256.Sum256(b)
+	return hash(sum[:len(hash{})])
+}
+
+// fingerprint tells a retry from another command with the same key.
+func (c *envelope) fingerprint() hash {
+	var room [256]byte
+	return hashOf(append(appendBytes(room[:0], c.name), c.arg...))
+}
+
+func flag(set bool, bit byte) byte {
+	if set {
+		return bit
+	}
+	return 0
+}
+
+func (c *envelope) append(b []byte) []byte {
+	b = append(b, commandMagic...)
+	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey))
+	b = appendBytes(binary.AppendUvarint(b, c.since), c.name)
+	if c.keyed {
+		b = append(b, c.key[:]...)
+		for _, n := range [...]uint64{c.limits.keep, c.limits.keys, c.limits.resultBytes} {
+			b = binary.AppendUvarint(b, n)
+		}
+	}
+	return append(b, c.arg...)
+}
+
+func decodeEnvelope(b []byte) (c envelope, err error) {
+	rest, ok := bytes.CutPrefix(b, []byte(commandMagic))
+	if !ok || len(rest) < 2 {
+		return c, errors.New("it was not made by package typed")
+	}
+	flags := rest[1]
+	if err := checkFormat(rest[0], flags); err != nil {
+		return c, err
+	}
+	r := fields{rest: rest[2:]}
+	c.ownCodec, c.keyed = flags&flagOwnCodec != 0, flags&flagKey != 0
+	c.since, c.name = r.number(), r.bytes()
+	if c.keyed {
+		copy(c.key[:], r.take(uint64(len(c.key))))
+		c.limits = limits{r.number(), r.number(), r.number()}
+	}
+	if c.arg = r.rest; r.short {
+		return c, errors.New("it is cut short")
+	}
+	return c, nil
+}
+
+// checkFormat checks the two bytes that follow the magic of a command or a snapshot.
+func checkFormat(version, flags byte) error {
+	if version != formatVersion || flags > 3 {
+		return fmt.Errorf("it has version %d and flags %#x of package typed, and this program reads "+
+			"version %d", version, flags, formatVersion)
+	}
+	return nil
+}
+
+var errOtherCodec = errors.New("it was encoded with another codec")
+
+func appendBytes[T string | []byte](b []byte, s T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// fields reads numbers and strings. After the end of its bytes all are zero.
+type fields struct {
+	rest  []byte
+	short bool // the end was passed
+}
+
+func (r *fields) number() uint64 {
+	n, size := binary.Uvarint(r.rest)
+	if size <= 0 {
+		*r = fields{short: true}
+		return 0
+	}
+	r.rest = r.rest[size:]
+	return n
+}
+
+func (r *fields) take(n uint64) []byte {
+	if n > uint64(len(r.rest)) {
+		*r = fields{short: true}
+		return nil
+	}
+	b := r.rest[:n]
+	r.rest = r.rest[n:]
+	return b
+}
+
+func (r *fields) bytes() []byte { return r.take(r.number()) }

@@ -1,0 +1,262 @@
+package pack
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// maxDepth is how deeply values may be nested. The reader accepts twice as many levels.
+const maxDepth = 500
+
+var errTooDeep = fmt.Errorf("the value is nested more than %d levels deep, or contains itself",
+	maxDepth)
+
+// Append appends the encoding of what v points to. Equal values have equal encodings.
+func (t *Type) Append(b []byte, v any) ([]byte, error) {
+	w := writer{b: b}
+	w.value(t, reflect.ValueOf(v).Elem())
+	return w.b, w.err
+}
+
+type writer struct {
+	b     []byte
+	depth int
+	err   error // once it is set, nothing more is written
+}
+
+// The first bytes of MessagePack. Each of the sized ones is followed by its wider forms.
+const (
+	codeMap     = 0x80 // plus the length
+	codeList    = 0x90 // likewise
+	codeString  = 0xa0 // likewise
+	codeNil     = 0xc0
+	codeFalse   = 0xc2
+	codeTrue    = 0xc3
+	codeBytes8  = 0xc4
+	codeExt8    = 0xc7
+	codeFloat32 = 0xca
+	codeFloat64 = 0xcb
+	codeUint8   = 0xcc
+	codeInt8    = 0xd0
+	codeExtOf8  = 0xd7
+	codeString8 = 0xd9
+	codeList16  = 0xdc
+	codeMap16   = 0xde
+	extTime     = 0xff
+)
+
+var be = binary.BigEndian
+
+// value writes v, which is addressable, and reports whether it is the zero value.
+func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
+	switch t.form {
+	case formBool:
+		if w.b = append(w.b, codeFalse); v.Bool() {
+			w.b[len(w.b)-1] = codeTrue
+		}
+		return !v.Bool()
+	case formInt:
+		w.int(v.Int())
+		return v.Int() == 0
+	case formUint:
+		w.uint(v.Uint())
+		return v.Uint() == 0
+	case formFloat32:
+		w.b = be.AppendUint32(append(w.b, codeFloat32), math.Float32bits(float32(canonical(v))))
+		return math.Float64bits(v.Float()) == 0
+	case formFloat64:
+		w.b = be.AppendUint64(append(w.b, codeFloat64), math.Float64bits(canonical(v)))
+		return math.Float64bits(v.Float()) == 0
+	case formString:
+		w.string(v.String())
+		return v.Len() == 0
+	case formTime:
+		return w.time(*v.Addr().Interface().(*time.Time))
+	case formBinary:
+		b, err := v.Addr().Interface().(encoding.BinaryMarshaler).MarshalBinary()
+		if err != nil {
+			w.fail(fmt.Errorf("MarshalBinary of %v: %w", v.Type(), err))
+		}
+		w.bytes(b)
+		return t.zero != nil && bytes.Equal(b, t.zero)
+	}
+	if k := v.Kind(); k != reflect.Struct && k != reflect.Array && v.IsNil() {
+		w.b = append(w.b, codeNil)
+		return true
+	}
+	if w.depth++; w.depth > maxDepth {
+		w.fail(errTooDeep)
+	}
+	zero = w.err == nil && w.composite(t, v)
+	w.depth--
+	return zero
+}
+
+func (w *writer) composite(t *Type, v reflect.Value) (zero bool) {
+	switch t.form {
+	case formBytes:
+		w.bytes(v.Bytes())
+		return v.IsZero()
+	case formPointer:
+		w.value(t.elem, v.Elem())
+	case formList:
+		w.count(codeList, codeList16, v.Len())
+		zero = v.Kind() == reflect.Array
+		for i := range v.Len() {
+			zero = w.value(t.elem, v.Index(i)) && zero
+		}
+	case formMap:
+		w.entries(t, v)
+	case formStruct:
+		return w.fields(t, v)
+	}
+	return zero
+}
+
+func (w *writer) fail(err error) {
+	if w.err == nil {
+		w.err = err
+	}
+}
+
+// canonical returns a number, and the same NaN on all processors.
+func canonical(v reflect.Value) float64 {
+	if f := v.Float(); !math.IsNaN(f) {
+		return f
+	}
+	return math.Float64frombits(0x7ff8 << 48)
+}
+
+// fields writes a map of the fields that are not zero.
+func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
+	head, n := len(w.b), 0
+	w.b = append(w.b, 0)
+	for i := range t.fields {
+		f, before := &t.fields[i], len(w.b)
+		w.string(f.name)
+		if w.value(f.typ, v.FieldByIndex(f.index)) {
+			w.b = w.b[:before]
+		} else {
+			n++
+		}
+	}
+	if w.b[head] = codeMap + byte(n); n > 15 {
+		var long writer
+		long.count(codeMap, codeMap16, n)
+		w.b = slices.Replace(w.b, head, head+1, long.b...)
+	}
+	return n == 0
+}
+
+// entries writes a map, sorted by the encodings of its keys.
+func (w *writer) entries(t *Type, v reflect.Value) {
+	w.count(codeMap, codeMap16, v.Len())
+	type span struct{ from, value, to int }
+	spans, start := make([]span, 0, v.Len()), len(w.b)
+	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+	for i := v.MapRange(); i.Next(); {
+		key.SetIterKey(i)
+		elem.SetIterValue(i)
+		from := len(w.b) - start
+		w.value(t.key, key)
+		value := len(w.b) - start
+		w.value(t.elem, elem)
+		spans = append(spans, span{from, value, len(w.b) - start})
+	}
+	if len(spans) < 2 {
+		return
+	}
+	all := bytes.Clone(w.b[start:])
+	slices.SortFunc(spans, func(a, b span) int {
+		return bytes.Compare(all[a.from:a.value], all[b.from:b.value])
+	})
+	w.b = w.b[:start]
+	for _, s := range spans {
+		w.b = append(w.b, all[s.from:s.to]...)
+	}
+}
+
+func (w *writer) int(n int64) {
+	switch {
+	case n >= 0:
+		w.uint(uint64(n))
+	case n >= -32:
+		w.b = append(w.b, byte(n))
+	case n >= math.MinInt8:
+		w.b = append(w.b, codeInt8, byte(n))
+	case n >= math.MinInt16:
+		w.b = be.AppendUint16(append(w.b, codeInt8+1), uint16(n))
+	case n >= math.MinInt32:
+		w.b = be.AppendUint32(append(w.b, codeInt8+2), uint32(n))
+	default:
+		w.b = be.AppendUint64(append(w.b, codeInt8+3), uint64(n))
+	}
+}
+
+func (w *writer) uint(n uint64) {
+	switch {
+	case n <= math.MaxInt8:
+		w.b = append(w.b, byte(n))
+	case n <= math.MaxUint32:
+		w.sized(codeUint8, n)
+	default:
+		w.b = be.AppendUint64(append(w.b, codeUint8+3), n)
+	}
+}
+
+// sized writes a number in one, two or four bytes, after the code for that width.
+func (w *writer) sized(code8 byte, n uint64) {
+	switch {
+	case n <= math.MaxUint8:
+		w.b = append(w.b, code8, byte(n))
+	case n <= math.MaxUint16:
+		w.b = be.AppendUint16(append(w.b, code8+1), uint16(n))
+	case n <= math.MaxUint32:
+		w.b = be.AppendUint32(append(w.b, code8+2), uint32(n))
+	default:
+		w.fail(errors.New("a string, slice or map has more than 4,294,967,295 elements"))
+	}
+}
+
+// count writes the length of a list or map, which have no form of one byte.
+func (w *writer) count(short, code16 byte, n int) {
+	switch {
+	case n <= 15:
+		w.b = append(w.b, short+byte(n))
+	case n <= math.MaxUint16:
+		w.b = be.AppendUint16(append(w.b, code16), uint16(n))
+	default:
+		w.sized(code16-1, uint64(n))
+	}
+}
+
+func (w *writer) string(s string) {
+	if len(s) <= 31 {
+		w.b = append(w.b, codeString+byte(len(s)))
+	} else {
+		w.sized(codeString8, uint64(len(s)))
+	}
+	w.b = append(w.b, s...)
+}
+
+func (w *writer) bytes(b []byte) {
+	w.sized(codeBytes8, uint64(len(b)))
+	w.b = append(w.b, b...)
+}
+
+// time writes the instant, without its zone.
+func (w *writer) time(t time.Time) (zero bool) {
+	if s, ns := uint64(t.Unix()), uint64(t.Nanosecond()); s>>34 == 0 {
+		w.b = be.AppendUint64(append(w.b, codeExtOf8, extTime), ns<<34|s)
+	} else {
+		w.b = be.AppendUint64(be.AppendUint32(append(w.b, codeExt8, 12, extTime), uint32(ns)), s)
+	}
+	return t.IsZero()
+}

@@ -1,0 +1,163 @@
+package typed
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"strings"
+	"time"
+)
+
+// limits are those of [KeyLimits].
+type limits struct {
+	keep        uint64 // milliseconds
+	keys        uint64
+	resultBytes uint64
+}
+
+var defaultLimits = limits{uint64(time.Hour / time.Millisecond), 1 << 20, 64 << 20}
+
+func (l limits) orDefault() limits {
+	d := defaultLimits
+	return limits{cmp.Or(l.keep, d.keep), cmp.Or(l.keys, d.keys), cmp.Or(l.resultBytes, d.resultBytes)}
+}
+
+func (l limits) keepFor() time.Duration { return time.Duration(l.keep) * time.Millisecond }
+
+// keyTable remembers the commands that were applied with a key.
+//
+// Invariant: which keys it has depends only on the log, and never on the program's own limits or on
+// replies. Two releases may word an error differently, and must still agree on what is applied.
+type keyTable struct {
+	keyList
+	numbers    map[hash]uint64 // of the records
+	first      uint64          // the number of records[0]
+	replyBytes uint64
+}
+
+// keyList is the part of a [keyTable] that is saved. Its slices only grow at the end and shrink at
+// the start, so a copy of it is a snapshot.
+type keyList struct {
+	keep    uint64      // of the last command with a key
+	records []keyRecord // the oldest first
+	replies []string    // of the last records
+}
+
+type keyRecord struct {
+	key, command hash
+	at           int64 // in Unix milliseconds
+}
+
+// expire forgets the keys whose time has passed.
+func (t *keyTable) expire(now int64) {
+	for len(t.records) > 0 && now > t.records[0].at && uint64(now-t.records[0].at) > t.keep {
+		if len(t.replies) == len(t.records) {
+			t.dropReply()
+		}
+		delete(t.numbers, t.records[0].key)
+		t.first++
+		if t.records = t.records[1:]; len(t.records) == 0 {
+			*t = keyTable{keyList: keyList{keep: t.keep}} // gives the memory back
+		}
+	}
+}
+
+func (t *keyTable) dropReply() {
+	t.replyBytes -= uint64(len(t.replies[0]))
+	t.replies = t.replies[1:]
+}
+
+// answer returns the reply to a command that must not be applied, or nil.
+func (t *keyTable) answer(r keyRecord, l limits) []byte {
+	number, known := t.numbers[r.key]
+	if !known {
+		if uint64(len(t.records)) < l.keys {
+			return nil
+		}
+		return textReply(replyFull, "the group has %d keys of the last %v: retry later, or change "+
+			"typed.KeyLimits", len(t.records), l.keepFor())
+	}
+	i := int(number - t.first)
+	if t.records[i].command != r.command {
+		return []byte{replyReused}
+	}
+	if i -= len(t.records) - len(t.replies); i < 0 {
+		return textReply(replyLost, "later results needed the room, see typed.KeyLimits")
+	}
+	return []byte(t.replies[i])
+}
+
+// add remembers a command. An empty reply is one that was dropped.
+func (t *keyTable) add(r keyRecord, reply string) {
+	if t.numbers == nil {
+		t.numbers = map[hash]uint64{}
+	}
+	t.numbers[r.key] = t.first + uint64(len(t.records))
+	t.records = append(t.records, r)
+	if reply != "" {
+		t.replies = append(t.replies, reply)
+		t.replyBytes += uint64(len(reply))
+	}
+}
+
+// trim drops the oldest replies.
+func (t *keyTable) trim(l limits) {
+	for t.replyBytes > l.resultBytes {
+		t.dropReply()
+	}
+}
+
+// write writes the list. Errors stay in w.
+func (l keyList) write(w *bufio.Writer) {
+	b := binary.AppendUvarint(binary.AppendUvarint(nil, l.keep), uint64(len(l.records)))
+	_, _ = w.Write(b)
+	for i, r := range l.records {
+		reply := ""
+		if j := i - (len(l.records) - len(l.replies)); j >= 0 {
+			reply = l.replies[j]
+		}
+		b = append(append(b[:0], r.key[:]...), r.command[:]...)
+		b = appendBytes(binary.LittleEndian.AppendUint64(b, uint64(r.at)), reply)
+		if _, err := w.Write(b); err != nil {
+			return
+		}
+	}
+}
+
+func readKeys(r *bufio.Reader) (t keyTable, err error) {
+	if t.keep, err = binary.ReadUvarint(r); err != nil {
+		return t, err
+	}
+	count, err := binary.ReadUvarint(r)
+	for ; err == nil && count > 0; count-- {
+		err = t.readRecord(r)
+	}
+	return t, err
+}
+
+func (t *keyTable) readRecord(r *bufio.Reader) error {
+	const size = len(hash{})
+	b, err := r.Peek(2*size + 8)
+	if err != nil {
+		return err
+	}
+	record := keyRecord{hash(b), hash(b[size:]), int64(binary.LittleEndian.Uint64(b[2*size:]))}
+	_, _ = r.Discard(len(b))
+	n, err := binary.ReadUvarint(r)
+	var reply strings.Builder // grows with what is there, whatever n claims
+	for err == nil && n > 0 {
+		b, err = r.Peek(int(min(n, uint64(r.Size()))))
+		reply.Write(b)
+		_, _ = r.Discard(len(b))
+		n -= uint64(len(b))
+	}
+	if err != nil {
+		return err
+	}
+	if _, twice := t.numbers[record.key]; twice || reply.Len() == 0 && len(t.replies) > 0 {
+		return errors.New("its keys are inconsistent")
+	}
+	t.add(record, reply.String())
+	return nil
+}

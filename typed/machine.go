@@ -1,0 +1,163 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// machine is the state machine of an [App].
+type machine[S any] struct {
+	app     *App[S]
+	version uint64 // of the group
+
+	mu    sync.RWMutex
+	state *S
+	keys  keyTable
+	torn  bool // a command has panicked, and may have changed a part of the state
+
+	watchers sync.Mutex
+	changed  chan struct{} // closed at the next change; nil: nobody waits
+}
+
+// unknownVersion lets all commands pass, for a test that calls Apply without a member.
+const unknownVersion = math.MaxUint64
+
+// OnConfiguration implements [fsm.ConfigurationWatcher].
+func (m *machine[S]) OnConfiguration(c raft.Configuration) { m.version = uint64(c.Version) }
+
+// Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
+func (m *machine[S]) Apply(e raft.Entry) any {
+	var b fsm.Batch
+	b.Reset([]raft.Entry{e})
+	if err := m.ApplyBatch(&b); err != nil {
+		panic(err)
+	}
+	return b.Result(0)
+}
+
+// ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails
+// the member: others may understand it, so a refusal would let the states diverge.
+func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
+	defer m.notify()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.torn = true
+	for i := range b.Entries {
+		e := &b.Entries[i]
+		if len(e.Data) == 0 {
+			continue // a barrier
+		}
+		reply, err := m.apply(e)
+		if err != nil {
+			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
+				"start this member with a release that can, and register new commands with typed.Since",
+				raft.ErrFormat, e.Index, err)
+		}
+		b.SetResult(i, reply)
+	}
+	m.torn = false
+	return nil
+}
+
+func (m *machine[S]) apply(e *raft.Entry) (reply []byte, err error) {
+	c, err := decodeEnvelope(e.Data)
+	if err != nil {
+		return nil, err
+	}
+	if c.since > m.version { // it has gone past the gate of the leader, see [CommandOf.Encode]
+		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, m.version), nil
+	}
+	if c.keyed {
+		m.keys.keep = c.limits.keep
+	}
+	now := e.Time.UnixMilli()
+	m.keys.expire(now)
+	if !c.keyed {
+		return m.run(e, &c)
+	}
+	record := keyRecord{c.key, c.fingerprint(), now}
+	if reply = m.keys.answer(record, c.limits); reply != nil {
+		return reply, nil
+	}
+	if reply, err = m.run(e, &c); err == nil {
+		m.keys.add(record, string(reply))
+		m.keys.trim(c.limits)
+	}
+	return reply, err
+}
+
+// run calls the method of a command.
+func (m *machine[S]) run(e *raft.Entry, c *envelope) ([]byte, error) {
+	command := m.app.commands[string(c.name)]
+	switch {
+	case command == nil:
+		return nil, fmt.Errorf("there is no command %q", c.name)
+	case c.ownCodec != (m.app.codec != nil):
+		return nil, errOtherCodec
+	}
+	given := raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}
+	reply, err := command.run(m.state, given, c.arg)
+	if err != nil {
+		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
+	}
+	m.app.state.makeMaps(m.state)
+	return reply, nil
+}
+
+// local is a [machine] of any state.
+type local interface {
+	registry() *registry
+	query(q *method, arg []byte) ([]byte, error)
+	nextChange() <-chan struct{}
+}
+
+// localOf returns the typed machine in sm, or nil.
+func localOf(sm fsm.StateMachine) local {
+	for {
+		switch m := sm.(type) {
+		case local:
+			return m
+		case interface{ Unwrap() fsm.StateMachine }:
+			sm = m.Unwrap()
+		default:
+			return nil
+		}
+	}
+}
+
+func (m *machine[S]) registry() *registry { return &m.app.registry }
+
+var errTorn = errors.New("its state machine has stopped in the middle of a command")
+
+func (m *machine[S]) query(q *method, arg []byte) ([]byte, error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.torn {
+		return nil, fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
+	}
+	return q.run(m.state, raft.Entry{}, arg)
+}
+
+// nextChange returns a channel that is closed when the state may have changed.
+func (m *machine[S]) nextChange() <-chan struct{} {
+	m.watchers.Lock()
+	defer m.watchers.Unlock()
+	if m.changed == nil {
+		m.changed = make(chan struct{})
+	}
+	return m.changed
+}
+
+func (m *machine[S]) notify() {
+	m.watchers.Lock()
+	defer m.watchers.Unlock()
+	if m.changed != nil {
+		close(m.changed)
+		m.changed = nil
+	}
+}

@@ -1,0 +1,124 @@
+package typed
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// QueryOf is a query with the argument A and the result R. Its methods may be called concurrently.
+type QueryOf[A, R any] struct {
+	method  *method
+	args    coder[A]
+	results coder[R]
+}
+
+// Query registers a method that reads the state. Use struct{} for an argument that it does not
+// need.
+//
+// Only the member that is asked calls f, so f may use the clock. Queries run at the same time as
+// each other, so f must change nothing, and commands wait while it runs. The result may be a part
+// of the state: the caller gets a copy. A panic reaches the caller, and the member continues.
+//
+// Query panics if A or R would not survive encoding, or if the name is taken.
+func Query[S, A, R any](
+	app *App[S], name string, f func(*S, A) (R, error), opts ...Option,
+) *QueryOf[A, R] {
+	call := func(s *S, _ raft.Entry, arg A) (R, error) { return f(s, arg) }
+	m, args, results := newMethod(app, forQuery, name, call, opts)
+	return &QueryOf[A, R]{m, args, results}
+}
+
+// Do returns the result of the query. It may be called on any member. By default it is
+// linearizable: it sees every command that has completed before. Options such as [node.MaxStale]
+// make it cheaper. An error of the method is [ErrRefused]; the others are those of
+// [node.Node.Read].
+func (q *QueryOf[A, R]) Do(
+	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
+) (R, error) {
+	r, err := q.reader(to, &arg)
+	if err != nil {
+		return *new(R), err
+	}
+	reply, err := r.read(ctx, opts)
+	if err != nil {
+		return *new(R), err
+	}
+	return decodeReply(querying, q.method, q.results, reply)
+}
+
+// Watch yields what Do returns, and then each result that differs from the one before:
+//
+//	for jobs, err := range list.Watch(ctx, n, Filter{}) { ... }
+//
+// The options are for the first result. Later ones follow this member's state, so they may skip
+// states, and stay away while the member is cut off. The query runs again after every batch of
+// commands, so keep it cheap.
+//
+// The loop continues after [ErrRefused]. Any other error is the last element, such as that ctx has
+// ended, or that the member has stopped.
+func (q *QueryOf[A, R]) Watch(
+	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
+) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
+		r, err := q.reader(to, &arg)
+		var last, reply []byte
+		for opts := opts; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
+			changed := r.machine.nextChange()
+			if reply, err = r.read(ctx, opts); err != nil {
+				break
+			}
+			if !bytes.Equal(reply, last) {
+				last = reply
+				result, err := decodeReply(querying, q.method, q.results, reply)
+				if !yield(result, err) || err != nil && !errors.Is(err, ErrRefused) {
+					return
+				}
+			}
+			select { // the next read says what has ended
+			case <-changed:
+			case <-ctx.Done():
+			case <-r.node.Done():
+			}
+		}
+		yield(*new(R), err)
+	}
+}
+
+// reader runs one query on one member. Like a command, it gets and returns bytes.
+type reader struct {
+	node    *node.Node
+	machine local
+	query   *method
+	arg     []byte
+}
+
+func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
+	n, ok := to.(*node.Node)
+	if !ok && to != nil {
+		return r, querying.fail(q.method, raft.NotAppended, "%w: a query needs a *node.Node, not a %T",
+			errors.ErrUnsupported, to)
+	}
+	r = reader{node: n, query: q.method}
+	if r.machine, err = q.method.machineOf(n); err != nil {
+		return r, querying.fail(q.method, raft.NotAppended, "%w", err)
+	}
+	if r.arg, err = q.args.append(nil, arg); err != nil {
+		return r, querying.fail(q.method, raft.NotAppended, "the argument can't be encoded: %w", err)
+	}
+	return r, nil
+}
+
+func (r *reader) read(ctx context.Context, opts []node.ReadOption) ([]byte, error) {
+	return node.Query(ctx, r.node, func() ([]byte, error) {
+		reply, err := r.machine.query(r.query, r.arg)
+		if err != nil {
+			return nil, querying.fail(r.query, raft.NotAppended, "%w", err)
+		}
+		return reply, nil
+	}, opts...)
+}

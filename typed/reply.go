@@ -1,0 +1,128 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+var (
+	// ErrRefused is in every error that a command or query has returned itself, and in no failure of
+	// the group. Such an error has the text that the method gave it, and wraps what [Errors] has
+	// declared. The command has run, so raft.OutcomeOf says raft.Committed.
+	ErrRefused = errors.New("refused by the application")
+	// ErrKeyReused means that the [Key] belongs to another command, or to the same one with another
+	// argument. Nothing was applied.
+	ErrKeyReused = errors.New("the key was used for another command or argument")
+)
+
+// A reply is what the state machine returns for a command, and a query for its caller. It is bytes,
+// so that the first caller gets the same as a retry, and shares no memory with the state. Its first
+// byte says what follows. The numbers are part of the format of snapshots.
+const (
+	replyResult  = 0 // the encoded result
+	replyRefusal = 1 // the text, and those of the sentinels, each after its length
+	replyLost    = 2 // why there is no result
+	replyReused  = 3
+	replyFull    = 4 // the details, as text
+	replyEarly   = 5 // likewise
+)
+
+func textReply(kind byte, format string, args ...any) []byte {
+	return fmt.Appendf([]byte{kind}, format, args...)
+}
+
+func resultReply[R any](results coder[R], result *R) []byte {
+	reply, err := results.append(append(make([]byte, 0, 48), replyResult), result)
+	if err != nil {
+		return textReply(replyLost, "it can't be encoded: %v", err)
+	}
+	return reply
+}
+
+func (m *method) refusalReply(err error) []byte {
+	reply := appendBytes([]byte{replyRefusal}, err.Error())
+	for _, text := range slices.Sorted(maps.Keys(m.errors)) {
+		if errors.Is(err, m.errors[text]) {
+			reply = appendBytes(reply, text)
+		}
+	}
+	return reply
+}
+
+// operation is a kind of call, as a [raft.Error] describes it.
+type operation struct {
+	name string
+	done raft.Outcome // if the method has run
+}
+
+var applying, querying = operation{"apply", raft.Committed}, operation{"query", raft.NotAppended}
+
+func (op operation) fail(m *method, o raft.Outcome, format string, args ...any) error {
+	return &raft.Error{Op: op.name, Outcome: o, Err: finalError{m.name, fmt.Errorf(format, args...)}}
+}
+
+// finalError is a cause that this package has found itself, so a retry would find it again.
+type finalError struct {
+	method string
+	cause  error
+}
+
+func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
+func (e finalError) Unwrap() error { return e.cause }
+
+// decodeReply returns what a reply means to the caller.
+func decodeReply[R any](op operation, m *method, results coder[R], reply []byte) (R, error) {
+	var result, zero R
+	if len(reply) == 0 {
+		return zero, op.fail(m, raft.Unknown, "the state machine is not one of package typed")
+	}
+	switch kind, rest := reply[0], reply[1:]; kind {
+	case replyResult:
+		if err := results.decodeResult(rest, &result); err != nil {
+			return zero, op.fail(m, op.done, "%w: the result can't be decoded: %w", raft.ErrFormat, err)
+		}
+		return result, nil
+	case replyRefusal:
+		r := fields{rest: rest}
+		refused := &refusal{op: op, text: string(r.bytes())}
+		for len(r.rest) > 0 {
+			if sentinel := m.errors[string(r.bytes())]; sentinel != nil {
+				refused.sentinels = append(refused.sentinels, sentinel)
+			}
+		}
+		return zero, refused
+	case replyLost:
+		return zero, op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
+	case replyReused:
+		return zero, op.fail(m, raft.NotAppended, "%w", ErrKeyReused)
+	case replyFull:
+		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrBusy, rest)
+	case replyEarly:
+		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
+	}
+	return zero, op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
+}
+
+// refusal is an error that a method has returned.
+type refusal struct {
+	op        operation
+	text      string
+	sentinels []error
+}
+
+func (r *refusal) Error() string        { return r.text }
+func (r *refusal) Unwrap() []error      { return r.sentinels }
+func (r *refusal) Is(target error) bool { return target == ErrRefused }
+
+// As answers [raft.OutcomeOf], which would say that the outcome is unknown.
+func (r *refusal) As(target any) bool {
+	e, ok := target.(**raft.Error)
+	if ok {
+		*e = &raft.Error{Op: r.op.name, Outcome: r.op.done, Err: r}
+	}
+	return ok
+}

@@ -1,0 +1,180 @@
+package typed
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const snapshotMagic = "\xc1typed"
+
+// Snapshot implements [fsm.StateMachine].
+func (m *machine[S]) Snapshot() (fsm.Saver, error) {
+	if m.app.state.savesItself {
+		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	b, err := m.app.state.encode(m.state)
+	if err != nil {
+		return nil, fmt.Errorf("typed: the state can't be encoded: %w", err)
+	}
+	return m.saver(fsm.Bytes(b)), nil
+}
+
+// pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
+func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	state, err := f(m.state)
+	if err != nil || state == nil {
+		return nil, err
+	}
+	return m.saver(state), nil
+}
+
+func (m *machine[S]) saver(state fsm.Saver) *saver {
+	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot)
+	return &saver{flags, m.keys.keyList, state}
+}
+
+// saver writes the keys, and then the state.
+type saver struct {
+	flags byte
+	keys  keyList
+	state fsm.Saver
+}
+
+func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
+	head := bufio.NewWriter(w)
+	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush has the error
+	s.keys.write(head)
+	if err := head.Flush(); err != nil {
+		return err
+	}
+	return s.state.Save(ctx, w)
+}
+
+func (s *saver) Release() { s.state.Release() }
+
+// digester is a machine whose state has a digest.
+type digester[S any] struct{ *machine[S] }
+
+// Digest implements [fsm.Digester]. It leaves out the replies, which releases may word differently.
+func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
+	if m.app.state.savesItself {
+		pinned, err = m.pin(func(s *S) (fsm.Saver, error) { return any(s).(fsm.Digester).Digest() })
+	} else {
+		pinned, err = m.Snapshot()
+	}
+	if s, ok := pinned.(*saver); ok {
+		s.keys.replies = nil
+	}
+	return pinned, err
+}
+
+// Restore implements [fsm.StateMachine]. After an error the state is as before.
+func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
+	state, keys, err := m.read(r, false)
+	if err != nil {
+		return err
+	}
+	defer m.notify()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state, m.keys, m.torn = state, keys, false
+	return nil
+}
+
+// CheckBackup implements [fsm.BackupChecker]. It restores the backup into a state of its own.
+func (m *machine[S]) CheckBackup(r fsm.SnapshotReader) error {
+	_, _, err := m.read(r, true)
+	return err
+}
+
+// read reads a snapshot. With check, a state may only say whether it could.
+func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error) {
+	stream := &watchedReader{Reader: r}
+	rest := bufio.NewReader(stream)
+	flags, keys, err := readHead(rest)
+	state := new(S)
+	switch {
+	case err != nil:
+	case flags&flagOwnSnapshot == 0:
+		err = m.decodeState(rest, flags, state)
+	case !m.app.state.savesItself:
+		err = errors.New("it was written by a state with its own method Snapshot")
+	default:
+		m.app.state.makeMaps(state)
+		restore := any(state).(restorer).Restore
+		if checker, ok := any(state).(fsm.BackupChecker); ok && check {
+			restore = checker.CheckBackup
+		}
+		if err := restore(stateReader{r, rest}); err != nil {
+			return nil, keys, err
+		}
+	}
+	switch {
+	case stream.err != nil:
+		return nil, keys, stream.err
+	case err != nil:
+		return nil, keys, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; keep the "+
+			"data, and run a release that can", raft.ErrFormat, err)
+	}
+	m.app.state.makeMaps(state)
+	return state, keys, nil
+}
+
+func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
+	const n = len(snapshotMagic)
+	var head [n + 2]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:n]) != snapshotMagic {
+		return 0, keys, errors.New("it was not written by package typed")
+	}
+	if err := checkFormat(head[n], head[n+1]); err != nil {
+		return 0, keys, err
+	}
+	keys, err = readKeys(r)
+	return head[n+1], keys, err
+}
+
+func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) error {
+	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
+		return errOtherCodec
+	}
+	if err := m.app.state.unfit; err != nil {
+		return fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
+	}
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	return m.app.state.coder.decode(b, state)
+}
+
+// watchedReader keeps the error of a disk apart from those of the format.
+type watchedReader struct {
+	io.Reader
+	err error
+}
+
+func (r *watchedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		r.err = err
+	}
+	return n, err
+}
+
+// stateReader is a snapshot from where the state begins.
+type stateReader struct {
+	fsm.SnapshotReader
+	rest io.Reader
+}
+
+func (r stateReader) Read(p []byte) (int, error) { return r.rest.Read(p) }

@@ -1,0 +1,102 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/jraft-go/jraft/fsm"
+)
+
+// stateType is what is known about the type of a state.
+type stateType[S any] struct {
+	coder       coder[S] // if savesItself, only for what was saved before
+	unfit       error    // why coder can't be used
+	maps        [][]int  // the fields that are never nil; an empty index is S itself
+	savesItself bool
+	digests     bool
+}
+
+// What a state has that saves itself.
+type (
+	snapshotter interface{ Snapshot() (fsm.Saver, error) }
+	restorer    interface {
+		Restore(r fsm.SnapshotReader) error
+	}
+)
+
+func newStateType[S any](own *ownCodec) (t stateType[S], err error) {
+	var state any = new(S)
+	_, saves := state.(snapshotter)
+	_, restores := state.(restorer)
+	_, digests := state.(fsm.Digester)
+	if saves != restores || digests && !saves {
+		return t, errors.New("a state that saves itself needs both Snapshot() (fsm.Saver, error) and " +
+			"Restore(fsm.SnapshotReader) error")
+	}
+	switch state.(type) {
+	case fsm.Durable, fsm.LeaderWatcher, fsm.ConfigurationWatcher, fsm.BatchApplier:
+		return t, errors.New("Applied, ApplyBatch, OnConfiguration, OnLeaderStart and OnLeaderStop " +
+			"would never be called: use Node.WhileLeading or Node.Events, or write an fsm.StateMachine")
+	}
+	if k := reflect.TypeFor[S]().Kind(); k == reflect.Pointer || k == reflect.Interface {
+		return t, fmt.Errorf("the state would begin as a nil %v: use the struct itself", k)
+	}
+	t.savesItself, t.digests = saves, digests || !saves
+	t.maps = mapsOf(reflect.TypeFor[S](), nil)
+	if t.coder, t.unfit = newCoder[S](own, !saves); saves {
+		return t, nil
+	}
+	return t, t.unfit
+}
+
+// mapsOf returns the exported maps in t, and in the structs that are part of it.
+func mapsOf(t reflect.Type, at []int) (all [][]int) {
+	switch t.Kind() {
+	case reflect.Map:
+		return [][]int{at}
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct {
+				all = append(all, mapsOf(f.Type, append(at[:len(at):len(at)], f.Index...))...)
+			}
+		}
+	}
+	return all
+}
+
+func fieldOf[S any](s *S, index []int) reflect.Value {
+	v := reflect.ValueOf(s).Elem()
+	for _, i := range index {
+		v = v.Field(i)
+	}
+	return v
+}
+
+func (t *stateType[S]) empty() *S {
+	s := new(S)
+	t.makeMaps(s)
+	return s
+}
+
+// makeMaps replaces nil maps by empty ones. Otherwise the first command to use a map that a release
+// has added would panic, on every member.
+func (t *stateType[S]) makeMaps(s *S) {
+	for _, index := range t.maps {
+		if m := fieldOf(s, index); m.IsNil() {
+			m.Set(reflect.MakeMap(m.Type()))
+		}
+	}
+}
+
+// encode leaves out the maps that makeMaps brings back, so that an earlier release can read a state
+// that has new ones, until they are used.
+func (t *stateType[S]) encode(s *S) ([]byte, error) {
+	shallow := *s
+	for _, index := range t.maps {
+		if m := fieldOf(&shallow, index); m.Len() == 0 {
+			m.SetZero()
+		}
+	}
+	return t.coder.append(nil, &shallow)
+}
