@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -21,6 +21,11 @@ const (
 	ActionReadSnapshot Action = "read-snapshot"       // the other member installs this one's snapshot
 	ActionDeleteGroup  Action = "delete-group"        // the group was deleted there
 )
+
+var actions = [...]Action{
+	replica.ActionChangePeers: ActionChangePeers, replica.ActionTransfer: ActionTransfer,
+	replica.ActionReadSnapshot: ActionReadSnapshot, replica.ActionDeleteGroup: ActionDeleteGroup,
+}
 
 // Standing is what a peer is in the group, according to the member that it asks.
 type Standing uint8
@@ -57,8 +62,7 @@ func AuthorizeMembers(r Request) error {
 
 // authorize decides about a request that came over the network.
 func (n *Node) authorize(from raft.PeerID, a Action) error {
-	s := n.status.Load()
-	r := Request{From: from, Standing: s.standing(from), Action: a}
+	r := Request{From: from, Standing: standingIn(n.replica.View(), from), Action: a}
 	err := n.callAuthorize(r)
 	if err == nil {
 		return nil
@@ -67,8 +71,8 @@ func (n *Node) authorize(from raft.PeerID, a Action) error {
 		err = fmt.Errorf("%w: %w", raft.ErrNotAllowed, err)
 	}
 	n.refused.note(func() {
-		n.log.Warn("raft: refused a request of another member; others like it are only counted, in "+
-			"Status.RefusedRequests",
+		n.replica.Logger().Warn("raft: refused a request of another member; others like it are only "+
+			"counted, in Status.RefusedRequests",
 			"member", string(from), "standing", r.Standing.String(), "action", string(a), "error", err)
 	}, r)
 	return err
@@ -88,23 +92,16 @@ func (n *Node) callAuthorize(r Request) (err error) {
 	return AuthorizeMembers(r)
 }
 
-func (s *Status) standing(id raft.PeerID) Standing {
-	switch c := &s.Configuration; {
+func standingIn(v *replica.View, id raft.PeerID) Standing {
+	switch c := &v.Configuration; {
 	case c.IsVoter(id):
 		return Voting
 	case c.IsLearner(id):
 		return Learning
-	case s.PendingChange != nil && slices.Contains(s.PendingChange.CatchingUp, id):
+	case slices.Contains(v.CatchingUp(), id):
 		return Joining
 	}
 	return NonMember
-}
-
-func actionOf(op member.AdminOp) Action {
-	if op == member.OpTransfer {
-		return ActionTransfer
-	}
-	return ActionChangePeers
 }
 
 // refusals counts the requests that were refused. It logs each kind once.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/raft"
@@ -29,7 +28,7 @@ type SnapshotPolicy = snapshot.Policy
 // is being restored, or [raft.ErrDiskFull]. The member continues to run after an error. Don't call
 // Snapshot from the state machine: it would wait for itself.
 func (n *Node) Snapshot(ctx context.Context) (raft.SnapshotMeta, error) {
-	meta, err := n.snapshotter.Snapshot(ctx, n.applied.Load(), false)
+	meta, err := n.replica.Snapshot(ctx)
 	if err != nil {
 		err = n.wrap("snapshot", raft.NotAppended, err)
 	}
@@ -43,7 +42,7 @@ func (n *Node) Snapshot(ctx context.Context) (raft.SnapshotMeta, error) {
 // The error wraps [raft.ErrDiverged] if a comparison has found that this member's state is not that
 // of the majority, see [Node.Verify]. Take the backup from another member.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, error) {
-	return n.backup(ctx, w, n.sound)
+	return n.backup(ctx, w, n.replica.Sound)
 }
 
 // BackupDiverged is [Node.Backup] for an operator who wants this member's state even if it has
@@ -59,7 +58,7 @@ func (n *Node) backup(
 	if w == nil {
 		err = errNilWriter
 	} else if err = allowed(); err == nil {
-		meta, err = n.snapshotter.Backup(ctx, guardedWriter{w, allowed})
+		meta, err = n.replica.Snapshotter().Backup(ctx, guardedWriter{w, allowed})
 	}
 	if err != nil {
 		err = n.wrap("backup", raft.NotAppended, err)
@@ -78,14 +77,6 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return g.w.Write(p)
-}
-
-// sound returns an error while this member's state is known to have diverged.
-func (n *Node) sound() error {
-	if slices.Contains(n.status.Load().Configuration.Verification.Diverged, n.opts.ID) {
-		return raft.ErrDiverged
-	}
-	return nil
 }
 
 // Restore replaces the state of the whole group with a backup that [Node.Backup] wrote. It may be
@@ -110,19 +101,14 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if r == nil {
 		return n.wrap("restore", raft.NotAppended, errNilReader)
 	}
-	if err := errors.Join(n.removed(), n.opts.unknownToForeign("backups")); err != nil {
+	if err := errors.Join(n.replica.CheckMember(), n.opts.unknownToForeign("backups")); err != nil {
 		return n.wrap("restore", raft.NotAppended, err)
 	}
-	outcome, err := n.snapshotter.Restore(ctx, r)
+	outcome, err := n.replica.Snapshotter().Restore(ctx, r)
 	if err != nil {
 		err = n.wrap("restore", outcome, err)
 	}
 	return err
-}
-
-func (n *Node) proposeRestore(data []byte, done func(any, error)) {
-	n.Submit(data, func(r Result, err error) { done(r.Value, err) },
-		func(a *applyOptions) { a.restore = true })
 }
 
 // Export writes the newest snapshot of a member that is not running to w, as a backup for [Import].

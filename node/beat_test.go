@@ -97,8 +97,8 @@ func (s *sleepers) start(i int) {
 func (s *sleepers) kill(i int) {
 	s.taps[i].hung.Store(false)
 	require.NoError(s.t, s.taps[i].Close())
-	s.hosts[i].end(nil)
-	<-s.hosts[i].closed
+	s.hosts[i].runtime.End(nil)
+	<-s.hosts[i].runtime.Closed()
 }
 
 func (s *sleepers) leaders(hosts ...int) (list []*Node) {
@@ -161,9 +161,9 @@ func (s *sleepers) write(host int, within time.Duration) {
 
 func TestSleepingGroupsGetNoTurnsAndWakeAtOnce(t *testing.T) {
 	withSleepers(t, func(t *testing.T, s *sleepers) {
-		served := s.hosts[0].engine.Stats().Served
+		served := s.hosts[0].runtime.Engine().Stats().Served
 		s.requireSound()
-		require.Equal(t, served, s.hosts[0].engine.Stats().Served)
+		require.Equal(t, served, s.hosts[0].runtime.Engine().Stats().Served)
 		for n := range s.hosts[0].Groups() {
 			if status := n.Status(); status.Role == Follower {
 				require.WithinDuration(t, time.Now(), status.LeaderContact, time.Second)
@@ -197,7 +197,7 @@ func TestSleepingGroupsOutliveTheirLeadersProcess(t *testing.T) {
 func TestSleepingGroupNoticesAFailedMember(t *testing.T) {
 	withSleepers(t, func(t *testing.T, s *sleepers) {
 		before := len(s.leaders(1, 2))
-		s.leaders(0)[0].end(raft.ErrCorrupt)
+		s.leaders(0)[0].replica.End(raft.ErrCorrupt)
 		leader := s.leaders(1)[0]
 		require.NoError(t, s.hosts[0].Remove(t.Context(), leader.opts.Group))
 		time.Sleep(6 * time.Second)

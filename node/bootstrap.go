@@ -1,11 +1,5 @@
 package node
 
-import (
-	"slices"
-
-	"github.com/jraft-go/jraft/raft"
-)
-
 // BootstrapMode says whether a member without data may found a group from [Options].Peers.
 //
 // An empty directory does not show whether the group is new, or a volume is missing. If a majority
@@ -27,37 +21,3 @@ const (
 	// expect, and where. Its vote helps another member to found the group only if all voters agree.
 	BootstrapNever
 )
-
-const whyAwaitsAll = "this election needs all of them, because members without data have " +
-	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
-	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
-
-// bootstraps reports whether this member founds the group if it has no log.
-func (o *Options) bootstraps() bool { return o.Bootstrap != BootstrapNever && o.founds() }
-
-// reportEmptyStart logs why a member without a log does not found the group of Options.Peers.
-func (n *Node) reportEmptyStart() {
-	switch o := &n.opts; {
-	case o.Bootstrap == BootstrapNever && !n.host.private && len(o.Peers) > 0 && !o.founds():
-		// In a Host this is routine: every replica that is moved here starts so.
-		n.log.Info("raft: this member is new to its group, and waits for the leader")
-	case o.Bootstrap == BootstrapNever:
-		n.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
-			"if it should have data, check its volume; if the group is new, start it once with " +
-			"Options.Bootstrap set to BootstrapIfEmpty")
-	case len(o.Peers) > 0 && !o.founds():
-		n.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
-			"to the group; if it is one of the first members, correct its ID")
-	}
-}
-
-// reportStrangers warns if Options.Peers was edited in the hope of adding members.
-func (n *Node) reportStrangers(stored raft.Configuration) {
-	given := n.opts.firstConfiguration()
-	unknown := func(p raft.Peer) bool { _, member := stored.Peer(p.ID); return !member }
-	if stored.Origin != 0 && stored.Origin != given.Origin &&
-		slices.ContainsFunc(given.Members(), unknown) {
-		n.log.Warn("raft: Options.Peers and Options.Learners are not the group's first members, nor " +
-			"its present ones; the log says who the members are, and only ChangePeers changes that")
-	}
-}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -103,7 +102,7 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 	if err := n.checkNewPeers(message.Addressed(r.Edits)); err != nil {
 		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
 	}
-	reply, err := n.ask(ctx, "change peers", r)
+	reply, err := n.replica.Ask(ctx, "change peers", r)
 	return reply.Configuration, err
 }
 
@@ -122,36 +121,7 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 // [raft.ErrNoLeader] and [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether leadership may
 // still change.
 func (n *Node) TransferLeadership(ctx context.Context, to raft.PeerID) (raft.PeerID, error) {
-	reply, err := n.ask(ctx, "transfer leadership", member.AdminRequest{Op: member.OpTransfer, To: to})
+	r := member.AdminRequest{Op: member.OpTransfer, To: to}
+	reply, err := n.replica.Ask(ctx, "transfer leadership", r)
 	return reply.To, err
-}
-
-// handOver transfers leadership before this member stops, if it leads.
-func (n *Node) handOver(ctx context.Context) {
-	s := n.status.Load()
-	select {
-	case <-n.ending:
-		return
-	default:
-	}
-	others := slices.ContainsFunc(s.Configuration.Voters, func(p raft.Peer) bool {
-		return p.ID != n.opts.ID
-	})
-	if s.Role != Leader || !others || ctx.Err() != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.electionTimeout())
-	defer cancel()
-	call := n.serveLocal(member.AdminRequest{ID: random(), Op: member.OpTransfer})
-	var reply member.AdminReply
-	select {
-	case reply = <-call.reply:
-	case <-ctx.Done():
-		n.withdraw(call, ctx.Err())
-		reply = <-call.reply
-	}
-	if reply.Err != nil {
-		n.log.Info("raft: stopping before another voter is known to lead; the others elect one if there "+
-			"is none", "error", reply.Err)
-	}
 }

@@ -52,7 +52,7 @@ func newScales(t testing.TB) *scales {
 		t.Cleanup(func() {
 			assert.NoError(t, h.Stop(context.Background()))
 			assert.NoError(t, link.Close())
-			assert.Zero(t, h.memory.cache.Used())
+			assert.Zero(t, h.runtime.CacheBudget().Used())
 		})
 		s.hosts, s.peers = append(s.hosts, h), append(s.peers, raft.Peer{ID: id, Addr: link.Addr()})
 	}
@@ -100,7 +100,7 @@ type cost struct{ heap, goroutines, files int }
 
 // idleCost returns it when the members have come to rest.
 func idleCost() cost {
-	<-time.After(5 * shrinkAfter)
+	<-time.After(5 * time.Second)
 	runtime.GC()
 	runtime.GC() // empties the pools
 	var m runtime.MemStats
@@ -137,7 +137,7 @@ func TestCostOfAnIdleMember(t *testing.T) {
 			folders, err := os.ReadDir(filepath.Join(h.opts.Dir, "groups"))
 			require.NoError(t, err)
 			require.Empty(t, folders)
-			require.Zero(t, h.memory.cache.Used())
+			require.Zero(t, h.runtime.CacheBudget().Used())
 		}
 	})
 }
@@ -148,7 +148,7 @@ func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
 		s, gate := newScales(t), make(chan struct{})
 		open := sync.OnceFunc(func() { close(gate) })
 		defer open()
-		s.hosts[2].memory.cache = engine.NewBudget(budget)
+		*s.hosts[2].runtime.CacheBudget() = *engine.NewBudget(budget)
 		s.use(s.start(1, nil), 1, size) // for the buffers of the Hosts
 		members := s.start(groups, gate)
 		before := idleCost()

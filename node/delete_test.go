@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -19,6 +19,8 @@ import (
 )
 
 func (b *box) storedGroups() []raft.GroupID { return slices.Collect(b.Stored()) }
+
+func (b *box) stores(g raft.GroupID) bool { return slices.Contains(b.storedGroups(), g) }
 
 // lead makes a Host the leader of a group.
 func (b *box) lead(g raft.GroupID) {
@@ -29,7 +31,8 @@ func (b *box) lead(g raft.GroupID) {
 }
 
 func deletionOf(n *Node) notice.Board {
-	return notice.Board{Deletions: []notice.Deletion{{Group: n.opts.Group, Life: n.groupLife()}}}
+	d := notice.Deletion{Group: n.opts.Group, Life: n.replica.GroupLife()}
+	return notice.Board{Deletions: []notice.Deletion{d}}
 }
 
 func TestDeleteGroupDeletesAllReplicasAndNoLaterGroup(t *testing.T) {
@@ -58,29 +61,13 @@ func TestNewGroupIgnoresALeaderThatHasMissedTheDeletion(t *testing.T) {
 		old.lead("g")
 		time.Sleep(time.Second)
 		for _, b := range r.boxes[:2] {
-			require.NoError(t, b.post(t.Context(), deletionOf(b.node("g"))))
+			require.NoError(t, b.runtime.Keeper().Post(t.Context(), deletionOf(b.node("g"))))
 			b.start("g", BootstrapIfEmpty)
 		}
 		require.Error(t, old.try("g", []byte("x")))
 		r.boxes[0].expect(0, "g")
 		time.Sleep(5 * time.Second)
 		require.Empty(t, old.storedGroups())
-	})
-}
-
-func TestEntriesOfADeletedGroupAreKnownWithoutTheEnvelope(t *testing.T) {
-	inRack(t, 1, func(t *testing.T, r *rack) {
-		b := r.boxes[0]
-		old := b.node(r.found("g")[0])
-		require.NoError(t, old.DeleteGroup(t.Context()))
-		n := b.node(r.found("g")[0])
-		firstEntryOf := func(n *Node) []raft.Message {
-			data := raft.EncodeConfiguration(n.Status().Configuration)
-			return []raft.Message{{Body: &message.AppendEntries{
-				Entries: []raft.Entry{{Kind: raft.EntryConfiguration, Index: 2, Term: 1, Data: data}}}}}
-		}
-		require.Empty(t, n.dropDeleted(firstEntryOf(old)))
-		require.Len(t, n.dropDeleted(firstEntryOf(n)), 1)
 	})
 }
 
@@ -91,7 +78,8 @@ func TestMajorityThatHasMissedADeletionLearnsOfIt(t *testing.T) {
 				r.boxes[0].add(r.found("g")...)
 				r.boxes[1].lead("g")
 				time.Sleep(pause)
-				require.NoError(t, r.boxes[0].post(t.Context(), deletionOf(r.boxes[1].node("g"))))
+				news := deletionOf(r.boxes[1].node("g"))
+				require.NoError(t, r.boxes[0].runtime.Keeper().Post(t.Context(), news))
 				time.Sleep(10 * time.Second)
 				for _, b := range r.boxes {
 					require.Empty(t, b.storedGroups())
@@ -115,14 +103,14 @@ func TestDeletionSurvivesALossOfPower(t *testing.T) {
 			b.open()
 			time.Sleep(time.Second)
 			b.disk.StopAfter(steps)
-			recorded := b.post(t.Context(), news) == nil
+			recorded := b.runtime.Keeper().Post(t.Context(), news) == nil
 			gone = !b.stores("g")
 			b.halt()
 			b.disk.PowerLosses(2, seen, func(after *vfs.Mem, _ string) {
 				b.disk = after
 				b.reopen()
 				defer b.halt()
-				deleted := b.board().Names("g")
+				deleted := b.runtime.Board().Names("g")
 				outcomes[deleted]++
 				require.True(t, deleted || !recorded)
 				require.Equal(t, deleted, !b.stores("g"))
@@ -141,7 +129,12 @@ func TestWhoMayDeleteAGroup(t *testing.T) {
 		require.NoError(t, err)
 		time.Sleep(5 * time.Second)
 		require.ErrorIs(t, learner.node("g").DeleteGroup(t.Context()), raft.ErrNotAllowed)
-		stored, err := learner.exchange(t.Context(), r.peers[0], tellNotices, deletionOf(voter.node("g")))
+		reply, err := learner.options.Transport.Call(t.Context(), r.peers[0].Addr, &transport.Request{
+			Group: replica.BeatGroup, From: learner.ID(), To: voter.ID(), Kind: transport.AdminRequest,
+			Body: append([]byte{'!'}, notice.Encode(deletionOf(voter.node("g")))...),
+		})
+		require.NoError(t, err)
+		stored, err := notice.Decode(reply)
 		require.NoError(t, err)
 		require.True(t, stored.Empty())
 
@@ -200,7 +193,7 @@ func TestProgramHearsOfADeletionBeforeItsHandlerWasMade(t *testing.T) {
 		}
 		r.found("again")
 		freed := make(chan raft.GroupID, 2)
-		keeper{b.Host}.OnDeletion(func(g raft.GroupID) error { freed <- g; return nil })
+		b.runtime.Keeper().OnDeletion(func(g raft.GroupID) error { freed <- g; return nil })
 		time.Sleep(10 * time.Second)
 		require.Len(t, freed, 1)
 		require.EqualValues(t, "gone", <-freed)

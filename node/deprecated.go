@@ -12,10 +12,7 @@ func (s *Status) fillDeprecated() {
 	s.Transferring, s.Strangers, s.Changing = s.TransferTarget, s.MismatchedPeers, s.PendingChange
 }
 
-// fillDeprecatedPeers does the same in s.Peers, which must not be shared yet.
-func (s *Status) fillDeprecatedPeers() {
-	for i := range s.Peers {
-		p := &s.Peers[i]
-		p.Snapshot, p.SnapshotBytes, p.LostLog = p.Installing, p.InstallingBytes, p.NoVote
-	}
+// fillDeprecated does the same for a peer.
+func (p *PeerStatus) fillDeprecated() {
+	p.Snapshot, p.SnapshotBytes, p.LostLog = p.Installing, p.InstallingBytes, p.NoVote
 }

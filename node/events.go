@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
-	"sync"
-	"time"
 
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -90,9 +88,6 @@ func (e Event) String() string {
 	return text
 }
 
-// maxUnreadEvents is how many events wait for a slow reader before it loses the oldest.
-const maxUnreadEvents = 64
-
 // Events returns what happens to this member, from the moment that the loop over it begins:
 //
 //	for e := range n.Events(ctx) {
@@ -112,173 +107,20 @@ const maxUnreadEvents = 64
 // For a command that only the leader may give, use [ExpectTerm] with the term in Status.
 func (n *Node) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
-		r := &eventReader{wake: make(chan struct{}, 1)}
-		n.events.add(r, n.Status)
-		defer n.events.remove(r)
-		for ctx.Err() == nil {
-			e, ok := n.events.next(r)
-			switch {
-			case !ok:
-				select {
-				case <-r.wake:
-				case <-ctx.Done():
-				}
-			case !yield(e), e.Kind == EventStopped, e.Kind == EventFailed:
+		for e := range n.replica.Events(ctx) {
+			if !yield(Event{eventKinds[e.Kind], e.Peer, n.statusOf(&e.Status), e.Dropped}) {
 				return
 			}
 		}
 	}
 }
 
-// events passes what happens to all readers. Nobody holds the lock for long.
-type events struct {
-	mu      sync.Mutex
-	readers []*eventReader
-	members raft.Configuration // the newest that is known to be committed
-	last    *Event             // nil until the member has ended
-}
-
-// eventReader is one loop over [Node.Events]. The lock of events protects queue and dropped.
-type eventReader struct {
-	wake    chan struct{} // capacity 1
-	queue   []*Event      // shared by all readers
-	dropped int           // immediately before queue[0]
-}
-
-func (r *eventReader) push(e *Event) {
-	if len(r.queue) == maxUnreadEvents {
-		r.queue = slices.Delete(r.queue, 0, 1)
-		r.dropped++
-	}
-	r.queue = append(r.queue, e)
-	select {
-	case r.wake <- struct{}{}:
-	default: // it has not noticed the one before
-	}
-}
-
-func (v *events) add(r *eventReader, status func() Status) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.last != nil {
-		r.push(v.last)
-		return
-	}
-	r.push(&Event{Kind: EventInitial, Status: status()})
-	v.readers = append(v.readers, r)
-}
-
-func (v *events) remove(r *eventReader) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if at := slices.Index(v.readers, r); at >= 0 {
-		v.readers = slices.Delete(v.readers, at, at+1)
-	}
-}
-
-// next returns the oldest event that r has not read, if there is one.
-func (v *events) next(r *eventReader) (Event, bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if len(r.queue) == 0 {
-		return Event{}, false
-	}
-	e := *r.queue[0]
-	e.Dropped, r.dropped = r.dropped, 0
-	r.queue = slices.Delete(r.queue, 0, 1)
-	return e, true
-}
-
-// setStatus makes s the status, and reports what has changed. Only the loop calls it.
-func (n *Node) setStatus(s *Status) {
-	v := &n.events
-	v.mu.Lock() // so that a new reader sees each change once: in its first event, or in a later one
-	defer v.mu.Unlock()
-	before := n.status.Load()
-	s.fillDeprecatedPeers()
-	n.status.Store(s)
-	n.leader.set(s.Leader)
-	newMembers := s.Configuration.Index <= s.Commit && !s.Configuration.Joint() &&
-		!s.Configuration.SameMembers(&v.members) // each new leader repeats the configuration
-	if newMembers {
-		v.members = s.Configuration
-	}
-	if before == nil {
-		return
-	}
-	if s.Removed && !before.Removed {
-		n.leader.wake() // callers that wait for a leader must no longer do so
-	}
-	for _, e := range changes(before, s, newMembers, n.electionTimeout()) {
-		switch e.Kind {
-		case EventPeerLost:
-			n.log.Warn("raft: a member does not answer; the group continues while a majority does",
-				"member", string(e.Peer))
-		case EventPeerFound:
-			n.log.Info("raft: a member answers again", "member", string(e.Peer))
-		}
-		if len(v.readers) == 0 {
-			continue
-		}
-		e.Status = n.Status()
-		for _, r := range v.readers {
-			r.push(&e)
-		}
-	}
-}
-
-// endEvents gives all readers their last event.
-func (n *Node) endEvents() {
-	v := &n.events
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.last = &Event{Kind: EventStopped, Status: n.Status()}
-	if n.fault != nil {
-		v.last.Kind = EventFailed
-	}
-	for _, r := range v.readers {
-		r.push(v.last)
-	}
-}
-
-// changes returns the events between two statuses, without their status. A peer is lost when it was
-// not heard for the time patience.
-func changes(
-	before, after *Status, newMembers bool, patience time.Duration,
-) (out []Event) {
-	add := func(happened bool, k EventKind) {
-		if happened {
-			out = append(out, Event{Kind: k})
-		}
-	}
-	add(before.Role != after.Role || before.Term != after.Term || before.Leader.ID != after.Leader.ID,
-		EventLeadership)
-	add(newMembers, EventConfiguration)
-	add(!before.Removed && after.Removed, EventRemoved)
-	add(before.Snapshot.Last != after.Snapshot.Last, EventSnapshot)
-	for i := range after.Peers {
-		p := &after.Peers[i]
-		if _, member := after.Configuration.Peer(p.ID); !member {
-			continue // it joins or leaves
-		}
-		lost := p.LastHeard > patience
-		if lost != before.lost(p.ID, patience) {
-			kind := EventPeerFound
-			if lost {
-				kind = EventPeerLost
-			}
-			out = append(out, Event{Kind: kind, Peer: p.ID})
-		}
-	}
-	add(!before.DiskFull && after.DiskFull, EventDiskFull)
-	add(before.DiskFull && !after.DiskFull, EventDiskFree)
-	add(before.Blocked == nil && after.Blocked != nil, EventBlocked)
-	add(before.Blocked != nil && after.Blocked == nil, EventUnblocked)
-	return out
-}
-
-func (s *Status) lost(id raft.PeerID, patience time.Duration) bool {
-	return slices.ContainsFunc(s.Peers, func(p PeerStatus) bool {
-		return p.ID == id && p.LastHeard > patience
-	})
+var eventKinds = [...]EventKind{
+	replica.EventInitial: EventInitial, replica.EventLeadership: EventLeadership,
+	replica.EventConfiguration: EventConfiguration, replica.EventRemoved: EventRemoved,
+	replica.EventSnapshot: EventSnapshot,
+	replica.EventPeerLost: EventPeerLost, replica.EventPeerFound: EventPeerFound,
+	replica.EventDiskFull: EventDiskFull, replica.EventDiskFree: EventDiskFree,
+	replica.EventBlocked: EventBlocked, replica.EventUnblocked: EventUnblocked,
+	replica.EventStopped: EventStopped, replica.EventFailed: EventFailed,
 }

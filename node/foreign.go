@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -15,14 +14,6 @@ func (o *Options) foreign() string {
 		return f.Library()
 	}
 	return ""
-}
-
-// checkPeer returns the check of new members; nil: there is none.
-func (o *Options) checkPeer() func(raft.Peer) error {
-	if f, ok := o.Transport.(transport.Foreign); ok {
-		return f.CheckPeer
-	}
-	return nil
 }
 
 // unknownToForeign returns the error for a call that members of another library can't take part in;
@@ -48,21 +39,4 @@ func (o *Options) validateForeign(bad func(string, any, string)) {
 	if o.LeaseReads {
 		bad("LeaseReads", true, "false: voters of "+name+" promise no leases")
 	}
-}
-
-// newIncarnation returns the number for a new data directory, see [raft.Incarnation].
-func (o *Options) newIncarnation() uint64 {
-	if o.foreign() != "" {
-		return message.ForeignIncarnation
-	}
-	return max(1, random())
-}
-
-// checkIncarnation refuses a directory whose vote would not count in a group with foreign members.
-func (o *Options) checkIncarnation(n uint64) error {
-	if name := o.foreign(); name != "" && n != message.ForeignIncarnation {
-		return fmt.Errorf("raft: %w: %s was begun in a group without members of %s; this member has to "+
-			"join their group with an empty directory", raft.ErrWrongCluster, o.Dir, name)
-	}
-	return nil
 }

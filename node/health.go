@@ -1,11 +1,8 @@
 package node
 
 import (
-	"time"
-
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 )
 
 // Health is the verdict of a leader on its whole group, or of any other member on itself and its
@@ -50,51 +47,13 @@ func (f Finding) String() string {
 	return string(f.Member) + ": " + f.Text
 }
 
-// evidence is what the core knew when a status was published.
-type evidence struct {
-	at        time.Duration
-	facts     *health.Facts
-	connected []raft.Peer // the voters to which the transport tries to stay connected
-}
-
 // Health returns this member's verdict. It sends no message, and does not wait.
 func (n *Node) Health() Health {
-	s := n.Status()
-	f := n.facts(&s)
-	f.Stopped, f.Fault = n.life.Err() != nil, n.Err()
-	if n.longLeaderless(&s) || s.superseded && s.leaderless != nil {
-		f.WhyNoLeader = n.whyNoLeader(&s)
-	}
-	v := health.Judge(f)
+	v := n.replica.Health()
 	return Health{
 		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,
 		Problems: findings(v.Problems), Warnings: findings(v.Warnings),
 	}
-}
-
-// facts returns what a status contributes to a verdict.
-func (n *Node) facts(s *Status) *health.Facts {
-	f := *s.evidence.facts
-	f.Age, f.Now, f.CertificateExpires = n.now()-s.evidence.at, time.Now(), s.CertificateExpires
-	f.HostStalled, f.ListenerError = n.stalledFor(), listenerError(n.opts.Transport)
-	f.Unreachable = map[raft.PeerID]error{}
-	for i := range s.Peers {
-		f.Unreachable[s.Peers[i].ID] = s.Peers[i].Unreachable
-	}
-	if s.Role != Leader {
-		for _, p := range s.evidence.connected {
-			f.Unreachable[p.ID] = n.peerError(p.Addr)
-		}
-	}
-	return &f
-}
-
-// listenerError returns why a transport accepts no more connections, if it tells.
-func listenerError(t transport.Transport) error {
-	if l, ok := t.(interface{ ListenerError() error }); ok {
-		return l.ListenerError()
-	}
-	return nil
 }
 
 func findings(list []health.Finding) (out []Finding) {
@@ -102,24 +61,4 @@ func findings(list []health.Finding) (out []Finding) {
 		out = append(out, Finding(f))
 	}
 	return out
-}
-
-// A leader looks for wrong clocks every clockCheckInterval. When it has logged some, it pauses.
-const (
-	clockCheckInterval = time.Second
-	clockLogPause      = time.Hour
-)
-
-// reportClocks logs wrong clocks, and a time of entries that is ahead.
-func (l *loop) reportClocks(now time.Duration, s *Status) {
-	if s.Role != Leader || now < l.clockCheckAt {
-		return
-	}
-	l.clockCheckAt = now + clockCheckInterval
-	for _, f := range health.Judge(l.node.facts(s)).Warnings {
-		if f.Kind == health.Clock || f.Kind == health.TimeAhead {
-			l.node.log.Warn("raft: " + Finding(f).String())
-			l.clockCheckAt = now + clockLogPause
-		}
-	}
 }

@@ -33,7 +33,8 @@ func TestDivergedStateDoesNotLeaveItsHost(t *testing.T) {
 
 		require.ErrorIs(t, odd.Backup(r.within(time.Minute), io.Discard), raft.ErrDiverged)
 		require.NoError(t, r.boxes[0].Backup(r.within(time.Minute), io.Discard))
-		_, _, err = handler{odd.node("g")}.Serve(t.Context(), &transport.Request{From: "h0"})
-		require.ErrorIs(t, err, raft.ErrDiverged, "a chunk of a snapshot")
+		_, err = r.boxes[0].options.Transport.Call(t.Context(), r.peers[2].Addr,
+			&transport.Request{Group: "g", From: "h0", To: "h2", Kind: transport.SnapshotRequest})
+		require.ErrorContains(t, err, raft.ErrDiverged.Error(), "a chunk of a snapshot")
 	}, onRealDisk)
 }

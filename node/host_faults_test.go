@@ -38,8 +38,8 @@ func TestHostLosesOneGroupToABadWrite(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b := r.boxes[0]
 		r.found("a", "bad", "c")
-		require.NoError(t, b.engine.AfterWrites(func() error { // the member's next entry leaves a gap
-			return b.store.Write([]logmanager.Write{{Seq: 1, Group: "bad", Truncate: 2}})
+		require.NoError(t, b.runtime.Engine().AfterWrites(func() error { // the next entry leaves a gap
+			return b.runtime.Log().Write([]logmanager.Write{{Seq: 1, Group: "bad", Truncate: 2}})
 		}))
 		release := b.holdWriter()
 		for n := range b.Groups() {
@@ -93,7 +93,7 @@ func TestHostServesOtherGroupsBesideStuckOnes(t *testing.T) {
 			}
 			require.ErrorIs(t, b.try(g, cmd), raft.ErrBusy)
 		}
-		require.Less(t, b.pending.Used(), b.opts.MaxPendingBytes)
+		require.Less(t, b.runtime.PendingBudget().Used(), b.opts.MaxPendingBytes)
 		for range 100 {
 			b.node("good").SubmitWait(t.Context(), cmd, nil)
 		}
@@ -113,7 +113,7 @@ func TestHostServesOtherGroupsBesideStuckOnes(t *testing.T) {
 
 		require.ErrorIs(t, b.Stop(r.within(time.Second)), context.DeadlineExceeded)
 		<-b.Done()
-		require.Zero(t, b.pending.Used())
+		require.Zero(t, b.runtime.PendingBudget().Used())
 	}, func(b *box) { b.options.MaxPendingBytes = minHostPendingBytes })
 }
 
@@ -238,7 +238,7 @@ func testBusyBesideIdle(t *testing.T, idle int, segment int64) {
 		for range 400 {
 			require.NoError(t, b.try("busy", cmd))
 			time.Sleep(100 * time.Millisecond)
-			require.Less(t, b.store.Usage().Bytes, 20*segment)
+			require.Less(t, b.runtime.Log().Usage().Bytes, 20*segment)
 		}
 		b.losePower()
 		b.reopen()

@@ -20,6 +20,7 @@ import (
 	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 func TestHostsKeepAllGroupsThroughALossOfPower(t *testing.T) {
@@ -46,7 +47,7 @@ func TestHostsKeepAllGroupsThroughALossOfPower(t *testing.T) {
 // holdWriter keeps the log's writer busy until release is called.
 func (b *box) holdWriter() (release func()) {
 	gate := make(chan struct{})
-	go func() { _ = b.engine.AfterWrites(func() error { <-gate; return nil }) }()
+	go func() { _ = b.runtime.Engine().AfterWrites(func() error { <-gate; return nil }) }()
 	synctest.Wait()
 	return func() { close(gate) }
 }
@@ -62,8 +63,8 @@ func TestHostStartsGroupsWithoutWaitingForTheDisk(t *testing.T) {
 		require.Zero(t, r.net.Stats(), "a member says nothing before its incarnation is durable")
 		release()
 		synctest.Wait()
-		require.Equal(t, groups, b.store.Groups())
-		require.EqualValues(t, 1, b.engine.Stats().Syncs)
+		require.Equal(t, groups, b.runtime.Log().Groups())
+		require.EqualValues(t, 1, b.runtime.Engine().Stats().Syncs)
 	})
 }
 
@@ -141,7 +142,7 @@ func TestHostRefusesOptions(t *testing.T) {
 		b := r.boxes[0]
 		n := b.start("g", BootstrapIfEmpty)
 		o := n.opts
-		o.Group, o.Cluster, o.Store, o.Snapshots = beat.Group, "c", n.store, n.snapshots
+		o.Group, o.Cluster, o.Store, o.Snapshots = beat.Group, "c", b.runtime.Log(), &snapshot.Files{}
 		o.MaxCommandBytes = 33 << 20
 		_, err := b.Start(o)
 		for _, field := range []string{
@@ -157,7 +158,7 @@ func TestHostRefusesOptions(t *testing.T) {
 
 		require.ErrorContains(t, n.Tune(Tuning{ElectionTimeout: time.Minute}), "all groups of the Host")
 		require.NoError(t, n.Tune(Tuning{Snapshot: SnapshotPolicy{Entries: 10}}))
-		require.Equal(t, 2*time.Second, n.electionTimeout())
+		require.Equal(t, 2*time.Second, n.replica.ElectionTimeout())
 	}, func(b *box) { b.options.ElectionTimeout = 2 * time.Second })
 }
 
@@ -278,7 +279,7 @@ func TestHostStopsAmidStartsAndRemovals(t *testing.T) {
 		callers.Wait()
 		require.NoError(t, b.Err())
 		require.Empty(t, slices.Collect(b.Groups()))
-		require.Zero(t, b.pending.Used())
+		require.Zero(t, b.runtime.PendingBudget().Used())
 		b.reopen()
 	})
 }
@@ -311,7 +312,7 @@ func BenchmarkHostApply(b *testing.B) {
 	}
 	var clients sync.WaitGroup
 	var begun atomic.Int64
-	cmd, before := make([]byte, 128), r.boxes[0].engine.Stats()
+	cmd, before := make([]byte, 128), r.boxes[0].runtime.Engine().Stats()
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range 4096 {
@@ -326,7 +327,7 @@ func BenchmarkHostApply(b *testing.B) {
 	}
 	clients.Wait()
 	b.StopTimer()
-	after := r.boxes[0].engine.Stats()
+	after := r.boxes[0].runtime.Engine().Stats()
 	b.ReportMetric(float64(after.Served-before.Served)/float64(b.N), "turns/op/host")
 	b.ReportMetric(float64(after.Syncs-before.Syncs)/float64(b.N), "syncs/op/host")
 }

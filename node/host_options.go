@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -129,7 +129,7 @@ func (o *HostOptions) validateMember(m Options) error {
 	switch m.Group {
 	case "":
 		errs = append(errs, errors.New(`raft: Options.Group is "", need the id of a group`))
-	case beat.Group:
+	case replica.BeatGroup:
 		errs = append(errs, fmt.Errorf("raft: Options.Group is %s, which is reserved for messages "+
 			"between Hosts; choose another id", m.Group))
 	}

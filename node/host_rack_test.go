@@ -85,8 +85,8 @@ func (b *box) open() {
 
 // halt stops the Host without handing leadership over.
 func (b *box) halt() {
-	b.end(nil)
-	<-b.closed
+	b.runtime.End(nil)
+	<-b.runtime.Closed()
 }
 
 func (b *box) losePower() {

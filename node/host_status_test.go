@@ -9,32 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// crowd makes routine updates of statuses wait as they do among thousands of busy groups.
-func (b *box) crowd() {
-	go func() {
-		for {
-			b.publishAt.Store(int64(time.Since(b.epoch) + time.Hour))
-			select {
-			case <-time.After(publishInterval):
-			case <-b.done:
-				return
-			}
-		}
-	}()
-}
-
 func TestHostReadsTheLogWithoutWaitingForAStatus(t *testing.T) {
 	inRack(t, 3, func(t *testing.T, r *rack) {
 		r.found("g")
 		time.Sleep(10 * time.Second)
 		for _, b := range r.boxes {
-			b.crowd()
 			time.Sleep(time.Second)
 			n := b.node("g")
 			result, err := n.Apply(t.Context(), []byte("x"))
 			require.NoError(t, err)
 			var read []raft.Index
-			for e, err := range n.ReadLog(r.within(5*publishInterval), result.Index) {
+			for e, err := range n.ReadLog(r.within(50*time.Millisecond), result.Index) {
 				require.NoError(t, err)
 				read = append(read, e.Index)
 			}
@@ -44,15 +29,14 @@ func TestHostReadsTheLogWithoutWaitingForAStatus(t *testing.T) {
 	})
 }
 
-func TestSleepingMembersTurnsEndWhileStatusesWait(t *testing.T) {
+func TestSleepingMembersTurnsEnd(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b := r.boxes[0]
-		b.crowd()
 		b.add(r.found("g")...)
 		time.Sleep(15 * time.Second)
-		served := b.engine.Stats().Served
+		served := b.runtime.Engine().Stats().Served
 		time.Sleep(10 * time.Second)
-		require.Equal(t, served, b.engine.Stats().Served)
+		require.Equal(t, served, b.runtime.Engine().Stats().Served)
 		require.True(t, b.node("g").Status().Sleeping)
 	})
 }

@@ -1,11 +1,6 @@
 package node
 
-import (
-	"slices"
-	"time"
-
-	"github.com/jraft-go/jraft/raft"
-)
+import "github.com/jraft-go/jraft/raft"
 
 // Locate tells this member where the members may be now, itself included, as a service registry or
 // package autopilot knows it. The list replaces the one before. While this member does not reach
@@ -15,18 +10,4 @@ import (
 // Locate does not wait. It returns the members that are known by now to answer at other addresses
 // than the configuration has, with those addresses. Store them soon, with [SetAddr]: until then a
 // copy of such a member's directory counts at the old address, too.
-func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) {
-	hints = slices.Clone(hints[:min(len(hints), raft.MaxMembers)])
-	n.inbox.note(func(w *work) { w.hints = &hints })
-	if s := n.status.Load().evidence.facts.Status; s != nil {
-		return slices.Clone(s.Relocated)
-	}
-	return nil
-}
-
-func (l *loop) feedHints(now time.Duration) {
-	if l.work.hints != nil {
-		l.core.SetHints(now, *l.work.hints)
-		l.work.hints = nil
-	}
-}
+func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) { return n.replica.Locate(hints) }

@@ -33,6 +33,6 @@ func (o *Options) checkFirstPeers() error {
 
 // checkNewPeers refuses to give members addresses that can't work.
 func (n *Node) checkNewPeers(peers []raft.Peer) error {
-	stored := n.Status().Configuration
+	stored := n.replica.View().Configuration
 	return message.CheckNewPeers(&stored, peers, n.opts.checkAddr)
 }

@@ -24,8 +24,6 @@ import (
 // Options configure one member. ID, Dir, StateMachine and Transport are required; a zero value of
 // any other field means its default. [Node.Tune] changes some of them later. In a [Host], some
 // belong to the process instead: see [Host.Start].
-//
-// It corresponds to com.alipay.sofa.jraft.option.NodeOptions and RaftOptions.
 type Options struct {
 	// ID identifies this member in its group. It never changes, unlike the address.
 	ID raft.PeerID
@@ -46,7 +44,8 @@ type Options struct {
 	// for a member that does not answer: if the addresses have changed, restart with the new ones.
 	Peers    []raft.Peer
 	Learners []raft.Peer
-	// Bootstrap says whether a member without data may found a group from Peers. Default: it may.
+	// Bootstrap says whether a member without data may bootstrap a group from Peers. By default it
+	// may under [Start], and may not in a [Host].
 	Bootstrap BootstrapMode
 	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it
 	// has no data. Package autopilot sets it. Default: the member follows the first leader that calls

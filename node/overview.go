@@ -2,10 +2,10 @@ package node
 
 import (
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,56 +54,37 @@ func (s HostStatus) String() string {
 // Status counts the groups. It wakes none, sends no message, and does not wait. Its time grows with
 // the number of groups: call it for each scrape, not for each request.
 func (h *Host) Status() HostStatus {
-	usage := h.store.Usage()
+	usage := h.runtime.Log().Usage()
 	out := HostStatus{
 		ID: h.opts.ID, Cluster: h.opts.Cluster, Addr: h.opts.Transport.Addr(), Fault: h.Err(),
-		Lag: h.engine.Lag(), LogBytes: usage.Bytes, LiveLogBytes: usage.LiveBytes,
+		Lag: h.runtime.Engine().Lag(), LogBytes: usage.Bytes, LiveLogBytes: usage.LiveBytes,
 	}
-	state := h.board().State(h.opts.ID)
+	state := h.runtime.Board().State(h.opts.ID)
 	out.Drained, out.Retired = state != notice.Active, state == notice.Retired
-	for _, n := range h.everyGroup() {
+	for _, r := range h.runtime.Every() {
 		switch {
-		case n != nil && n.Err() != nil:
+		case r != nil && r.Err() != nil:
 			out.Failed++
-		case n == nil || n.life.Err() != nil:
+		case r == nil || !r.Running():
 			out.Unstarted++
 		default:
-			out.countRunning(n)
+			out.countRunning(r.Status())
 		}
 	}
 	return out
 }
 
-func (h *HostStatus) countRunning(n *Node) {
-	s := n.Status()
+func (h *HostStatus) countRunning(s replica.Status) {
 	h.Running++
 	h.PendingBytes += s.PendingBytes
 	h.PendingReads += s.PendingReads
-	if s.Role == Leader {
+	if Role(s.View.Role) == Leader {
 		h.Leading++
 	}
-	if s.Leader.ID == "" {
+	if s.View.Leader.ID == "" {
 		h.Leaderless++
 	}
-	if s.Sleeping {
+	if s.View.Asleep {
 		h.Sleeping++
-	}
-}
-
-// runs reports whether the Host has neither failed nor begun to stop.
-func (h *Host) runs() bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.refusal == nil
-}
-
-// everyGroup returns the groups in the order of their ids, with nil for one that was not started.
-func (h *Host) everyGroup() iter.Seq2[raft.GroupID, *Node] {
-	return func(yield func(raft.GroupID, *Node) bool) {
-		for g := range h.Stored() {
-			if n, _ := h.Group(g); !yield(g, n) {
-				return
-			}
-		}
 	}
 }

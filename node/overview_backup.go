@@ -24,8 +24,8 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 		return hostError("backup", raft.NotAppended, errNilWriter)
 	}
 	var groups []raft.GroupID
-	for g, n := range h.everyGroup() {
-		if (n == nil || !n.Status().Removed) && !h.board().Deleted(g, h.knownLife(g)) {
+	for g, r := range h.runtime.Every() {
+		if (r == nil || !r.View().Removed) && !h.runtime.Deleted(g) {
 			groups = append(groups, g)
 		}
 	}
@@ -41,7 +41,7 @@ func (h *Host) Backup(ctx context.Context, w io.Writer) error {
 				if err == nil {
 					_, err = n.Backup(ctx, w)
 				}
-				if err != nil && n.deleted() {
+				if err != nil && n.replica.Deleted() {
 					err = fmt.Errorf("%w: the group was deleted meanwhile; take the backup again",
 						raft.ErrStopped)
 				}
@@ -93,14 +93,14 @@ func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 
 // membersOf fails unless the Host and all of these groups run.
 func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) {
-	if !h.runs() {
+	if !h.runtime.Runs() {
 		return nil, raft.ErrStopped
 	}
 	members := map[raft.GroupID]*Node{}
 	var missing []raft.GroupID
 	for _, g := range groups {
 		n, ok := h.Group(g)
-		if members[g] = n; !ok || n.life.Err() != nil {
+		if members[g] = n; !ok || !n.replica.Running() {
 			missing = append(missing, g)
 		}
 	}
@@ -113,7 +113,7 @@ func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) 
 
 // needLeader waits out an election. A group without a quorum would hold up all that come after it.
 func (n *Node) needLeader(ctx context.Context) error {
-	wait, cancel := context.WithTimeout(ctx, 2*health.Patience*n.electionTimeout())
+	wait, cancel := context.WithTimeout(ctx, 2*health.Patience*n.replica.ElectionTimeout())
 	defer cancel()
 	_, err := n.WaitLeader(wait)
 	if raft.IsTimeout(err) && ctx.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -72,7 +73,7 @@ func (f HostFinding) String() string {
 // Health returns the Host's verdict. Like [Host.Status] it wakes no group, and takes a time that
 // grows with their number.
 func (h *Host) Health() HostHealth {
-	runs := h.runs()
+	runs := h.runtime.Runs()
 	out := HostHealth{CanCommit: runs, Spare: -1, Groups: map[GroupState]int{}}
 	for _, state := range health.States {
 		out.Groups[GroupState(state)] = 0
@@ -80,8 +81,8 @@ func (h *Host) Health() HostHealth {
 	var problems, warnings health.Tally
 	unstarted := Health{Problems: []Finding{Finding(health.NotStarted(h.opts.ID))}}
 	all, fresh := 0, 0
-	for g, n := range h.everyGroup() {
-		v := unstarted
+	for g, r := range h.runtime.Every() {
+		n, v := nodeOf(r), unstarted
 		if all++; n != nil {
 			if v = n.Health(); n.isFresh(&v) {
 				fresh++
@@ -102,7 +103,7 @@ func (h *Host) Health() HostHealth {
 
 // ListenerError returns why the Host's transport accepts no more connections, if it tells. The
 // process should then be restarted. Unlike [Host.Health], this costs nothing for each group.
-func (h *Host) ListenerError() error { return listenerError(h.opts.Transport) }
+func (h *Host) ListenerError() error { return replica.ListenerError(h.opts.Transport) }
 
 func (h *HostHealth) count(v *Health) {
 	state := v.State()
@@ -124,15 +125,15 @@ var staleKinds = []string{
 // isFresh reports whether the member keeps up with its group, or did until an election a moment
 // ago. A read would be proof, but would wake the group.
 func (n *Node) isFresh(v *Health) bool {
-	s := n.Status()
-	stale := func(f Finding) bool { return f.Member == s.ID && slices.Contains(staleKinds, f.Kind) }
+	s, id := n.replica.Status(), n.opts.ID
+	stale := func(f Finding) bool { return f.Member == id && slices.Contains(staleKinds, f.Kind) }
 	if slices.ContainsFunc(v.Problems, stale) {
 		return false
 	}
-	if s.Leader.ID == "" {
-		return !s.LeaderContact.IsZero() && s.NoLeaderFor < health.Patience*n.electionTimeout()
+	if s.View.Leader.ID == "" {
+		return !s.LeaderContact.IsZero() && s.NoLeaderFor < health.Patience*n.replica.ElectionTimeout()
 	}
-	return s.evidence.facts.Seen.Apply.CaughtUp || s.Applied >= max(s.LeaderCommit, s.Last)
+	return s.View.Seen.Apply.CaughtUp || s.Applied >= max(s.LeaderCommit, s.Last)
 }
 
 func hostFindings(t *health.Tally) (out []HostFinding) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -48,26 +49,23 @@ func AtLeast(i raft.Index) ReadOption { return ReadOption{atLeast: i} }
 // members' clocks agree.
 func MaxStale(d time.Duration) ReadOption { return ReadOption{maxStale: d} }
 
-// merge adds the options of a call to o. A later one replaces an earlier one.
-func (o *ReadOption) merge(opts []ReadOption) {
+// readOptions returns the options of a call. A later one replaces an earlier one.
+func readOptions(opts []ReadOption) (o replica.ReadOptions, err error) {
 	for i := range opts {
 		a := &opts[i]
 		if a.modeSet {
-			o.mode = a.mode
+			o.Mode = replica.ReadMode(a.mode)
 		}
-		o.atLeast = max(o.atLeast, a.atLeast)
-		o.maxStale = cmp.Or(a.maxStale, o.maxStale)
+		o.AtLeast = max(o.AtLeast, a.atLeast)
+		o.MaxStale = cmp.Or(a.maxStale, o.MaxStale)
 	}
-}
-
-func (o *ReadOption) validate() error {
 	switch {
-	case o.mode > Stale:
-		return fmt.Errorf("unknown ReadMode %d", o.mode)
-	case o.maxStale < 0:
-		return fmt.Errorf("MaxStale is %v, need more than 0", o.maxStale)
+	case o.Mode > replica.Stale:
+		err = fmt.Errorf("unknown ReadMode %d", o.Mode)
+	case o.MaxStale < 0:
+		err = fmt.Errorf("MaxStale is %v, need more than 0", o.MaxStale)
 	}
-	return nil
+	return o, err
 }
 
 // Read returns when the local state machine may be read, with an index that it has applied. Then
@@ -76,136 +74,16 @@ func (o *ReadOption) validate() error {
 // On a member that was removed only [Stale] reads without [MaxStale] work; others fail at once with
 // [raft.ErrRemoved].
 func (n *Node) Read(ctx context.Context, opts ...ReadOption) (raft.Index, error) {
-	i, err := n.awaitFresh(ctx, opts)
+	o, err := readOptions(opts)
 	if err != nil {
-		return 0, err
-	}
-	if err := n.snapshotter.AwaitState(ctx); err != nil {
 		return 0, n.wrap("read", raft.NotAppended, err)
 	}
-	return i, nil
-}
-
-// awaitFresh waits until this member has applied what the read must see.
-func (n *Node) awaitFresh(ctx context.Context, opts []ReadOption) (raft.Index, error) {
-	var o ReadOption
-	o.merge(opts)
-	if err := cmp.Or(o.validate(), ctx.Err()); err != nil {
-		return 0, n.wrap("read", raft.NotAppended, err)
-	}
-	from, alone := n.readable(&o)
-	if from = max(from, o.atLeast); alone {
-		if applied := n.applied.Load(); from <= applied {
-			if err := n.ended(); err != nil {
-				return 0, n.wrap("read", raft.NotAppended, err)
-			}
-			return applied, nil
-		}
-	}
-	bounded := o.mode != Stale || o.maxStale > 0
-	confirm := ReadIndex
-	if alone {
-		confirm = Stale
-	} else if o.mode == Lease {
-		confirm = Lease
-	}
-	for {
-		if err := n.removed(); err != nil && bounded {
-			return 0, n.wrap("read", raft.NotAppended, err)
-		}
-		i, err := n.awaitApplied(ctx, from, confirm)
-		if err == nil {
-			return i, nil
-		}
-		// A read changes nothing, so it can be repeated with the next leader.
-		if errors.Is(err, raft.ErrNoLeader) || errors.Is(err, raft.ErrLeadershipLost) {
-			if err = n.awaitRetry(ctx); err == nil {
-				continue
-			}
-			err = fmt.Errorf("%w: %w", raft.ErrNoLeader, err)
-		}
-		return 0, n.wrap("read", raft.NotAppended, err)
-	}
-}
-
-// readable returns the index that must be applied before this member may serve the read without
-// asking anybody; false: it has to ask.
-func (n *Node) readable(o *ReadOption) (from raft.Index, alone bool) {
-	if o.mode == Stale && o.maxStale == 0 {
-		return 0, true
-	}
-	if o.mode != Lease && o.maxStale == 0 {
-		return 0, false
-	}
-	wall := time.Now()
-	now := wall.Sub(n.epoch)
-	if o.maxStale > 0 {
-		if from, alone = n.readables.Within(o.maxStale, now, wall); alone {
-			return from, true
-		}
-	}
-	if o.mode == Lease {
-		if from, alone = n.readables.Lease(now, wall); alone {
-			return from, true
-		}
-		n.leaseMisses.Add(1)
-	}
-	return 0, false
+	return n.replica.Read(ctx, o)
 }
 
 // WaitApplied waits until this member's state machine has applied index i, or ctx ends.
 func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
-	var err error
-	if i > n.applied.Load() {
-		_, err = n.awaitApplied(ctx, i, Stale)
-	}
-	if err == nil {
-		err = n.snapshotter.AwaitState(ctx)
-	}
-	if err != nil {
-		return n.wrap("wait", raft.NotAppended, err)
-	}
-	return nil
-}
-
-// maxPendingReads is how many callers may wait in awaitApplied.
-const maxPendingReads = 1 << 16
-
-// awaitApplied waits until this member has applied an index, and returns that: until or, unless
-// confirm is Stale, the index that the leader names if it is higher.
-func (n *Node) awaitApplied(
-	ctx context.Context, until raft.Index, confirm ReadMode,
-) (raft.Index, error) {
-	defer n.pendingReads.Add(-1)
-	if n.pendingReads.Add(1) > maxPendingReads {
-		return 0, raft.ErrBusy
-	}
-	r, ok := n.host.memory.readCalls.Get().(*readCall)
-	if !ok {
-		r = newReadCall()
-	}
-	r.Until, r.err, r.Lease = until, nil, confirm == Lease
-	var err error
-	if confirm != Stale {
-		err = n.inbox.read(r)
-	} else {
-		err = n.applied.Add(&r.Read)
-	}
-	if err != nil {
-		return 0, err
-	}
-	if err := r.wait(ctx); err != nil {
-		n.applied.Remove(&r.Read)
-		if applied := n.applied.Load(); until > applied {
-			err = fmt.Errorf("%w: this member has applied %d, and the call waits for %d", err, applied,
-				until)
-		}
-		return 0, err
-	}
-	until, err = r.Until, r.err
-	r.reset()
-	n.host.memory.readCalls.Put(r)
-	return until, err
+	return n.replica.WaitApplied(ctx, i)
 }
 
 // Query calls f when the local state machine may be read, see [Node.Read], and returns f's result.
@@ -218,12 +96,16 @@ func Query[T any](
 	if f == nil {
 		return zero, n.wrap("query", raft.NotAppended, errors.New("the function is nil"))
 	}
-	if _, err := n.awaitFresh(ctx, opts); err != nil {
-		return zero, err
-	}
-	if err := n.snapshotter.HoldState(ctx); err != nil {
+	o, err := readOptions(opts)
+	if err != nil {
 		return zero, n.wrap("read", raft.NotAppended, err)
 	}
-	defer n.snapshotter.ReleaseState()
+	if _, err := n.replica.AwaitFresh(ctx, o); err != nil {
+		return zero, err
+	}
+	if err := n.replica.Snapshotter().HoldState(ctx); err != nil {
+		return zero, n.wrap("read", raft.NotAppended, err)
+	}
+	defer n.replica.Snapshotter().ReleaseState()
 	return f()
 }

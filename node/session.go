@@ -2,15 +2,13 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
 	"sync"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -48,14 +46,14 @@ type Session struct {
 // getting an answer may have been applied. Call [Node.EndSession] when a client is done.
 func Once(id raft.SessionID, number uint64) ApplyOption {
 	return func(a *applyOptions) {
-		a.session = &message.Session{Op: message.SessionCommand, ID: id, Number: number,
+		a.Session = &message.Session{Op: message.SessionCommand, ID: id, Number: number,
 			Answered: number - 1}
 	}
 }
 
-// check returns why the options are invalid.
-func (o *applyOptions) check() error {
-	switch s := o.session; {
+// checkSession returns why a command can't belong to a session; nil is no session.
+func checkSession(s *message.Session) error {
+	switch {
 	case s == nil:
 	case len(s.ID) != message.SessionIDBytes:
 		return fmt.Errorf("%w: there is no session %.40q", raft.ErrSessionExpired, string(s.ID))
@@ -71,19 +69,12 @@ func (n *Node) NewSession(ctx context.Context) (*Session, error) {
 	if err := n.opts.unknownToForeign("sessions"); err != nil {
 		return nil, n.wrap("apply", raft.NotAppended, err)
 	}
-	begin := message.Session{Op: message.SessionBegin, ID: newSessionID()}
-	o := applyOptions{session: &begin}
-	if _, err := n.applyRepeatedly(ctx, nil, o, member.Attempts{All: true}); err != nil {
+	begin := message.Session{Op: message.SessionBegin, ID: replica.NewSessionID()}
+	o := replica.CommandOptions{Session: &begin}
+	if _, err := n.replica.Apply(ctx, nil, o, member.Attempts{All: true}); err != nil {
 		return nil, err
 	}
 	return &Session{node: n, id: begin.ID}, nil
-}
-
-// newSessionID returns an id that nobody can guess.
-func newSessionID() raft.SessionID {
-	var b [message.SessionIDBytes * 6 / 8]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return raft.SessionID(base64.RawURLEncoding.EncodeToString(b[:]))
 }
 
 // ID returns the id for [Once]. Either use that or call [Session.Apply], not both: they would use
@@ -105,13 +96,13 @@ func (s *Session) Apply(ctx context.Context, cmd []byte) (Result, error) {
 func (s *Session) apply(ctx context.Context, cmd []byte, version uint32) (Result, error) {
 	number, answered, err := s.begin(ctx)
 	if err != nil {
-		return s.node.counted(Result{}, s.node.wrap("apply", raft.NotAppended, err))
+		return s.node.notApplied(err)
 	}
 	defer s.end(number)
-	o := applyOptions{version: version, session: &message.Session{
+	o := replica.CommandOptions{Version: version, Session: &message.Session{
 		Op: message.SessionCommand, ID: s.id, Number: number, Answered: answered,
 	}}
-	return s.node.counted(s.node.applyGated(ctx, cmd, o, member.Attempts{All: true}))
+	return s.node.counted(s.node.replica.Apply(ctx, cmd, o, member.Attempts{All: true}))
 }
 
 // begin returns the number of the next command. It waits while the oldest one without an answer is
@@ -160,61 +151,11 @@ func (s *Session) Close(ctx context.Context) error {
 // EndSession ends a session, so that the group can forget it at once. Commands that are still being
 // applied may fail with [raft.ErrSessionExpired]. It may be called on any member.
 func (n *Node) EndSession(ctx context.Context, id raft.SessionID) error {
-	end := applyOptions{session: &message.Session{Op: message.SessionEnd, ID: id}}
-	err := end.check()
+	end := replica.CommandOptions{Session: &message.Session{Op: message.SessionEnd, ID: id}}
+	err := checkSession(end.Session)
 	if err != nil {
 		return n.wrap("apply", raft.NotAppended, err)
 	}
-	_, err = n.applyRepeatedly(ctx, nil, end, member.Attempts{All: true})
+	_, err = n.replica.Apply(ctx, nil, end, member.Attempts{All: true})
 	return err
-}
-
-// applyRepeatedly proposes a command until its outcome is final or ctx ends.
-func (n *Node) applyRepeatedly(
-	ctx context.Context, cmd []byte, o applyOptions, tries member.Attempts,
-) (Result, error) {
-	for {
-		leader, applied := n.leader.load(), n.applied.Load()
-		result, err := n.applyOnce(ctx, cmd, o)
-		if err == nil {
-			return result, nil
-		}
-		cause := errors.Unwrap(err)
-		retry, outcome := tries.Failed(raft.OutcomeOf(err), cause)
-		if retry == member.RetryNever || o.noForward {
-			if outcome == raft.OutcomeOf(err) {
-				return Result{}, err
-			}
-			return Result{}, n.wrap("apply", outcome, cause)
-		}
-		if err := n.awaitRetryOf(ctx, retry, leader, applied); err != nil {
-			return Result{}, n.wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
-		}
-		if o.session != nil && o.session.Op == message.SessionBegin {
-			// The lost attempt may arrive late, when this session has expired, and must not revive it.
-			o.session.ID = newSessionID()
-		}
-	}
-}
-
-// awaitRetryOf waits for what a retry needs. Leader and applied are from before the last attempt.
-func (n *Node) awaitRetryOf(
-	ctx context.Context, r member.Retry, leader raft.Peer, applied raft.Index,
-) error {
-	switch r {
-	case member.RetryTransfer:
-		// This member does not learn that a transfer has failed, so it has to try from time to time.
-		return n.awaitOtherLeader(ctx, leader, n.heartbeatInterval())
-	case member.RetryProgress:
-		// Callers that are refused at the same time come back one after the other. The leader may have
-		// room again without any progress here, so the pause has a limit.
-		pause, cancel := context.WithTimeout(ctx, n.heartbeatInterval())
-		defer cancel()
-		until := applied + 1 + mathrand.N(raft.Index(256))
-		if _, err := n.awaitApplied(pause, until, Stale); errors.Is(err, raft.ErrBusy) {
-			<-pause.Done()
-		}
-		return ctx.Err()
-	}
-	return n.awaitRetry(ctx)
 }

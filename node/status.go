@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 )
 
 // Role is the part that a member currently plays in its group (§5.1).
@@ -139,13 +138,6 @@ type Status struct {
 	Strangers []raft.PeerID
 	// Deprecated: Use PendingChange.
 	Changing *PendingChange
-
-	doubting   bool   // see whyDoubting
-	awaitsAll  bool   // see whyAwaitsAll
-	superseded bool   // see whySuperseded
-	givenUp    string // why, if the group was recovered without this member
-	leaderless *leaderless
-	evidence   evidence
 }
 
 // PendingChange is a membership change in progress.
@@ -263,30 +255,14 @@ func (p PeerStatus) String() string {
 	return b.String()
 }
 
-// Status returns what this member knows about itself and its group. It takes no lock and is cheap
-// enough for every request. The answer may be some milliseconds old. Only Applied, Commit and Last
-// are never older than a result that the caller has already received from this member.
+// Status returns what this member knows about itself and its group. It waits for no disk, peer or
+// state machine, and is cheap enough for every request. The answer may be some milliseconds old.
+// Only Applied, Commit and Last are never older than a result that the caller has already received
+// from this member.
 //
 // In a [Host] with many busy groups, details such as the progress of Peers may be as old as
 // ElectionTimeout/2. The role, the leader, the members and the commit index stay current.
 func (n *Node) Status() Status {
-	s := *n.status.Load()
-	s.Applied = max(s.Applied, n.applied.Load())
-	_, settled := n.settled.load()
-	s.Commit, s.Durable = max(s.Commit, s.Applied, settled), max(s.Durable, settled)
-	s.Last, s.LeaderCommit = max(s.Last, s.Commit), max(s.LeaderCommit, s.Commit)
-	s.PendingBytes, s.PendingReads = n.pendingBytes.Load(), int(n.pendingReads.Load())
-	s.DroppedMessages = n.dropped.Load()
-	if s.leaderless != nil {
-		s.NoLeaderFor = n.now() - s.leaderless.since
-	}
-	s.LeaseLeft, s.LeaseMisses = n.readables.LeaseLeft(n.now()), n.leaseMisses.Load()
-	s.RefusedRequests += n.refused.total()
-	s.TakingSnapshot = n.snapshotter.Saving()
-	if d, ok := n.opts.Transport.(transport.Diagnoser); ok {
-		s.CertificateExpires = d.CertificateExpires()
-	}
-	n.updateContacts(&s)
-	s.fillDeprecated()
-	return s
+	s := n.replica.Status()
+	return n.statusOf(&s)
 }

@@ -138,7 +138,7 @@ func (m *meter) start(groups int) {
 	}
 	time.Sleep(settleTime)
 	for _, n := range members {
-		if n.leader.load().ID == n.opts.ID {
+		if n.replica.View().Leader.ID == n.opts.ID {
 			m.leaders = append(m.leaders, n)
 		}
 	}
@@ -203,7 +203,7 @@ func (m *meter) total() expense {
 		seconds:   float64(time.Now().UnixMicro()) / 1e6,
 	}
 	for _, h := range m.hosts {
-		e.turns += float64(h.engine.Stats().Served)
+		e.turns += float64(h.runtime.Engine().Stats().Served)
 	}
 	return e
 }

@@ -58,7 +58,7 @@ var historyMutants = []mutant{
 		{"p.readdress(g)", ""}}},
 	{"a rebalance does not spread voters", "internal/balance/plan.go", [][2]string{
 		{"p.spreadZones(groups)", ""}}},
-	{"a Host lets its groups rise one by one", "node/host_upgrades.go", [][2]string{
+	{"a Host lets its groups rise one by one", "internal/replica/host_upgrades.go", [][2]string{
 		{"return runs - limit", "return 0"}}},
 	{"the autopilot gives up a working voter", "internal/policy/plan.go", [][2]string{
 		{"} else if n <= p.Voters {", "} else if n < p.Voters {"},

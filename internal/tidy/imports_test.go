@@ -65,13 +65,19 @@ var mayImport = map[string][]string{
 		"raft", "internal/member", "internal/apply", "fsm", "snapshot", "transport",
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
+	"internal/replica": {
+		"raft", "internal/core", "internal/member", "internal/beat", "internal/health",
+		"internal/engine", "internal/shard", "internal/apply", "internal/snapshotter",
+		"internal/datadir", "internal/notice", "internal/logs", "internal/vfs",
+		"replicator", "logmanager", "fsm", "snapshot", "transport",
+	},
+	// An API over internal/replica: never the core, the engine, the beat or the applier.
 	"node": {
-		"internal/backupfile", "internal/notice",
-		"internal/beat", "internal/address", "internal/health",
-		"raft", "internal/core",
-		"internal/engine", "internal/shard", "internal/vfs",
-		"internal/apply", "internal/datadir", "internal/member", "internal/snapshotter",
-		"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "transport", "internal/logs",
+		"raft", "internal/replica", "replicator", "logmanager", "fsm", "snapshot", "transport",
+		"internal/member",      // the requests, and the numbers of a session
+		"internal/snapshotter", // checks a policy
+		"internal/address", "internal/backupfile", "internal/datadir", "internal/health",
+		"internal/logs", "internal/notice", "internal/vfs",
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {

@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const whyAwaitsAll = "this election needs all of them, because members without data have " +
+	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
+	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
+
+// reportEmptyStart logs why a member without a log does not found the group of Options.Peers.
+func (r *Replica) reportEmptyStart() {
+	o := &r.opts
+	switch joins := len(o.First.Voters) > 0 && !o.isFirst(); {
+	case o.NeverFounds && joins && r.host.tenancy.terms().expectsJoiners:
+		r.log.Info("raft: this member is new to its group, and waits for the leader")
+	case o.NeverFounds:
+		r.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
+			"if it should have data, check its volume; if the group is new, start it once with " +
+			"Options.Bootstrap set to BootstrapIfEmpty")
+	case joins:
+		r.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
+			"to the group; if it is one of the first members, correct its ID")
+	}
+}
+
+// reportStrangers warns if Options.Peers was edited in the hope of adding members.
+func (r *Replica) reportStrangers(stored raft.Configuration) {
+	given := r.opts.First
+	unknown := func(p raft.Peer) bool { _, member := stored.Peer(p.ID); return !member }
+	if stored.Origin != 0 && stored.Origin != given.Origin &&
+		slices.ContainsFunc(given.Members(), unknown) {
+		r.log.Warn("raft: Options.Peers and Options.Learners are not the group's first members, nor " +
+			"its present ones; the log says who the members are, and only ChangePeers changes that")
+	}
+}

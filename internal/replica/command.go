@@ -1,0 +1,166 @@
+package replica
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Apply proposes a command until its outcome is final or ctx ends. Tries says what may be repeated.
+func (r *Replica) Apply(
+	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
+) (Result, error) {
+	for caughtUp := false; ; {
+		leader, applied := r.leader.load(), r.applied.Load()
+		result, err := r.attempt(ctx, cmd, o)
+		if err == nil {
+			return result, nil
+		}
+		if o.Version != 0 && !caughtUp && errors.Is(err, raft.ErrVersion) {
+			if caughtUp = r.catchUpOnVersion(ctx, o.Version); caughtUp {
+				continue
+			}
+		}
+		cause := errors.Unwrap(err)
+		retry, outcome := tries.Failed(raft.OutcomeOf(err), cause)
+		if retry == member.RetryNever || o.NoForward {
+			if outcome == raft.OutcomeOf(err) {
+				return Result{}, err
+			}
+			return Result{}, r.Wrap("apply", outcome, cause)
+		}
+		if err := r.awaitRetryOf(ctx, retry, leader, applied); err != nil {
+			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
+		}
+		if o.Session != nil && o.Session.Op == message.SessionBegin {
+			// The lost attempt may arrive late, when this session has expired, and must not revive it.
+			o.Session.ID = NewSessionID()
+		}
+	}
+}
+
+// attempt proposes a command once, and waits for its outcome.
+func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
+	if err := ctx.Err(); err != nil {
+		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+	}
+	if err := r.CheckMember(); err != nil {
+		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+	}
+	if err := r.admit(o.bytes(cmd)); err != nil {
+		return Result{}, r.notAdmitted(err)
+	}
+	w := r.newWaiter(cmd, o)
+	if err := r.inbox.propose(w); err != nil {
+		r.release(w.size)
+		r.recycle(w)
+		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+	}
+	if err := w.wait(ctx); err != nil {
+		return Result{}, r.Wrap("apply", raft.Unknown, err)
+	}
+	result, err := w.result, w.err
+	r.recycle(w)
+	return result, err
+}
+
+// Submit does the work of node.Node.Submit. With an error, which is about the options, it refuses
+// the command.
+func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error) {
+	if err == nil {
+		err = r.CheckMember()
+	}
+	if err == nil {
+		err = r.admit(o.bytes(cmd))
+	}
+	r.submit(cmd, done, o, err)
+}
+
+// submit queues a command that was admitted or, with an error, refuses one that was not.
+func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error) {
+	if err != nil {
+		r.callbacks.add(r, refusal{done: done, err: r.notAdmitted(err)})
+		return
+	}
+	w := r.newWaiter(cmd, o)
+	w.done = done
+	if err := r.inbox.propose(w); err != nil {
+		r.refuse(w, raft.NotAppended, err)
+	}
+}
+
+// awaitRetryOf waits for what a retry needs. Leader and applied are from before the last attempt.
+func (r *Replica) awaitRetryOf(
+	ctx context.Context, retry member.Retry, leader raft.Peer, applied raft.Index,
+) error {
+	switch retry {
+	case member.RetryTransfer:
+		// This member does not learn that a transfer has failed, so it has to try from time to time.
+		return r.awaitOtherLeader(ctx, leader, r.heartbeatInterval())
+	case member.RetryProgress:
+		// Callers that are refused at the same time come back one after the other. The leader may have
+		// room again without any progress here, so the pause has a limit.
+		pause, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
+		defer cancel()
+		until := applied + 1 + mathrand.N(raft.Index(256))
+		if _, err := r.awaitApplied(pause, until, Stale); errors.Is(err, raft.ErrBusy) {
+			<-pause.Done()
+		}
+		return ctx.Err()
+	}
+	return r.awaitRetry(ctx)
+}
+
+// Result is the outcome of a command that was applied, as node.Result documents it.
+type Result struct {
+	Index raft.Index
+	Term  raft.Term
+	Value any
+}
+
+// Callback is told the outcome of a command that was submitted, once.
+type Callback interface{ Done(Result, error) }
+
+// CommandOptions say how a command is proposed. The options of node.Node.Apply set them.
+type CommandOptions struct {
+	ExpectTerm raft.Term
+	NoForward  bool
+	Session    *message.Session // the command belongs to a session; nil: to none
+	Version    uint32
+
+	waitForRoom bool
+	restore     bool // the command is a part of a backup: a message.RestoreChunk
+}
+
+// kind returns the kind of the command's entry; 0: an ordinary command.
+func (o *CommandOptions) kind() raft.EntryKind {
+	switch {
+	case o.restore:
+		return raft.EntryRestore
+	case o.Session != nil:
+		return raft.EntrySession
+	}
+	return 0
+}
+
+// bytes returns how much data the command's entry has.
+func (o *CommandOptions) bytes(cmd []byte) int {
+	if o.Session != nil {
+		return message.SessionHead + len(cmd)
+	}
+	return len(cmd)
+}
+
+// NewSessionID returns an id that nobody can guess.
+func NewSessionID() raft.SessionID {
+	var b [message.SessionIDBytes * 6 / 8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return raft.SessionID(base64.RawURLEncoding.EncodeToString(b[:]))
+}

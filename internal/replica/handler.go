@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// handler returns what the transport calls. A member of a Host learns of streams from the beat.
+func (r *Replica) handler() transport.Handler {
+	if r.links == nil {
+		return handler{r}
+	}
+	return struct {
+		transport.Handler
+		transport.Server
+	}{handler{r}, handler{r}}
+}
+
+// handler is what the transport calls. It is a type of its own to keep these methods out of
+// Replica's exported ones.
+type handler struct{ replica *Replica }
+
+// Receive implements transport.Handler.
+func (h handler) Receive(msgs []raft.Message) {
+	if dropped := h.replica.inbox.receive(h.replica.dropDeleted(msgs)); dropped > 0 {
+		h.replica.dropped.Add(uint64(dropped))
+	}
+}
+
+// ReceiveAndAct is Receive for the transports of this module, see mesh.Actor.
+func (h handler) ReceiveAndAct(msgs []raft.Message) {
+	h.replica.inbox.serve(func() { h.Receive(msgs) })
+}
+
+// Serve implements transport.Server.
+func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
+	if r.Kind == transport.AdminRequest {
+		reply, err := h.replica.serveAdmin(ctx, r.From, r.Body)
+		return reply, nil, err
+	}
+	if err := h.replica.opts.Owner.Authorize(r.From, ActionReadSnapshot); err != nil {
+		return nil, nil, err
+	}
+	if err := h.replica.Sound(); err != nil { // the install began before the finding
+		return nil, nil, err
+	}
+	reply, err := h.replica.snapshotter.Serve(ctx, r.Body)
+	return reply, func() { h.replica.snapshotter.Release(reply) }, err
+}
+
+// StreamBroken implements transport.BreakWatcher.
+func (h handler) StreamBroken(from raft.PeerID) {
+	h.replica.inbox.addStreamEvent(member.StreamBroken, from)
+}
+
+// StreamReset implements transport.ResetWatcher.
+func (h handler) StreamReset(from raft.PeerID) {
+	h.replica.inbox.addStreamEvent(member.StreamReset, from)
+}
+
+// Delivering implements transport.ProgressWatcher.
+func (h handler) Delivering(to raft.PeerID) {
+	h.replica.inbox.addStreamEvent(member.Delivering, to)
+}

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member"
+)
+
+// A state must be pinned at the very entry that begins a comparison, so a digest can't wait for its
+// turn without holding up commands. It is the wish for a comparison that waits.
+const (
+	// maxComparisons is how many comparisons the members of a Host may have asked for at a time.
+	maxComparisons = 4
+	// comparisonPatience is how long one of them keeps its turn, so that digests that hang don't hold
+	// up other groups.
+	comparisonPatience = time.Minute
+	// maxHostDigests bounds the pinned states of a Host, since other Hosts ask, too. A member that
+	// finds no place is left out of that comparison.
+	maxHostDigests = 16
+)
+
+// comparisons is the budget of a Host for comparing states.
+type comparisons struct {
+	turns  chan struct{} // one element for each that is taken
+	pinned atomic.Int32
+}
+
+// pin takes a place for a state, and reports whether there was one.
+func (c *comparisons) pin() bool {
+	if c.pinned.Add(1) <= maxHostDigests {
+		return true
+	}
+	c.unpin()
+	return false
+}
+
+func (c *comparisons) unpin() { c.pinned.Add(-1) }
+
+// turnRequest is a member's request for a turn, or the turn itself.
+type turnRequest struct {
+	withdrawn chan struct{}
+	ended     atomic.Bool
+}
+
+// paceComparisons asks for a turn when this member wants a comparison, and gives it back when that
+// is over.
+func (l *loop) paceComparisons() {
+	if l.replica.host.comparisons.turns == nil {
+		return
+	}
+	wanted, running := l.member.Comparison()
+	if r := l.turnRequest; r != nil && (!wanted && !running || r.ended.Load()) {
+		close(r.withdrawn)
+		l.turnRequest = nil
+	}
+	if wanted && l.turnRequest == nil {
+		r := &turnRequest{withdrawn: make(chan struct{})}
+		l.turnRequest = r
+		l.replica.verifier.running.Go(func() { l.replica.takeTurn(r) })
+	}
+}
+
+// takeTurn lets the member ask for a comparison while it has one of the Host's turns.
+func (r *Replica) takeTurn(t *turnRequest) {
+	turns := r.host.comparisons.turns
+	select {
+	case turns <- struct{}{}:
+	case <-t.withdrawn:
+		return
+	case <-r.ending:
+		return
+	}
+	r.verifier.update(r, func(v *member.Verifying) { v.Turns++ })
+	select {
+	case <-time.After(comparisonPatience):
+	case <-t.withdrawn:
+	case <-r.ending:
+	}
+	t.ended.Store(true)
+	r.verifier.update(r, func(v *member.Verifying) { v.Turns-- })
+	<-turns
+}

@@ -1,0 +1,139 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// knownLeader is the leader that this member knows, with the callers that wait for another one. A
+// zero peer means that no leader is known.
+type knownLeader struct {
+	peer atomic.Pointer[raft.Peer] // never nil
+
+	mu      sync.Mutex
+	changed chan struct{} // closed at the next change, and by wake
+}
+
+// start must be called before anything else.
+func (l *knownLeader) start() {
+	l.peer.Store(&raft.Peer{})
+	l.changed = make(chan struct{})
+}
+
+func (l *knownLeader) set(p raft.Peer) {
+	if l.load() == p {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.peer.Store(&p)
+	l.wakeLocked()
+}
+
+// wake makes all callers look again at what they wait for.
+func (l *knownLeader) wake() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.wakeLocked()
+}
+
+// wakeLocked must be called with the lock held.
+func (l *knownLeader) wakeLocked() {
+	close(l.changed)
+	l.changed = make(chan struct{})
+}
+
+func (l *knownLeader) load() raft.Peer { return *l.peer.Load() }
+
+// watch returns the leader, and a channel that is closed when another one is known, or none, and by
+// wake.
+func (l *knownLeader) watch() (raft.Peer, <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.load(), l.changed
+}
+
+// WaitLeader does the work of node.Node.WaitLeader, which documents it.
+func (r *Replica) WaitLeader(ctx context.Context) (raft.Peer, error) {
+	p, err := r.awaitLeader(ctx, false)
+	if err != nil {
+		return raft.Peer{}, r.Wrap("wait", raft.NotAppended, err)
+	}
+	return p, nil
+}
+
+// awaitRetry waits until a call that has failed for lack of a leader can be tried again. If this
+// member was removed that is at once, and the next attempt fails with [raft.ErrRemoved].
+func (r *Replica) awaitRetry(ctx context.Context) error {
+	_, err := r.awaitLeader(ctx, true)
+	return err
+}
+
+// awaitLeader waits until a leader is known. If orRemoved, it also returns once this member was
+// removed.
+func (r *Replica) awaitLeader(ctx context.Context, orRemoved bool) (raft.Peer, error) {
+	for {
+		if err := r.ended(); err != nil {
+			return raft.Peer{}, err
+		}
+		p, changed := r.leader.watch()
+		if p.ID != "" || orRemoved && r.view.Load().Removed {
+			return p, nil
+		}
+		select {
+		case <-changed:
+		case <-r.ending:
+		case <-ctx.Done():
+			return raft.Peer{}, r.explain(ctx.Err())
+		}
+	}
+}
+
+// awaitOtherLeader returns when the leader is no longer old, or after d.
+func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Duration) error {
+	p, changed := r.leader.watch()
+	if p != old {
+		return nil
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-changed:
+	case <-timer.C:
+	case <-r.ending:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+// awaitNoLeader returns a zero peer once no leader has been known for the time quiet. If a leader
+// is still known, or again, after the time patience, it returns that leader.
+func (r *Replica) awaitNoLeader(ctx context.Context, patience, quiet time.Duration) (raft.Peer,
+	error) {
+	end := time.Now().Add(patience)
+	for {
+		p, changed := r.leader.watch()
+		wait := quiet
+		if p.ID != "" {
+			wait = max(time.Until(end), 0)
+		}
+		timer := time.NewTimer(wait)
+		select {
+		case <-timer.C:
+			return p, nil
+		case <-changed:
+			timer.Stop()
+		case <-r.ending:
+			timer.Stop()
+			return raft.Peer{}, r.ended()
+		case <-ctx.Done():
+			timer.Stop()
+			return raft.Peer{}, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ReadMode is node.ReadMode, with the same values.
+type ReadMode uint8
+
+// The modes.
+const (
+	ReadIndex ReadMode = iota
+	Lease
+	Stale
+)
+
+// ReadOptions say how fresh a read must be. The zero value is linearizable.
+type ReadOptions struct {
+	Mode     ReadMode
+	AtLeast  raft.Index
+	MaxStale time.Duration
+}
+
+// Read does the work of node.Node.Read, which documents it.
+func (r *Replica) Read(ctx context.Context, o ReadOptions) (raft.Index, error) {
+	i, err := r.AwaitFresh(ctx, o)
+	if err != nil {
+		return 0, err
+	}
+	if err := r.snapshotter.AwaitState(ctx); err != nil {
+		return 0, r.Wrap("read", raft.NotAppended, err)
+	}
+	return i, nil
+}
+
+// AwaitFresh waits until this member has applied what the read must see.
+func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, r.Wrap("read", raft.NotAppended, err)
+	}
+	from, alone := r.readable(&o)
+	if from = max(from, o.AtLeast); alone {
+		if applied := r.applied.Load(); from <= applied {
+			if err := r.ended(); err != nil {
+				return 0, r.Wrap("read", raft.NotAppended, err)
+			}
+			return applied, nil
+		}
+	}
+	bounded := o.Mode != Stale || o.MaxStale > 0
+	confirm := ReadIndex
+	if alone {
+		confirm = Stale
+	} else if o.Mode == Lease {
+		confirm = Lease
+	}
+	for {
+		if err := r.CheckMember(); err != nil && bounded {
+			return 0, r.Wrap("read", raft.NotAppended, err)
+		}
+		i, err := r.awaitApplied(ctx, from, confirm)
+		if err == nil {
+			return i, nil
+		}
+		// A read changes nothing, so it can be repeated with the next leader.
+		if errors.Is(err, raft.ErrNoLeader) || errors.Is(err, raft.ErrLeadershipLost) {
+			if err = r.awaitRetry(ctx); err == nil {
+				continue
+			}
+			err = fmt.Errorf("%w: %w", raft.ErrNoLeader, err)
+		}
+		return 0, r.Wrap("read", raft.NotAppended, err)
+	}
+}
+
+// readable returns the index that must be applied before this member may serve the read without
+// asking anybody; false: it has to ask.
+func (r *Replica) readable(o *ReadOptions) (from raft.Index, alone bool) {
+	if o.Mode == Stale && o.MaxStale == 0 {
+		return 0, true
+	}
+	if o.Mode != Lease && o.MaxStale == 0 {
+		return 0, false
+	}
+	wall := time.Now()
+	now := wall.Sub(r.epoch)
+	if o.MaxStale > 0 {
+		if from, alone = r.readables.Within(o.MaxStale, now, wall); alone {
+			return from, true
+		}
+	}
+	if o.Mode == Lease {
+		if from, alone = r.readables.Lease(now, wall); alone {
+			return from, true
+		}
+		r.leaseMisses.Add(1)
+	}
+	return 0, false
+}
+
+// WaitApplied does the work of node.Node.WaitApplied, which documents it.
+func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
+	var err error
+	if i > r.applied.Load() {
+		_, err = r.awaitApplied(ctx, i, Stale)
+	}
+	if err == nil {
+		err = r.snapshotter.AwaitState(ctx)
+	}
+	if err != nil {
+		return r.Wrap("wait", raft.NotAppended, err)
+	}
+	return nil
+}
+
+// maxPendingReads is how many callers may wait in awaitApplied.
+const maxPendingReads = 1 << 16
+
+// awaitApplied waits until this member has applied an index, and returns that: until or, unless
+// confirm is Stale, the index that the leader names if it is higher.
+func (r *Replica) awaitApplied(
+	ctx context.Context, until raft.Index, confirm ReadMode,
+) (raft.Index, error) {
+	defer r.pendingReads.Add(-1)
+	if r.pendingReads.Add(1) > maxPendingReads {
+		return 0, raft.ErrBusy
+	}
+	c, ok := r.host.memory.readCalls.Get().(*readCall)
+	if !ok {
+		c = newReadCall()
+	}
+	c.Until, c.err, c.Lease = until, nil, confirm == Lease
+	var err error
+	if confirm != Stale {
+		err = r.inbox.read(c)
+	} else {
+		err = r.applied.Add(&c.Read)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := c.wait(ctx); err != nil {
+		r.applied.Remove(&c.Read)
+		if applied := r.applied.Load(); until > applied {
+			err = fmt.Errorf("%w: this member has applied %d, and the call waits for %d", err, applied,
+				until)
+		}
+		return 0, err
+	}
+	until, err = c.Until, c.err
+	c.reset()
+	r.host.memory.readCalls.Put(c)
+	return until, err
+}

@@ -1,0 +1,99 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Commands yields the commands between two indexes as they are applied, see node.Node.ReadLog.
+func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[raft.Entry, error] {
+	return func(yield func(raft.Entry, error) bool) {
+		if err := r.yieldCommands(ctx, max(from, 1), to, yield); err != nil {
+			yield(raft.Entry{}, r.Wrap("read log", raft.NotAppended, err))
+		}
+	}
+}
+
+func (r *Replica) yieldCommands(
+	ctx context.Context, next, last raft.Index, yield func(raft.Entry, error) bool,
+) error {
+	for next <= last {
+		stored, err := r.awaitStored(ctx, next)
+		if err != nil {
+			return err
+		}
+		entries, err := r.readStored(next, min(stored, last))
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", next, err)
+		}
+		for i := range entries {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			command, ok, err := r.ledger.Command(&entries[i])
+			if err != nil || ok && !yield(command, nil) {
+				return err
+			}
+			next++
+		}
+	}
+	return nil
+}
+
+// settled is the range of entries that are committed and in the store. Each turn updates it,
+// whereas a status may have to wait for those of other groups.
+//
+// First is never older than last: a snapshot raises both, past entries that were not committed.
+type settled struct{ first, last atomic.Uint64 }
+
+func (s *settled) store(first, last raft.Index) {
+	s.first.Store(uint64(first))
+	s.last.Store(uint64(last))
+}
+
+func (s *settled) load() (first, last raft.Index) {
+	last = raft.Index(s.last.Load())
+	return raft.Index(s.first.Load()), last
+}
+
+// awaitStored waits until an entry is applied and in the store, and returns the last such entry.
+// Applied is not enough: until the disk has caught up, the store may have another leader's entry.
+func (r *Replica) awaitStored(ctx context.Context, i raft.Index) (raft.Index, error) {
+	if _, err := r.awaitApplied(ctx, i, Stale); err != nil {
+		return 0, err
+	}
+	for {
+		first, last := r.settled.load()
+		if i < first {
+			return 0, fmt.Errorf("%w: the log begins with entry %d, after %d", raft.ErrCompacted, first, i)
+		}
+		if last = min(last, r.applied.Load()); i <= last {
+			return last, nil
+		}
+		select {
+		case <-time.After(publishInterval):
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-r.life.Done():
+			return 0, context.Cause(r.life)
+		}
+	}
+}
+
+// readLogBytes is how much of the log a reader has in memory.
+const readLogBytes = 1 << 20
+
+// readStored reads at least one entry, unless the store may have been closed.
+func (r *Replica) readStored(lo, hi raft.Index) ([]raft.Entry, error) {
+	r.storeInUse.RLock()
+	defer r.storeInUse.RUnlock()
+	if err := context.Cause(r.life); err != nil {
+		return nil, err
+	}
+	return r.store.Read(r.opts.Group, lo, hi, readLogBytes, nil)
+}

@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// reportIdentity logs what is new about peers of other groups, and about members at other addresses
+// than the listed ones.
+func (l *loop) reportIdentity(c *core.Status) {
+	log, logged := l.replica.log, &l.logged
+	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }
+	if slices.ContainsFunc(c.MismatchedPeers, isNew) {
+		log.Error("raft: these members belong to another group of the same name, and are ignored: one "+
+			"side was founded again, imported from a backup, or started with other Options.Peers or "+
+			"Options.Learners. Both sides keep their data. Decide which data is right; stop the members "+
+			"of the other side, move their directories away, and start them empty with BootstrapNever",
+			"members", c.MismatchedPeers)
+	}
+	logged.mismatched = c.MismatchedPeers
+	if c.Superseded && !logged.superseded {
+		log.Error("raft: " + whySuperseded)
+	}
+	logged.superseded = c.Superseded
+	if c.Believed != logged.believed {
+		logged.believed = c.Believed
+		log.Warn("raft: this member accepts a peer as a voter on its own word, because the voters that "+
+			"it knows don't answer. That is expected if the members have changed while it was away. If "+
+			"the peer is not a voter, stop it and revoke its certificate; see Options.StrictMembership",
+			"member", c.Believed)
+	}
+	if len(c.Relocated) > 0 && c.Role == core.Leader && !slices.Equal(c.Relocated, logged.relocated) {
+		logged.relocated = c.Relocated
+		var list []string
+		for _, p := range c.Relocated {
+			list = append(list, string(p.ID)+"="+p.Addr)
+		}
+		log.Warn("raft: members answer at other addresses than those in the group's configuration; "+
+			"store the new ones with SetAddr or raftctl move, unless an autopilot does",
+			"members", strings.Join(list, " "))
+	}
+}
+
+const whySuperseded = "this member has founded a group alone, and has stopped serving because " +
+	"another group of that name counts it as a member. What it has acknowledged is only in its own " +
+	"directory. If it had lost its volume: stop it, move the directory away, and start it empty " +
+	"with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
+
+// whyDoubting explains why a member refuses a peer that wants to lead.
+func (r *Replica) whyDoubting() string {
+	const what = "it refuses a peer that none of the voters it knows vouches for"
+	if !r.opts.StrictMembership {
+		return what + ", and will believe it unless they answer soon"
+	}
+	return what + ". If the voters have changed while it was away, restart it with today's voters " +
+		"in Options.Peers, or without Options.StrictMembership"
+}

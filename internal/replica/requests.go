@@ -1,0 +1,250 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// adminCall is an admin request on its way to this member's server.
+type adminCall struct {
+	member.AdminRequest
+	reply chan member.AdminReply // capacity 1
+}
+
+// AdminReplied implements member.AdminCaller. Only the first reply counts.
+func (c *adminCall) AdminReplied(r member.AdminReply) {
+	select {
+	case c.reply <- r:
+	default:
+	}
+}
+
+// serveLocal gives a request to this member's server. There is always a reply.
+func (r *Replica) serveLocal(req member.AdminRequest) *adminCall {
+	c := &adminCall{AdminRequest: req, reply: make(chan member.AdminReply, 1)}
+	input := member.AdminInput{Request: req, Caller: c}
+	if err := r.inbox.admin(input); err != nil {
+		c.AdminReplied(member.AdminReply{Err: err})
+	}
+	return c
+}
+
+// withdraw tells the server that the caller no longer waits. The reply then says what became of the
+// request.
+func (r *Replica) withdraw(c *adminCall, cause error) {
+	w := member.AdminInput{Request: c.AdminRequest, Withdrawn: cause}
+	_ = r.inbox.admin(w) // after an error the member ends, and replies to all
+}
+
+// serveAdmin answers a request from another member.
+func (r *Replica) serveAdmin(
+	ctx context.Context, from raft.PeerID, request []byte,
+) ([]byte, error) {
+	req, err := member.DecodeAdminRequest(request)
+	if err != nil {
+		return member.EncodeAdminReply(&member.AdminReply{Err: err})
+	}
+	req.From = from
+	for {
+		var reply member.AdminReply
+		select {
+		case reply = <-r.serveLocal(req).reply:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if reply.Unauthorized {
+			if reply.Err = r.opts.Owner.Authorize(from, actionOf(req.Op)); reply.Err == nil {
+				req.Allowed = true
+				continue
+			}
+		}
+		return member.EncodeAdminReply(&reply)
+	}
+}
+
+// adminStarted logs a request that the core was given.
+func (l *loop) adminStarted(now time.Duration, t member.AdminTask) {
+	if t.Withdrawn != nil {
+		return
+	}
+	by := string(cmp.Or(t.Request.From, l.replica.opts.ID)) // nothing else records who asked
+	if t.Request.Op == member.OpTransfer {
+		l.replica.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
+	} else if s := l.member.Status(); s.Changing != nil {
+		l.publish(now) // the status says who may fetch snapshots, and a new voter may ask at once
+		l.replica.log.Info("raft: membership change started", "from", s.Configuration.String(),
+			"to", s.Changing.String(), "by", by)
+	}
+}
+
+// adminDecided logs the requests that the core has finished, and explains their errors.
+func (l *loop) adminDecided(
+	now time.Duration, changes []core.Changed, transfers []core.Transferred,
+) {
+	before := l.replica.view.Load()
+	l.publish(now) // the status must not be older than a result that the caller has
+	for i := range changes {
+		c := &changes[i]
+		if c.Err != nil {
+			c.Err = withReasons(c.Err, before)
+			l.replica.log.Info("raft: membership change failed", "error", c.Err)
+		} else {
+			l.replica.log.Info("raft: membership change finished", "to", c.Configuration.String())
+		}
+	}
+	for i := range transfers {
+		t := &transfers[i]
+		if t.Err != nil {
+			l.replica.log.Info("raft: leadership transfer failed", "error", t.Err)
+		} else {
+			l.replica.log.Info("raft: leadership transfer finished", "to", string(t.To))
+		}
+	}
+}
+
+// withReasons adds to an error why new voters that did not catch up could not be reached.
+func withReasons(err error, s *View) error {
+	if !errors.Is(err, raft.ErrCatchUp) {
+		return err
+	}
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		if why := s.Unreachable(i); why != nil && slices.Contains(s.CatchingUp(), p.ID) {
+			err = fmt.Errorf("%w; %s can't be reached: %w", err, p.ID, why)
+		}
+	}
+	return err
+}
+
+// Ask sends a request to the leader, and to the next one if that is lost, until there is a reply or
+// ctx or this member ends.
+func (r *Replica) Ask(
+	ctx context.Context, op string, req member.AdminRequest,
+) (member.AdminReply, error) {
+	reply := r.runClient(ctx, req)
+	if reply.Err == nil {
+		return reply, nil
+	}
+	outcome := raft.NotAppended
+	if reply.Unknown {
+		outcome = raft.Unknown
+	}
+	return member.AdminReply{To: reply.To}, r.Wrap(op, outcome, reply.Err)
+}
+
+// adminAnswer is the answer to a request that was sent to another member.
+type adminAnswer struct {
+	attempt uint64
+	reply   []byte
+	err     error
+}
+
+// runClient carries out what a [member.AdminClient] decides.
+func (r *Replica) runClient(ctx context.Context, req member.AdminRequest) member.AdminReply {
+	req.ID = random()
+	var until time.Duration
+	if end, ok := ctx.Deadline(); ok {
+		until = max(end.Sub(r.epoch), 1)
+	}
+	client := member.NewAdminClient(r.opts.ID, r.ElectionTimeout(), req, until)
+	if err := cmp.Or(r.ended(), ctx.Err()); err != nil {
+		client.Cancel(err)
+	}
+	var (
+		ctxDone, ending = ctx.Done(), r.ending
+		local           = &adminCall{}
+		attempt         uint64
+		answers         chan adminAnswer
+		cancel          = func() {}
+		timer           = time.NewTimer(0)
+	)
+	defer timer.Stop()
+	defer func() { cancel() }()
+	for {
+		leader, changed := r.leader.watch()
+		s := r.view.Load()
+		step, a := client.Next(r.now(), leader, s.Configuration.Index, s.Removed)
+		switch step {
+		case member.AdminDone:
+			return client.Reply()
+		case member.AdminServe:
+			local, attempt = r.serveLocal(a.Request), a.Number
+		case member.AdminWithdraw:
+			r.withdraw(local, cmp.Or(ctx.Err(), r.ended()))
+		case member.AdminSend:
+			cancel()
+			answers = make(chan adminAnswer, 1)
+			cancel = r.sendAdmin(a, answers)
+		}
+		timer.Stop()
+		if at, ok := client.Deadline(); ok {
+			timer.Reset(max(at-r.now(), 0))
+		}
+		select {
+		case reply := <-local.reply:
+			client.Decided(r.now(), attempt, reply)
+		case answer := <-answers:
+			client.Replied(r.now(), answer.attempt, answer.reply, answer.err)
+		case <-changed:
+		case <-timer.C:
+		case <-ctxDone:
+			client.Cancel(ctx.Err())
+			ctxDone = nil
+		case <-ending:
+			client.Cancel(r.ended())
+			ending = nil
+		}
+	}
+}
+
+// sendAdmin sends a request to another member. The returned function cancels it.
+func (r *Replica) sendAdmin(a member.AdminAttempt, done chan<- adminAnswer) (cancel func()) {
+	ctx, cancel := context.WithCancel(r.life)
+	go func() {
+		reply, err := r.opts.Transport.Call(ctx, a.To.Addr, &transport.Request{
+			Cluster: r.opts.Cluster, Group: r.opts.Group, From: r.opts.ID, To: a.To.ID,
+			Kind: transport.AdminRequest, Body: a.Bytes,
+		})
+		done <- adminAnswer{a.Number, reply, err}
+	}()
+	return cancel
+}
+
+// handOver transfers leadership before this member stops, if it leads.
+func (r *Replica) handOver(ctx context.Context) {
+	s := r.view.Load()
+	select {
+	case <-r.ending:
+		return
+	default:
+	}
+	others := slices.ContainsFunc(s.Configuration.Voters, func(p raft.Peer) bool {
+		return p.ID != r.opts.ID
+	})
+	if s.Role != core.Leader || !others || ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.ElectionTimeout())
+	defer cancel()
+	call := r.serveLocal(member.AdminRequest{ID: random(), Op: member.OpTransfer})
+	var reply member.AdminReply
+	select {
+	case reply = <-call.reply:
+	case <-ctx.Done():
+		r.withdraw(call, ctx.Err())
+		reply = <-call.reply
+	}
+	if reply.Err != nil {
+		r.log.Info("raft: stopping before another voter is known to lead; the others elect one if there "+
+			"is none", "error", reply.Err)
+	}
+}

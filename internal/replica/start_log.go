@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// loadLog returns what the log holds. An empty log is begun first, see [logmanager.InitialWrite].
+// In a shared log that is left to the member's first turn, so that many groups share the sync: then
+// loadLog returns the write, and what the log will hold after it.
+func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
+	stored, err := r.store.Load(r.opts.Group)
+	if err != nil {
+		return stored, nil, fmt.Errorf("raft: load the log: %w", err)
+	}
+	newest, snapshotted := r.snapshots.Newest()
+	if snapshotted && stored.Empty() && stored.HardState.Incarnation == 0 {
+		// Continuing from the snapshot would forget whom this member voted for, and what it acknowledged
+		// since.
+		return stored, nil, r.lostLog(newest.Last)
+	}
+	var first raft.Configuration
+	if stored.Last.Index == 0 {
+		r.reportEmptyStart()
+	}
+	if r.opts.bootstraps() && !snapshotted {
+		first = r.opts.First
+	}
+	w, needed := logmanager.InitialWrite(r.opts.Group, &stored, first, r.opts.newIncarnation())
+	if !needed {
+		return stored, nil, r.opts.checkIncarnation(stored.HardState.Incarnation)
+	}
+	if len(first.Voters) > 0 && stored.Last.Index == 0 {
+		if err := r.opts.Owner.CheckFirst(); err != nil {
+			return stored, nil, err
+		}
+	}
+	return r.host.tenancy.beginLog(r, stored, &w)
+}
+
+func (r *Replica) lostLog(snapshot raft.LogID) error {
+	remedy := r.host.tenancy.terms().emptying
+	return fmt.Errorf("raft: %w: there is a snapshot up to %v, but no log. Mount or restore the "+
+		"missing directory. If it is gone, %s and start this member again: the others bring it up to "+
+		"date, and until then its vote does not count", raft.ErrLostLog, snapshot, remedy)
+}
+
+// afterInitial returns what a log holds after its initial write.
+func afterInitial(s logmanager.Stored, w *logmanager.Write) logmanager.Stored {
+	if w.HardState != nil {
+		s.HardState = *w.HardState
+	}
+	for _, e := range w.Entries { // at most the first configuration
+		s.Last, s.Configurations = e.ID(), []raft.Entry{e}
+		s.Runs = []logmanager.Run{{First: e.Index, Term: e.Term}}
+	}
+	return s
+}
+
+// beginLog takes the place of the member's turns until the initial write is durable. It reports
+// whether that is so now.
+func (l *loop) beginLog() bool {
+	if l.initial.Seq != 0 {
+		l.slot.Write(*l.initial)
+		l.initial.Seq = 0
+	} else if l.slot.Written() != 0 {
+		l.initial = nil
+	}
+	return l.initial == nil
+}
+
+// newIncarnation returns the number for a new data directory, see [raft.Incarnation].
+func (o *Options) newIncarnation() uint64 {
+	if o.foreign() != nil {
+		return message.ForeignIncarnation
+	}
+	return max(1, random())
+}
+
+// checkIncarnation refuses a directory whose vote would not count in a group with foreign members.
+func (o *Options) checkIncarnation(n uint64) error {
+	if f := o.foreign(); f != nil && n != message.ForeignIncarnation {
+		return fmt.Errorf("raft: %w: %s was begun in a group without members of %s; this member has to "+
+			"join their group with an empty directory", raft.ErrWrongCluster, o.Dir, f.Library())
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// View is what a member knew at the end of one of its turns. It is never changed, so any goroutine
+// may read it.
+type View struct {
+	*core.Status
+	Seen   *core.Observations
+	Leader raft.Peer // at the address where it was last reached; zero: none is known
+	Fault  error     // why the replica has failed
+
+	at              time.Duration // of that turn
+	electionTimeout time.Duration
+	unreachable     []error     // see Unreachable; nil: all peers answer
+	connected       []raft.Peer // the voters to which the transport tries to stay connected
+	leaderless      *leaderless // nil: there is a leader
+}
+
+// View returns the newest view. The role, the leader and the members in it are current.
+func (r *Replica) View() *View { return r.view.Load() }
+
+// Unreachable returns why a stream to Peers[i] can't connect, if the transport knows.
+func (v *View) Unreachable(i int) error {
+	if v.unreachable == nil {
+		return nil
+	}
+	return v.unreachable[i]
+}
+
+// CatchingUp returns the new voters of a change that is not in the log yet.
+func (v *View) CatchingUp() (ids []raft.PeerID) {
+	if v.Changing == nil {
+		return nil
+	}
+	for _, p := range v.Changing.Voters {
+		if !v.Configuration.IsVoter(p.ID) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// Status is a view, with what has changed since outside the member's turns. node.Status documents
+// the fields.
+type Status struct {
+	View *View
+
+	Last, Durable, Commit, Applied, LeaderCommit raft.Index
+
+	NoLeaderFor   time.Duration
+	LeaderContact time.Time
+	LastHeard     []time.Duration // of View.Peers; nil: as they say
+
+	PendingBytes       int64
+	PendingReads       int
+	LeaseLeft          time.Duration
+	LeaseMisses        uint64
+	DroppedMessages    uint64
+	TakingSnapshot     bool
+	CertificateExpires time.Time
+}
+
+// Status returns what the replica knows about itself and its group.
+func (r *Replica) Status() Status { return r.statusAt(r.View()) }
+
+// statusAt brings a view up to date.
+func (r *Replica) statusAt(v *View) Status {
+	now := r.now()
+	s := Status{
+		View: v, Applied: max(v.Applied, r.applied.Load()),
+		PendingBytes: r.pendingBytes.Load(), PendingReads: int(r.pendingReads.Load()),
+		LeaseLeft: r.readables.LeaseLeft(now), LeaseMisses: r.leaseMisses.Load(),
+		DroppedMessages: r.dropped.Load(), TakingSnapshot: r.snapshotter.Saving(),
+	}
+	_, settled := r.settled.load()
+	s.Commit, s.Durable = max(v.Committed, s.Applied, settled), max(v.Durable, settled)
+	s.Last, s.LeaderCommit = max(v.Last.Index, s.Commit), max(v.LeaderCommit, s.Commit)
+	if v.leaderless != nil {
+		s.NoLeaderFor = now - v.leaderless.since
+	}
+	if v.LeaderHeardAt != 0 {
+		s.LeaderContact = r.epoch.Add(v.LeaderHeardAt)
+	}
+	if d, ok := r.opts.Transport.(transport.Diagnoser); ok {
+		s.CertificateExpires = d.CertificateExpires()
+	}
+	r.updateContacts(now, &s)
+	return s
+}
+
+// updateContacts brings the times in a status up to date, which a sleeping member does not.
+func (r *Replica) updateContacts(now time.Duration, s *Status) {
+	if r.links == nil {
+		return
+	}
+	v := s.View
+	if link := r.links.To(v.Leader.ID); v.Vouched && link.Up {
+		s.LeaderContact = r.epoch.Add(max(link.HeardAt, v.LeaderHeardAt))
+	}
+	if !v.Asleep || len(v.Peers) == 0 {
+		return
+	}
+	s.LastHeard = make([]time.Duration, len(v.Peers))
+	for i := range v.Peers {
+		if p := &v.Peers[i]; v.Seen.Peers[i].Absent {
+			s.LastHeard[i] = p.LastHeard + now - v.at
+		} else {
+			s.LastHeard[i] = max(now-r.links.To(p.ID).HeardAt, 0)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package node
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestDeprecatedStatusFields(t *testing.T) {
+	s := new(Node).statusOf(&replica.Status{DroppedMessages: 7, View: &replica.View{
+		Status: &core.Status{
+			Transferring: "n2", MismatchedPeers: []raft.PeerID{"n3"},
+			Changing: &raft.Configuration{Voters: []raft.Peer{{ID: "n4"}}},
+			Peers:    []core.PeerStatus{{NoVote: true}, {}},
+		},
+		Seen: &core.Observations{Peers: make([]core.PeerObservations, 2)},
+	}})
+
+	require.Equal(t, uint64(7), s.Dropped)
+	require.Equal(t, raft.PeerID("n2"), s.Transferring)
+	require.Equal(t, []raft.PeerID{"n3"}, s.Strangers)
+	require.Equal(t, &Changing{Target: s.Changing.Target, CatchingUp: []raft.PeerID{"n4"}}, s.Changing)
+	require.Same(t, s.PendingChange, s.Changing)
+	require.True(t, s.Peers[0].LostLog)
+	require.False(t, s.Peers[1].LostLog)
+}
+
+func TestRolesAreThoseOfTheCore(t *testing.T) {
+	for r := core.Follower; r <= core.Learner; r++ {
+		require.Equal(t, r.String(), Role(r).String())
+	}
+}
+
+func TestReadModesAreThoseOfTheReplica(t *testing.T) {
+	require.EqualValues(t, replica.ReadIndex, ReadIndex)
+	require.EqualValues(t, replica.Lease, Lease)
+	require.EqualValues(t, replica.Stale, Stale)
+}
+
+func TestEventsInALog(t *testing.T) {
+	s := Status{
+		ID: "n1", Term: 4, Blocked: errors.New("disk stalled"),
+		Snapshot: raft.SnapshotMeta{Last: raft.LogID{Term: 3, Index: 9}},
+	}
+	for kind, want := range map[replica.EventKind]string{
+		replica.EventLeadership: "n1 leadership role=follower term=4 leader=none",
+		replica.EventPeerLost:   "n1 peer-lost n2",
+		replica.EventPeerFound:  "n1 peer-found n2",
+		replica.EventDiskFull:   "n1 disk-full",
+		replica.EventDiskFree:   "n1 disk-free",
+		replica.EventBlocked:    `n1 blocked cause="disk stalled"`,
+		replica.EventUnblocked:  "n1 unblocked",
+		replica.EventSnapshot:   "n1 snapshot 3/9",
+	} {
+		require.Equal(t, want, Event{Kind: eventKinds[kind], Peer: "n2", Status: s}.String())
+	}
+	require.Equal(t, "n1 stopped (3 earlier events dropped)",
+		Event{Kind: EventStopped, Status: s, Dropped: 3}.String())
+}
