@@ -84,7 +84,7 @@ step_386() {
     go -C tools build -o "$WORK/probe386" ./testlog
     "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
     gotest -short ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
-        ./internal/{vfs,core,apply,member,message} ./node
+        ./internal/{vfs,core,apply,member,message,replica} ./node
 }
 
 # The commands at the root don't see the nested modules.
