@@ -100,7 +100,7 @@ type cost struct{ heap, goroutines, files int }
 
 // idleCost returns it when the members have come to rest.
 func idleCost() cost {
-	<-time.After(5 * time.Second)
+	<-time.After(12 * time.Second)
 	runtime.GC()
 	runtime.GC() // empties the pools
 	var m runtime.MemStats

@@ -1,12 +1,16 @@
 package node
 
 import (
+	"iter"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 func TestHostReadsTheLogWithoutWaitingForAStatus(t *testing.T) {
@@ -38,5 +42,101 @@ func TestSleepingMembersTurnsEnd(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, served, b.runtime.Engine().Stats().Served)
 		require.True(t, b.node("g").Status().Sleeping)
+	})
+}
+
+func TestStatusOfACalmMemberIsCurrentWhenAskedFor(t *testing.T) {
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		r.found("g")
+		b := r.boxes[0]
+		b.lead("g")
+		time.Sleep(10 * time.Second)
+		n := b.node("g")
+		require.True(t, n.Status().Sleeping)
+		published := n.replica.View()
+
+		b.add("g", "g", "g")
+		time.Sleep(10 * time.Millisecond)
+		require.Same(t, published, n.replica.View(), "nobody has asked")
+		s := n.Status()
+		require.False(t, s.Sleeping)
+		require.Equal(t, published.Last.Index+3, s.Last)
+		for _, p := range s.Peers {
+			require.Equal(t, s.Last, p.Match)
+		}
+	})
+}
+
+// Nobody asks for a status here, so the events must come without.
+func TestCalmMemberReportsWhatHappens(t *testing.T) {
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		r.found("g")
+		b := r.boxes[0]
+		b.lead("g")
+		time.Sleep(10 * time.Second)
+		next, stop := iter.Pull(b.node("g").Events(r.within(time.Minute)))
+		defer stop()
+		expect := func(kind EventKind, within time.Duration) {
+			t.Helper()
+			begun := time.Now()
+			e, _ := next()
+			require.Equal(t, kind, e.Kind)
+			require.LessOrEqual(t, time.Since(begun), within)
+		}
+		expect(EventInitial, 0)
+
+		b.add("g")
+		_, err := b.node("g").Snapshot(t.Context())
+		require.NoError(t, err)
+		expect(EventSnapshot, 10*time.Millisecond)
+		r.boxes[2].halt()
+		b.add("g")
+		expect(EventPeerLost, 3*time.Second)
+		r.boxes[2].reopen()
+		expect(EventPeerFound, 2*time.Second)
+	})
+}
+
+// slowDiagnosis makes whoever asks why a peer can't be reached wait.
+type slowDiagnosis struct {
+	transport.Transport
+	gate atomic.Pointer[chan struct{}] // for the next one who asks
+}
+
+func (s *slowDiagnosis) CertificateExpires() time.Time { return time.Time{} }
+
+func (s *slowDiagnosis) PeerError(string) error {
+	if gate := s.gate.Swap(nil); gate != nil {
+		<-*gate
+	}
+	return nil
+}
+
+func TestSlowReaderOfAStatusHoldsUpNoOtherGroup(t *testing.T) {
+	var link slowDiagnosis
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		b, groups := r.boxes[0], r.found(numberedGroups(17)...) // some share a shard with the first
+		b.lead(groups[0])
+		r.boxes[2].halt()
+		time.Sleep(10 * time.Second)
+		b.add(groups[0])
+		time.Sleep(10 * time.Millisecond)
+		gate, slow := make(chan struct{}), b.node(groups[0])
+		link.gate.Store(&gate)
+		go slow.Status()
+		synctest.Wait()
+		require.Nil(t, link.gate.Load(), "the reader is in the middle of the status")
+
+		applied := make(chan error, 1)
+		slow.Submit(nil, func(_ Result, err error) { applied <- err })
+		b.add(groups[1:]...)
+		require.Empty(t, applied)
+		close(gate)
+		synctest.Wait()
+		require.NoError(t, <-applied)
+	}, func(b *box) {
+		if b.options.ID == "h0" {
+			link.Transport, b.options.Transport = b.options.Transport, &link
+		}
 	})
 }

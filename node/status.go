@@ -260,7 +260,7 @@ func (p PeerStatus) String() string {
 // Only Applied, Commit and Last are never older than a result that the caller has already received
 // from this member.
 //
-// In a [Host] with many busy groups, details such as the progress of Peers may be as old as
+// In a [Host] with many groups in trouble, details such as the progress of Peers may be as old as
 // ElectionTimeout/2. The role, the leader, the members and the commit index stay current.
 func (n *Node) Status() Status {
 	s := n.replica.Status()

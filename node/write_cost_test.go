@@ -56,6 +56,7 @@ func TestCostOfAWrite(t *testing.T) {
 		t.Logf("%-30s %v", "a write, one in 20 seconds", light)
 
 		assert.NotZero(t, start.statuses, "statusesPer has lost track of them")
+		assert.False(t, busy.statuses+light.statuses > 0, "nobody asks for a status")
 		assert.Less(t, start.turns, 120.0)
 		assert.Less(t, busy.turns, 30.0)
 		assert.Less(t, busy.messages, 12.0)

@@ -20,6 +20,15 @@ func (m *Member[C]) Facts() health.Facts {
 	}
 }
 
+// Outline is [core.Core.Outline].
+func (m *Member[C]) Outline() core.Outline { return m.core.Outline() }
+
+// SeesWrongClock is [core.Core.SeesWrongClock].
+func (m *Member[C]) SeesWrongClock() bool { return m.core.SeesWrongClock() }
+
+// Asleep is [core.Core.Asleep].
+func (m *Member[C]) Asleep() bool { return m.core.Asleep() }
+
 // Address returns where a peer is reached.
 func (m *Member[C]) Address(id raft.PeerID) (addr string, known bool) { return m.core.Address(id) }
 

@@ -46,7 +46,8 @@ const maxUnreadEvents = 64
 func (r *Replica) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		reader := &eventReader{wake: make(chan struct{}, 1)}
-		r.events.add(reader, r.Status)
+		r.currentView() // not under the lock of the events, which a turn takes
+		r.events.add(reader, func() Status { return r.statusAt(r.View()) })
 		defer r.events.remove(reader)
 		for ctx.Err() == nil {
 			e, ok := r.events.next(reader)

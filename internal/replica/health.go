@@ -52,20 +52,22 @@ const (
 	clockLogPause      = time.Hour
 )
 
-// reportClocks logs wrong clocks, and a time of entries that is ahead.
-func (l *loop) reportClocks(now time.Duration, s *View) {
-	if s.Role != core.Leader || now < l.clockCheckAt {
+// checkClocks logs wrong clocks, and a time of entries that is ahead.
+func (l *loop) checkClocks(now time.Duration) {
+	if now < l.clockCheckAt {
 		return
 	}
-	l.clockCheckAt = now + clockCheckInterval
-	for _, f := range health.Judge(l.replica.facts(s)).Warnings {
-		if f.Kind == health.Clock || f.Kind == health.TimeAhead {
-			text := f.Text
-			if f.Member != "" {
-				text = string(f.Member) + ": " + text
-			}
-			l.replica.log.Warn("raft: " + text)
-			l.clockCheckAt = now + clockLogPause
+	if l.clockCheckAt = now + clockCheckInterval; !l.member.SeesWrongClock() {
+		return
+	}
+	for _, f := range health.Judge(l.replica.facts(l.newView(now))).Warnings {
+		if f.Kind != health.Clock && f.Kind != health.TimeAhead {
+			continue
 		}
+		if f.Member != "" {
+			f.Text = string(f.Member) + ": " + f.Text
+		}
+		l.replica.log.Warn("raft: " + f.Text)
+		l.clockCheckAt = now + clockLogPause
 	}
 }

@@ -31,9 +31,10 @@ type loop struct {
 	stale     bool          // the status may have changed since then
 	notable   bool          // in more than its indexes, so it does not queue with other members
 	booked    time.Duration // when it is published next, if that is after published
+	outline   core.Outline  // of the view that was published last
 	logged    logged
 
-	clockCheckAt time.Duration // see reportClocks
+	clockCheckAt time.Duration // see checkClocks
 
 	turnRequest *turnRequest // for a comparison; nil: none
 	gap         *versionGap  // as the Host knows it; nil: it does not
@@ -53,6 +54,10 @@ func (r *Replica) now() time.Duration { return time.Since(r.epoch) }
 // Turn implements engine.Member.
 func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	r := l.replica
+	if !r.lock.beginTurn() {
+		return shard.Never, nil
+	}
+	defer r.lock.endTurn()
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
@@ -68,13 +73,13 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	if err := l.turn(now, wall, out); err != nil {
 		return 0, err
 	}
-	spareWork.Put(l.work)
-	l.work = nil
 	r.settled.store(l.member.Settled())
 	l.paceComparisons()
 	l.reportLeaderless(now)
-	return min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now),
-		l.tendMemory(now)), nil
+	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.tendMemory(now))
+	spareWork.Put(l.work)
+	l.work = nil
+	return next, nil
 }
 
 // Fetched implements engine.Member.
@@ -84,25 +89,6 @@ func (l *loop) Fetched(f core.Fetch, entries []raft.Entry, err error) {
 
 // Fail implements engine.Member.
 func (l *loop) Fail(err error) { l.replica.End(err) }
-
-// refreshStatus publishes a stale status, or returns when it will.
-func (l *loop) refreshStatus(now time.Duration) time.Duration {
-	if !l.stale {
-		return shard.Never
-	}
-	if l.booked <= l.published {
-		l.booked = max(l.replica.host.bookPublication(now), l.published+publishInterval)
-	}
-	if l.notable {
-		l.booked = l.published + publishInterval
-	}
-	if now < l.booked {
-		return l.booked
-	}
-	l.notable = false
-	l.publish(now)
-	return shard.Never
-}
 
 // turn gives the member what was taken from the inbox, and starts what it wants done.
 func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {

@@ -42,7 +42,7 @@ func (l *loop) tendMemory(now time.Duration) time.Duration {
 	if m.shrinkAt == 0 { // even an idle turn leaves lists behind, see core.Core.Take
 		m.shrinkAt = now + tenancy.terms().shrinkAfter
 	}
-	if now < m.shrinkAt {
+	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
 	}
 	if l.stale { // shrink in the turn that publishes, or each would keep calling for the other

@@ -25,10 +25,10 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.replica.reportNotes(l.replica.view.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
-	l.reportClocks(now, s)
 	l.replica.settled.store(l.member.Settled()) // never older than the status
 	l.replica.setStatus(s)
-	l.published, l.stale = now, false
+	l.replica.lock.outdated.Store(false)
+	l.published, l.stale, l.notable, l.outline = now, false, false, l.member.Outline()
 }
 
 // newView returns what the member knows after a turn at that time.

@@ -35,6 +35,7 @@ type Replica struct {
 
 	over        atomic.Bool // says what ending does, without a cache miss in each turn
 	loop        *loop
+	lock        memberLock
 	inbox       inbox
 	applier     *apply.Runner
 	snapshotter *snapshotter.Snapshotter

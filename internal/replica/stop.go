@@ -86,6 +86,7 @@ func (r *Replica) catch(where string) {
 func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
+	r.renewView() // for the last time
 	r.readables.Publish(&core.Readable{})
 	r.closeLinks()
 	cause := r.ended()

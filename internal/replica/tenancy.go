@@ -36,7 +36,10 @@ type tenancy interface {
 // terms are the constants of a tenancy.
 type terms struct {
 	sharedLog bool // other groups write to the log, and need its room
-	// shrinkAfter is for how long a replica keeps its buffers when it applies nothing.
+	// viewsOnDemand: a calm replica leaves it to readers to build its view, see view_demand.go.
+	viewsOnDemand bool
+	// shrinkAfter is for how long a replica that does not sleep keeps its buffers when it applies
+	// nothing.
 	shrinkAfter time.Duration
 	// expectsJoiners: replicas are moved here all the time, so one without data is no cause to warn.
 	expectsJoiners bool
@@ -78,7 +81,7 @@ func (s sole) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner 
 type shared struct{ *Host }
 
 var sharedTerms = terms{
-	sharedLog: true, shrinkAfter: time.Second, expectsJoiners: true,
+	sharedLog: true, viewsOnDemand: true, shrinkAfter: 5 * time.Second, expectsJoiners: true,
 	emptying: "call Host.Remove for the group",
 }
 

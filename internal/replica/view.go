@@ -23,7 +23,8 @@ type View struct {
 	leaderless      *leaderless // nil: there is a leader
 }
 
-// View returns the newest view. The role, the leader and the members in it are current.
+// View returns the newest view. The role, the leader, the members and the trouble in it are
+// current. For indexes and times, use [Replica.Status].
 func (r *Replica) View() *View { return r.view.Load() }
 
 // Unreachable returns why a stream to Peers[i] can't connect, if the transport knows.
@@ -68,7 +69,7 @@ type Status struct {
 }
 
 // Status returns what the replica knows about itself and its group.
-func (r *Replica) Status() Status { return r.statusAt(r.View()) }
+func (r *Replica) Status() Status { return r.statusAt(r.currentView()) }
 
 // statusAt brings a view up to date.
 func (r *Replica) statusAt(v *View) Status {

@@ -1,0 +1,86 @@
+package core
+
+import "github.com/jraft-go/jraft/raft"
+
+// Outline is the part of a [Status] that somebody must be told of, without allocating. While it is
+// calm and stays the same, only indexes, times and counts change in the status: nothing is worth an
+// event or a line in the log.
+type Outline struct {
+	// Calm: there is a leader, and nothing is wrong or under way that the other fields don't show.
+	// Without it they are zero.
+	Calm bool
+
+	Situation
+	LeaderAddr    string
+	Configuration raft.Index
+	Committed     bool // that configuration is
+	Snapshot      raft.Index
+	Refused       int
+	Believed      raft.PeerID
+	RolledBack    bool
+	// A bit for each of Status.Peers: it was not heard for an election timeout; it is absent.
+	Silent, Absent uint64
+}
+
+// Outline returns the outline of the present status.
+func (c *Core) Outline() Outline {
+	if !c.calm() {
+		return Outline{}
+	}
+	conf := c.configuration()
+	o := Outline{
+		Calm: true, Situation: c.situation(),
+		Configuration: conf.Index, Committed: conf.Index <= c.box.Commit(),
+		Snapshot: c.snapshot.Last.Index, Refused: len(c.refused), Believed: c.believed,
+		RolledBack: c.rolledBack,
+	}
+	o.LeaderAddr, _ = c.Address(c.leader)
+	for i, p := range c.peers() {
+		if c.now-p.LastReply > c.o.ElectionTimeout {
+			o.Silent |= 1 << i
+		}
+		if p.bond.absent {
+			o.Absent |= 1 << i
+		}
+	}
+	return o
+}
+
+func (c *Core) calm() bool {
+	conf := c.configuration()
+	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.lacksState() ||
+		c.room.full() || c.removed() || c.givenUp() || c.superseded() ||
+		len(c.mismatchedPeers())+len(c.relocatedPeers()) > 0 {
+		return false
+	}
+	for i := range conf.Voters {
+		if c.standing(conf.Voters[i].ID).suspended() {
+			return false
+		}
+	}
+	l := c.leading
+	if l == nil {
+		return true
+	}
+	for _, p := range l.peers {
+		if c.hindrance(p) != "" {
+			return false
+		}
+	}
+	const bits = 64 // of Outline.Silent
+	return len(l.peers) <= bits && l.change == nil && l.transfer.until == 0 && !c.blocked()
+}
+
+// SeesWrongClock reports whether [Core.Observations] has a skew, or a time that is ahead.
+func (c *Core) SeesWrongClock() bool {
+	if c.leading == nil {
+		return false
+	}
+	agreed := c.agreedTime()
+	for _, p := range c.leading.peers {
+		if c.skew(p.ID, agreed) != 0 {
+			return true
+		}
+	}
+	return c.skew(c.o.ID, agreed) != 0 || c.timeAhead(agreed) != 0
+}

@@ -1,0 +1,26 @@
+package core
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A host that goes by the outline would be late to report a new field of Status, unless
+// Core.Outline knows it.
+func TestOutlineAccountsForAllOfTheStatus(t *testing.T) {
+	shown := "Situation Configuration Snapshot Refused Believed RolledBack Peers"
+	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
+		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
+		"DiskFull Backlogged GivenUp RecoveredWithout Doubting"
+	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
+		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep Vouched"
+	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
+	for f := range reflect.TypeFor[Status]().Fields() {
+		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+
+			"Then Core.Outline must notice it", f.Name)
+	}
+}
