@@ -5,16 +5,10 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
-
-// failure is the response to a request that has failed.
-type failure struct {
-	Error   string `json:"error"`
-	Changed string `json:"changed"` // no, yes or maybe
-	Next    string `json:"next,omitempty"`
-}
 
 // advice says what a client does about an error. The first row that fits counts.
 var advice = []struct {
@@ -85,7 +79,8 @@ func badRequest(err error) error { return &refusal{err, http.StatusBadRequest} }
 
 // fail reports an error of this package or of the member.
 func fail(w http.ResponseWriter, err error) {
-	f, code := failure{Error: err.Error(), Changed: "maybe"}, http.StatusInternalServerError
+	f := adminjson.Failure{Error: err.Error(), Changed: "maybe"}
+	code := http.StatusInternalServerError
 	var refused *refusal
 	switch outcome := raft.OutcomeOf(err); {
 	case errors.As(err, &refused):

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -18,34 +19,6 @@ const (
 	defaultLimit = 1000
 	maxLimit     = 100_000
 )
-
-// groupList is a page of the groups of a Host.
-type groupList struct {
-	ID     raft.PeerID            `json:"id"`
-	Total  int                    `json:"total"`          // that pass the filters, on all pages
-	Next   raft.GroupID           `json:"next,omitempty"` // empty on the last page
-	Groups []groupRow             `json:"groups"`
-	Addrs  map[raft.PeerID]string `json:"addrs,omitempty"` // of the members on this page
-}
-
-type groupRow struct {
-	Group    raft.GroupID    `json:"group"`
-	State    node.GroupState `json:"state"`
-	Leader   raft.PeerID     `json:"leader,omitempty"`
-	Sleeping bool            `json:"sleeping,omitempty"`
-
-	Role        string        `json:"role,omitempty"`
-	Life        string        `json:"life,omitempty"`
-	Term        raft.Term     `json:"term,omitempty"`
-	Applied     raft.Index    `json:"applied,omitempty"`
-	Spare       *int          `json:"spare,omitempty"` // only the leader knows
-	Index       raft.Index    `json:"configuration_index,omitempty"`
-	Voters      []raft.PeerID `json:"voters,omitempty"`
-	Learners    []raft.PeerID `json:"learners,omitempty"`
-	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
-	Problems    []finding     `json:"problems,omitempty"`
-	Warnings    []finding     `json:"warnings,omitempty"`
-}
 
 // groupQuery holds the parameters of /groups.
 type groupQuery struct {
@@ -119,7 +92,9 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 		fail(w, badRequest(err))
 		return
 	}
-	out := groupList{ID: h.host.ID(), Groups: []groupRow{}, Addrs: map[raft.PeerID]string{}}
+	out := adminjson.GroupList{
+		ID: h.host.ID(), Groups: []adminjson.GroupRow{}, Addrs: map[raft.PeerID]string{},
+	}
 	for g := range h.host.Stored() {
 		n, _ := h.host.Group(g)
 		if !q.passes(g, n) {
@@ -128,7 +103,7 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 		switch out.Total++; {
 		case string(g) <= q.after:
 		case len(out.Groups) < q.limit:
-			out.Groups = append(out.Groups, out.describe(g, n, q.brief))
+			out.Groups = append(out.Groups, describe(&out, g, n, q.brief))
 		default:
 			out.Next = out.Groups[q.limit-1].Group
 		}
@@ -136,14 +111,16 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 	encode(w, http.StatusOK, out, "") // indented, it would be twice as large
 }
 
-// describe returns the row of a group, and notes the addresses of its members.
-func (l *groupList) describe(g raft.GroupID, n *node.Node, brief bool) groupRow {
+// describe returns the row of a group, and notes the addresses of its members in the list.
+func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) adminjson.GroupRow {
 	var s node.Status
 	if n != nil {
 		s = n.Status()
 	}
 	v := verdictOf(l.ID, n)
-	row := groupRow{Group: g, State: v.State(), Leader: s.Leader.ID, Sleeping: s.Sleeping}
+	row := adminjson.GroupRow{
+		Group: g, State: string(v.State()), Leader: s.Leader.ID, Sleeping: s.Sleeping,
+	}
 	if brief {
 		return row
 	}
@@ -153,7 +130,7 @@ func (l *groupList) describe(g raft.GroupID, n *node.Node, brief bool) groupRow 
 	}
 	c := &s.Configuration
 	row.Role, row.Term, row.Applied = s.Role.String(), s.Term, s.Applied
-	row.Life, row.Index = hex(c.Life), c.Index
+	row.Life, row.Index = adminjson.Hex(c.Life), c.Index
 	if v.Leads {
 		row.Spare, row.Unconfirmed = new(v.Spare), v.Unconfirmed
 	}

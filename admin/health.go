@@ -1,37 +1,21 @@
 package admin
 
 import (
+	"github.com/jraft-go/jraft/internal/adminjson"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// health is a [node.Health] in JSON.
-type health struct {
-	OK          bool          `json:"ok"`
-	Leads       bool          `json:"leads"`
-	CanCommit   bool          `json:"can_commit"`
-	Spare       int           `json:"spare"`
-	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
-	Problems    []finding     `json:"problems,omitempty"`
-	Warnings    []finding     `json:"warnings,omitempty"`
-}
-
-type finding struct {
-	Member raft.PeerID `json:"member,omitempty"`
-	Kind   string      `json:"kind"`
-	Text   string      `json:"text"`
-}
-
-func healthOf(h node.Health) health {
-	return health{
+func healthOf(h node.Health) *adminjson.Health {
+	return &adminjson.Health{
 		OK: h.OK(), Leads: h.Leads, CanCommit: h.CanCommit, Spare: h.Spare, Unconfirmed: h.Unconfirmed,
 		Problems: findingsOf(h.Problems), Warnings: findingsOf(h.Warnings),
 	}
 }
 
-func findingsOf(list []node.Finding) (out []finding) {
+func findingsOf(list []node.Finding) (out []adminjson.Finding) {
 	for _, f := range list {
-		out = append(out, finding(f))
+		out = append(out, adminjson.Finding(f))
 	}
 	return out
 }

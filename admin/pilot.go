@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/node"
 )
@@ -72,7 +73,7 @@ type pilotHandler struct {
 }
 
 // report returns the status, whether the member runs or not.
-func (h pilotHandler) report() (out status) {
+func (h pilotHandler) report() (out adminjson.Status) {
 	if n := h.pilot.Node(); n != nil {
 		s := n.Status()
 		out = statusOf(&s, n.Health())
@@ -89,12 +90,12 @@ func (h pilotHandler) report() (out status) {
 
 // unready does not say what the autopilot waits for: probes need no authorization.
 func (h pilotHandler) unready(w http.ResponseWriter, _ *http.Request) {
-	reply(w, http.StatusServiceUnavailable, verdict{Error: errStarting.Error()})
+	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: errStarting.Error()})
 }
 
 func (h pilotHandler) refuse(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "1")
-	reply(w, http.StatusServiceUnavailable, failure{
+	reply(w, http.StatusServiceUnavailable, adminjson.Failure{
 		Error: errStarting.Error() + ": " + h.pilot.Doing(), Changed: "no", Next: "use another member",
 	})
 }

@@ -8,25 +8,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// verdict is the response to a probe.
-type verdict struct {
-	OK       bool     `json:"ok"`
-	Error    string   `json:"error,omitempty"`
-	Problems []string `json:"problems,omitempty"`
-}
-
 func (h *handler) judge(w http.ResponseWriter, err error) {
 	if err == nil {
-		reply(w, http.StatusOK, verdict{OK: true})
+		reply(w, http.StatusOK, adminjson.Probe{OK: true})
 		return
 	}
 	own := problemsOf(h.node.Status().ID, h.node.Health())
-	reply(w, http.StatusServiceUnavailable, verdict{Error: err.Error(), Problems: own})
+	reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error(), Problems: own})
 }
 
 // healthz says whether the process should be restarted. A member without a leader works: a restart
@@ -81,67 +75,6 @@ func (h *handler) isReady(ctx context.Context) error {
 	return err
 }
 
-// status is what a member knows.
-type status struct {
-	ID       raft.PeerID  `json:"id"`
-	Group    raft.GroupID `json:"group"`
-	Life     string       `json:"life,omitempty"` // these two tell groups of the same name apart
-	Origin   string       `json:"origin,omitempty"`
-	Role     string       `json:"role"`
-	Leader   raft.PeerID  `json:"leader,omitempty"`
-	Term     raft.Term    `json:"term"`
-	Sleeping bool         `json:"sleeping,omitempty"`
-	Problems []string     `json:"problems"`
-	Log      struct {
-		First     raft.Index `json:"first"`
-		Last      raft.Index `json:"last"`
-		Durable   raft.Index `json:"durable"`
-		Committed raft.Index `json:"committed"`
-		Applied   raft.Index `json:"applied"`
-	} `json:"log"`
-	Snapshot *snapshot `json:"snapshot,omitempty"`
-	ReadTime string    `json:"read_time,omitempty"`
-	group
-	Health health `json:"health"`
-
-	// See [PilotHandler].
-	Autopilot string `json:"autopilot,omitempty"` // what it does, or waits for
-	Starting  bool   `json:"starting,omitempty"`  // the member does not run yet
-	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
-}
-
-// snapshot is the newest snapshot of a member.
-type snapshot struct {
-	Index raft.Index `json:"index"`
-	Time  time.Time  `json:"time,omitzero"`
-	Bytes int64      `json:"bytes"`
-}
-
-// group is a membership. Changes and transfers in progress are only known to the leader.
-type group struct {
-	Leader     raft.PeerID   `json:"leader,omitempty"`
-	Index      raft.Index    `json:"configuration_index"`
-	Members    []member      `json:"members"`
-	ChangingTo string        `json:"changing_to,omitempty"`
-	CatchingUp []raft.PeerID `json:"catching_up,omitempty"`
-	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
-	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
-	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
-	notes
-}
-
-type member struct {
-	ID       raft.PeerID `json:"id"`
-	Addr     string      `json:"addr"`
-	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
-	Priority int         `json:"priority,omitempty"`
-	// The rest is only known to the leader.
-	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
-	Applied   raft.Index `json:"applied,omitempty"`
-	LastHeard string     `json:"last_heard,omitempty"`
-	Problems  []string   `json:"problems,omitempty"`
-}
-
 func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	readTime := ""
 	if r.URL.Query().Get("read") == "true" {
@@ -161,38 +94,37 @@ func (h *handler) members(w http.ResponseWriter, _ *http.Request) {
 	reply(w, http.StatusOK, groupOf(&s, h.node.Health()))
 }
 
-func statusOf(s *node.Status, h node.Health) status {
-	out := status{
-		ID: s.ID, Group: s.Group, Role: s.Role.String(), Leader: s.Leader.ID, Term: s.Term,
-		Problems: problemsOf(s.ID, h), Snapshot: snapshotOf(&s.Snapshot), group: groupOf(s, h),
-		Health: healthOf(h), Sleeping: s.Sleeping,
-		Life: hex(s.Configuration.Life), Origin: hex(uint64(s.Configuration.Origin)),
+func statusOf(s *node.Status, h node.Health) adminjson.Status {
+	c := &s.Configuration
+	return adminjson.Status{
+		ID: s.ID, Group: s.Group, Life: adminjson.Hex(c.Life), Origin: adminjson.Hex(uint64(c.Origin)),
+		Role: s.Role.String(), Leader: s.Leader.ID, Term: s.Term, Sleeping: s.Sleeping,
+		Log: adminjson.Log{
+			First: s.First, Last: s.Last, Durable: s.Durable, Committed: s.Commit, Applied: s.Applied,
+		},
+		Snapshot: snapshotOf(&s.Snapshot), Membership: groupOf(s, h),
+		Problems: problemsOf(s.ID, h), Health: healthOf(h),
 	}
-	out.Log.First, out.Log.Last, out.Log.Durable = s.First, s.Last, s.Durable
-	out.Log.Committed, out.Log.Applied = s.Commit, s.Applied
-	return out
 }
 
-// hex returns a number as text, because JavaScript would round it. It is empty for 0.
-func hex(n uint64) string {
-	if n == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%x", n)
-}
-
-func snapshotOf(m *raft.SnapshotMeta) *snapshot {
+func snapshotOf(m *raft.SnapshotMeta) *adminjson.Snapshot {
 	if m.Last.Index == 0 {
 		return nil
 	}
-	return &snapshot{m.Last.Index, m.Time, m.Bytes}
+	return &adminjson.Snapshot{Index: m.Last.Index, Time: m.Time, Bytes: m.Bytes}
 }
 
-func groupOf(s *node.Status, h node.Health) group {
+func groupOf(s *node.Status, h node.Health) adminjson.Membership {
 	c := &s.Configuration
-	out := group{
-		Leader: s.Leader.ID, Index: c.Index, Members: []member{}, TransferTo: s.TransferTarget,
-		notes: notesOf(c),
+	out := adminjson.Membership{
+		Leader: s.Leader.ID, Index: c.Index, Members: []adminjson.Member{},
+		TransferTo: s.TransferTarget, Version: c.Version,
+	}
+	for _, d := range c.Descriptions {
+		out.Descriptions = append(out.Descriptions, adminjson.Description(d))
+	}
+	if c.Verification.Index != 0 {
+		out.Verification = verificationOf(&c.Verification, c.Members())
 	}
 	if p := s.PendingChange; p != nil {
 		out.ChangingTo, out.CatchingUp = p.Target.String(), p.CatchingUp
@@ -204,7 +136,7 @@ func groupOf(s *node.Status, h node.Health) group {
 		}
 	}
 	for _, p := range c.Members() {
-		m := member{ID: p.ID, Addr: p.Addr, Role: "voter", Priority: p.Priority}
+		m := adminjson.Member{ID: p.ID, Addr: p.Addr, Role: "voter", Priority: p.Priority}
 		if c.IsLearner(p.ID) {
 			m.Role = "learner"
 		} else if !slices.ContainsFunc(c.Voters, func(v raft.Peer) bool { return v.ID == p.ID }) {

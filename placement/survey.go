@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	"github.com/jraft-go/jraft/internal/balance"
 	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
@@ -153,7 +154,7 @@ func (s *survey) send(
 		}
 		return nil
 	}
-	var failure struct{ Error string }
+	var failure adminjson.Failure
 	err = fmt.Errorf("%w: %s", errNoHost, response.Status)
 	if json.Unmarshal(body, &failure) == nil && failure.Error != "" {
 		err = errors.New(failure.Error)

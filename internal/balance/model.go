@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/internal/notice"
 	"github.com/jraft-go/jraft/raft"
@@ -65,11 +66,7 @@ type Member struct {
 }
 
 // Problem is a problem in the leader's verdict.
-type Problem struct {
-	Member raft.PeerID `json:"member,omitempty"`
-	Kind   string      `json:"kind"`
-	Text   string      `json:"text"`
-}
+type Problem = adminjson.Finding
 
 // CatchUp is how far a replica that was started has come.
 type CatchUp struct {

@@ -227,7 +227,7 @@ func TestReplicateReachesItsNumberOrSaysWhy(t *testing.T) {
 
 func TestOnlyTheMemberThatIsDownMayMove(t *testing.T) {
 	w := newWorld(rand.New(rand.NewPCG(0, 0)), 4, 3, 1)
-	w.groups["g0"].Problems = []Problem{{"n0", health.Silent, "is silent"}}
+	w.groups["g0"].Problems = []Problem{{Member: "n0", Kind: health.Silent, Text: "is silent"}}
 	_, err := w.cluster().Move("g0", "n1", "n3")
 	require.EqualError(t, err, "the group is unhealthy: n0: is silent")
 	plan, err := w.cluster().Move("g0", "n0", "n3")
@@ -262,7 +262,7 @@ func TestNoVoterMovesOnAGuessAboutAZone(t *testing.T) {
 	_, err = withoutN0().Move("g0", "n1", "n4")
 	require.NoError(t, err, "it stays in its zone")
 
-	w.groups["g0"].Problems = []Problem{{"n1", health.Silent, "is silent"}}
+	w.groups["g0"].Problems = []Problem{{Member: "n1", Kind: health.Silent, Text: "is silent"}}
 	_, err = withoutN0().Move("g0", "n1", "n3")
 	require.NoError(t, err, "a voter that works is better than one that is down")
 }
@@ -288,7 +288,7 @@ func TestAddressThatWorksIsKept(t *testing.T) {
 	require.Empty(t, readdressed())
 
 	delete(w.data, replica{"g0", "n0"}) // to the leader it looks as if it were down
-	w.groups["g0"].Problems = []Problem{{"n0", health.Silent, "is silent"}}
+	w.groups["g0"].Problems = []Problem{{Member: "n0", Kind: health.Silent, Text: "is silent"}}
 	require.Empty(t, readdressed())
 
 	w.groups["g1"].Problems = w.groups["g0"].Problems

@@ -13,6 +13,7 @@ import (
 var mayImport = map[string][]string{
 	"raft":                     {"internal/address"},
 	"internal/address":         nil,
+	"internal/adminjson":       {"raft"},
 	"internal/bubble":          nil,
 	"internal/certs":           nil,
 	"internal/certs/certstest": nil,
@@ -82,7 +83,7 @@ var mayImport = map[string][]string{
 	// fsm, rafttest and transport: only in tests
 	"admin": {
 		"internal/backupfile", "internal/balance", "internal/health", "internal/hosttest",
-		"internal/notice",
+		"internal/adminjson", "internal/notice",
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
@@ -105,7 +106,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/discovery": {"raft", "internal/address"},
 	"internal/policy":    {"raft", "internal/health"},
-	"internal/balance":   {"raft", "internal/health", "internal/notice"},
+	"internal/balance":   {"raft", "internal/adminjson", "internal/health", "internal/notice"},
 	"internal/notice":    {"raft"},
 	"internal/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",
@@ -113,7 +114,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {
-		"raft", "internal/balance", "internal/notice",
+		"raft", "internal/adminjson", "internal/balance", "internal/notice",
 		"internal/hosttest/fleet",           // only in tests
 		"admin", "node", "fsm", "transport", // only in tests
 	},

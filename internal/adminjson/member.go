@@ -1,0 +1,102 @@
+package adminjson
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Status is what a member knows: its answer to GET /status.
+type Status struct {
+	ID       raft.PeerID  `json:"id"`
+	Group    raft.GroupID `json:"group"`
+	Life     string       `json:"life,omitempty"` // these two tell groups of the same name apart
+	Origin   string       `json:"origin,omitempty"`
+	Role     string       `json:"role"`
+	Leader   raft.PeerID  `json:"leader,omitempty"`
+	Term     raft.Term    `json:"term"`
+	Sleeping bool         `json:"sleeping,omitempty"`
+	Problems []string     `json:"problems"`
+	Log      Log          `json:"log"`
+	Snapshot *Snapshot    `json:"snapshot,omitempty"`
+	ReadTime string       `json:"read_time,omitempty"`
+	Membership
+	Health *Health `json:"health"` // nil: the member runs a release that gives no verdict
+
+	// See admin.PilotHandler.
+	Autopilot string `json:"autopilot,omitempty"` // what it does, or waits for
+	Starting  bool   `json:"starting,omitempty"`  // the member does not run yet
+	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
+}
+
+// Hex returns a life or an origin as text, because JavaScript would round the number. It is empty
+// for 0.
+func Hex(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%x", n)
+}
+
+// Log is how far a member is.
+type Log struct {
+	First     raft.Index `json:"first"`
+	Last      raft.Index `json:"last"`
+	Durable   raft.Index `json:"durable"`
+	Committed raft.Index `json:"committed"`
+	Applied   raft.Index `json:"applied"`
+}
+
+// Snapshot is the newest snapshot of a member, and the answer to POST /snapshot.
+type Snapshot struct {
+	Index raft.Index `json:"index"`
+	Time  time.Time  `json:"time,omitzero"`
+	Bytes int64      `json:"bytes"`
+}
+
+// Membership is the answer of /members. Changes and transfers in progress are only known to the
+// leader.
+type Membership struct {
+	Leader     raft.PeerID   `json:"leader,omitempty"`
+	Index      raft.Index    `json:"configuration_index"`
+	Members    []Member      `json:"members"`
+	ChangingTo string        `json:"changing_to,omitempty"`
+	CatchingUp []raft.PeerID `json:"catching_up,omitempty"`
+	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
+	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
+	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
+
+	Version      uint32        `json:"version,omitempty"`
+	Descriptions []Description `json:"descriptions,omitempty"`
+	Verification *Verification `json:"verification,omitempty"`
+}
+
+// Member is one member of a [Membership].
+type Member struct {
+	ID       raft.PeerID `json:"id"`
+	Addr     string      `json:"addr"`
+	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
+	Priority int         `json:"priority,omitempty"`
+	// The rest is only known to the leader.
+	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
+	Applied   raft.Index `json:"applied,omitempty"`
+	LastHeard string     `json:"last_heard,omitempty"`
+	Problems  []string   `json:"problems,omitempty"`
+}
+
+// Description is a [raft.Description].
+type Description struct {
+	ID      raft.PeerID       `json:"id"`
+	Version uint32            `json:"version,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
+}
+
+// Verification is the last comparison of the members' states, and the answer to POST /verify.
+type Verification struct {
+	Index     raft.Index    `json:"index"`
+	Agreed    []raft.PeerID `json:"agreed,omitempty"`
+	Diverged  []raft.PeerID `json:"diverged,omitempty"`
+	Disputed  []raft.PeerID `json:"disputed,omitempty"`
+	Unchecked []raft.PeerID `json:"unchecked,omitempty"`
+}

@@ -1,0 +1,43 @@
+package adminjson
+
+import "github.com/jraft-go/jraft/raft"
+
+// Health is a node.Health.
+type Health struct {
+	OK          bool          `json:"ok"`
+	Leads       bool          `json:"leads"`
+	CanCommit   bool          `json:"can_commit"`
+	Spare       int           `json:"spare"`
+	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
+	Problems    []Finding     `json:"problems,omitempty"`
+	Warnings    []Finding     `json:"warnings,omitempty"`
+}
+
+// Finding is a node.Finding.
+type Finding struct {
+	Member raft.PeerID `json:"member,omitempty"`
+	Kind   string      `json:"kind"`
+	Text   string      `json:"text"`
+}
+
+// String returns the finding in one line.
+func (f Finding) String() string {
+	if f.Member == "" {
+		return f.Text
+	}
+	return string(f.Member) + ": " + f.Text
+}
+
+// Probe is the answer of /healthz and /readyz.
+type Probe struct {
+	OK       bool     `json:"ok"`
+	Error    string   `json:"error,omitempty"`
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Failure is the answer to a request that has failed.
+type Failure struct {
+	Error   string `json:"error"`
+	Changed string `json:"changed"` // no, yes or maybe
+	Next    string `json:"next,omitempty"`
+}
