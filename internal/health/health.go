@@ -190,20 +190,13 @@ func (j *judge) whyNoCommit() string {
 	return ""
 }
 
-// spare returns how many of the voters may fail, whichever they are, so that a healthy majority is
-// left, of which one may lead.
+// spare returns how many of the healthy voters may fail.
 func (j *judge) spare(voters []raft.Peer) int {
-	healthy, electable := 0, 0
+	var h Headcount
 	for _, p := range voters {
-		if !j.Healthy(p.ID) {
-			continue
-		}
-		healthy++
-		if p.Priority != raft.NeverLeader {
-			electable++
-		}
+		h.Add(p.Priority, j.Healthy(p.ID))
 	}
-	return max(min(healthy-(len(voters)/2+1), electable-1), 0)
+	return max(h.Spare(), 0)
 }
 
 // Healthy reports whether a leader has seen a member do its part.

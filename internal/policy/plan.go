@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -337,9 +338,11 @@ func (p *planner) compare(a, b Step) int {
 
 // spare is node.Health.Spare for these voters, but negative if too few are healthy.
 func spare(voters []Member) int {
-	healthy := filter(voters, func(m Member) bool { return m.HealthyFor > 0 })
-	electable := filter(healthy, func(m Member) bool { return m.Priority != raft.NeverLeader })
-	return min(len(healthy)-(len(voters)/2+1), len(electable)-1)
+	var h health.Headcount
+	for _, m := range voters {
+		h.Add(m.Priority, m.HealthyFor > 0)
+	}
+	return h.Spare()
 }
 
 // cost rates a set of voters.

@@ -1,0 +1,28 @@
+package health
+
+import "github.com/jraft-go/jraft/raft"
+
+// Headcount counts the voters of one configuration, and those of them that are up.
+type Headcount struct {
+	Voters  int
+	Up      int
+	MayLead int // of those that are up
+}
+
+// Add counts a voter.
+func (h *Headcount) Add(priority int, up bool) {
+	h.Voters++
+	if up {
+		h.Up++
+		if priority != raft.NeverLeader {
+			h.MayLead++
+		}
+	}
+}
+
+// Needed returns how many voters are a majority.
+func (h *Headcount) Needed() int { return h.Voters/2 + 1 }
+
+// Spare returns how many more voters may fail, whichever they are, so that a majority is left of
+// which one may lead. It is negative if nobody can be elected now.
+func (h *Headcount) Spare() int { return min(h.Up-h.Needed(), h.MayLead-1) }
