@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
 )
 
 // maxAnswerBytes limits an answer in JSON. It has room for the status of the largest group.
@@ -27,15 +29,15 @@ func refusalOf(addr string, response *http.Response) *failure {
 	f := &failure{Text: addr + " answers " + response.Status, Changed: "no", Next: checkAddress,
 		code: exitFailed, local: true}
 	target, noTarget := response.Location()
-	var told failure
+	var told adminjson.Failure
 	switch _, err := readJSON(response.Body, &told); {
 	case code == http.StatusOK:
 		f.Text = addr + " answers with a web page, not as a member"
 	case code/100 == 3 && noTarget == nil:
 		target.User, target.RawQuery, target.Fragment = nil, "", "" // they may hold secrets
 		f.Text = fmt.Sprintf("%s redirects to %s, and raftctl follows no redirect", addr, target)
-	case err == nil && told.Text != "" && told.Changed != "":
-		f.Text, f.Changed, f.Next = told.Text, told.Changed, told.Next
+	case err == nil && told.Error != "" && told.Changed != "":
+		f.Text, f.Changed, f.Next = told.Error, told.Changed, told.Next
 		f.absent = code == http.StatusNotFound
 		f.local = f.absent || code == http.StatusServiceUnavailable || code == http.StatusForbidden
 	case code/100 != 4: // a proxy may have passed the request on, and given up

@@ -38,20 +38,20 @@ func (t *tool) bootstrap(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range v.Answers {
+	for _, s := range v.answers() {
 		if len(s.Members) > 0 {
 			return t.print(s, "nothing to do: the group exists. Members: "+s.names())
 		}
 	}
-	for _, s := range v.Answers {
+	for _, s := range v.answers() {
 		if !s.Seeking {
 			return failed(fmt.Errorf("%s does not wait for a group to be founded: it is starting, has "+
 				"heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
 		}
 	}
-	if silent := slices.Sorted(maps.Keys(v.Silent)); len(silent) > 0 {
+	if silent := slices.Sorted(maps.Keys(v.silent)); len(silent) > 0 {
 		return failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
-			v.Silent[silent[0]]), "start it; if you know that it has no data, leave its address out")
+			v.silent[silent[0]]), "start it; if you know that it has no data, leave its address out")
 	}
 	s, raw, err := call(ctx, &t.client, request{path: "/bootstrap"},
 		func(s status) bool { return s.ID != "" && !s.Starting })
@@ -59,7 +59,7 @@ func (t *tool) bootstrap(ctx context.Context) error {
 		return err
 	}
 	if len(s.Members) == 0 {
-		return t.print(raw, "done. There is a group, and "+s.ID+" is joining it")
+		return t.print(raw, "done. There is a group, and "+string(s.ID)+" is joining it")
 	}
 	return t.print(raw, "done. Members: "+s.names())
 }

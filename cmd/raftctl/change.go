@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/message"
@@ -57,7 +56,7 @@ func (c change) isMadeIn(s status) bool {
 	for parameter, peers := range c {
 		role, setsRole := roleAfter[parameter]
 		for _, p := range peers {
-			m := s.memberWith(string(p.ID))
+			m := s.memberWith(p.ID)
 			if setsRole && m.Role != role || takesAddress(parameter) && m.Addr != p.Addr {
 				return false
 			}
@@ -66,24 +65,16 @@ func (c change) isMadeIn(s status) bool {
 	return len(s.Members) > 0
 }
 
-// memberWith returns the zero member if none has the id.
-func (s *status) memberWith(id string) member {
-	if i := slices.IndexFunc(s.Members, func(m member) bool { return m.ID == id }); i >= 0 {
-		return s.Members[i]
-	}
-	return member{}
-}
-
 // absentFrom returns the ids to remove that are no members. That is no error, because a removal may
 // be repeated, unless an id is a member's in another case.
 func (c change) absentFrom(s *status) (absent []string, err error) {
 	for _, p := range c["remove"] {
 		id := string(p.ID)
-		if s.memberWith(id).ID != "" || len(s.Members) == 0 {
+		if s.memberWith(p.ID).ID != "" || len(s.Members) == 0 {
 			continue
 		}
 		for _, m := range s.Members {
-			if strings.EqualFold(m.ID, id) {
+			if strings.EqualFold(string(m.ID), id) {
 				return nil, failed(fmt.Errorf("%s is not a member, but %s is", id, m.ID),
 					"correct the id: ids are case-sensitive")
 			}
@@ -129,10 +120,11 @@ func (t *tool) changeProgress(ctx context.Context) string {
 	s := v.best()
 	var list []string
 	for _, id := range s.CatchingUp {
+		text := string(id)
 		if at, known := s.CaughtUpTo[id]; known {
-			id += fmt.Sprintf(" (entry %d of %d)", at, s.Log.Last)
+			text += fmt.Sprintf(" (entry %d of %d)", at, s.Log.Last)
 		}
-		list = append(list, id)
+		list = append(list, text)
 	}
 	return "catching up: " + strings.Join(list, ", ")
 }

@@ -177,7 +177,7 @@ func (c *client) status(ctx context.Context, addr string) (*status, error) {
 	case err != nil:
 	case s.ID == "" || s.Role == "":
 		err = errors.New("it has no id or no role")
-	case c.group != "" && s.Group != c.group:
+	case c.group != "" && string(s.Group) != c.group:
 		return nil, failed(fmt.Errorf("%s is a member of group %s, not of %s", addr, s.Group, c.group),
 			"correct --group or the address")
 	}

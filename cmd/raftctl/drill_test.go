@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // TestLongDrills breaks real groups in each way that docs/RUNBOOK.md describes, and then does what
@@ -330,9 +330,7 @@ func (g *processes) awaitCopy(id string) {
 		if err != nil || v.best().Role != "leader" {
 			return false
 		}
-		return slices.ContainsFunc(v.best().Members, func(m member) bool {
-			return m.ID == id && m.Durable == v.best().Log.Last
-		})
+		return v.best().memberWith(raft.PeerID(id)).Durable == v.best().Log.Last
 	}, patience, 10*time.Millisecond)
 }
 

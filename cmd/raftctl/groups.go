@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
-	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // groupFilter selects groups. Its zero value selects all.
@@ -23,17 +24,35 @@ type groupFilter struct {
 
 func (f *groupFilter) passes(g *hostedGroup) bool {
 	return strings.HasPrefix(string(g.Group), f.prefix) &&
-		(f.leader == "" || g.Leader == f.leader) &&
-		(f.member == "" || slices.Contains(g.members(), f.member)) &&
+		(f.leader == "" || string(g.Leader) == f.leader) &&
+		(f.member == "" || slices.Contains(g.members(), raft.PeerID(f.member))) &&
 		(f.states == nil || slices.Contains(f.states, g.State)) &&
 		(!f.problems || len(g.Problems) > 0)
 }
 
 // groupList is the result of raftctl groups.
 type groupList struct {
-	Groups []replica         `json:"groups"`
+	Groups []listedGroup     `json:"groups"`
 	Total  int               `json:"total"` // without the filters
 	Silent map[string]string `json:"silent"`
+
+	noAnswers []string
+}
+
+// listedGroup is the row of a whole group. Unlike a Host's row it has no role, and it has these
+// fields even if they are zero.
+type listedGroup struct {
+	adminjson.GroupRow
+	Term    raft.Term     `json:"term"`
+	Applied raft.Index    `json:"applied"`
+	Index   raft.Index    `json:"configuration_index"`
+	Voters  []raft.PeerID `json:"voters"`
+}
+
+func (g *hostedGroup) listed() listedGroup {
+	row := g.GroupRow
+	row.Role = ""
+	return listedGroup{row, g.Term, g.Applied, g.Index, g.Voters}
 }
 
 func (t *tool) groupsCommand() *cobra.Command {
@@ -42,16 +61,17 @@ func (t *tool) groupsCommand() *cobra.Command {
 		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
 No sleeping group is woken. raftctl members --group ID has the details of one.`,
 		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
-		PreRunE: func(*cobra.Command, []string) error { return verdicts.CheckStates(filter.states) },
+		PreRunE: func(*cobra.Command, []string) error { return health.CheckStates(filter.states) },
 		RunE: action(func(ctx context.Context, _ []string) error {
 			v, err := t.lookAtHosts(ctx)
 			if err != nil {
 				return err
 			}
-			list := groupList{Groups: []replica{}, Total: len(v.groups), Silent: v.Silent}
+			list := groupList{Groups: []listedGroup{}, Total: len(v.groups), Silent: v.silent,
+				noAnswers: v.noAnswers()}
 			for _, g := range v.groups {
 				if filter.passes(g) {
-					list.Groups = append(list.Groups, g.replica)
+					list.Groups = append(list.Groups, g.listed())
 				}
 			}
 			return t.print(list, list.String())
@@ -61,7 +81,7 @@ No sleeping group is woken. raftctl members --group ID has the details of one.`,
 	f.StringVar(&filter.leader, "leader", "", "only groups that the process with this `id` leads")
 	f.StringVar(&filter.member, "member", "", "only groups of which this `id` is a member")
 	f.StringSliceVar(&filter.states, "state", nil, "only groups in one of these `states`: "+
-		strings.Join(verdicts.States, ", "))
+		strings.Join(health.States, ", "))
 	f.BoolVar(&filter.problems, "problems", false, "only groups that have a problem")
 	return c
 }
@@ -71,7 +91,7 @@ func (l groupList) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tTERM\tAPPLIED\tVOTERS\tLEARNERS\tSLEEPING\tPROBLEMS")
-	cell := func(list ...string) string { return cmp.Or(strings.Join(list, ","), "-") }
+	cell := func(ids ...raft.PeerID) string { return cmp.Or(join(ids, ","), "-") }
 	for i := range l.Groups {
 		g, sleeping := &l.Groups[i], "no"
 		if g.Sleeping {
@@ -79,15 +99,16 @@ func (l groupList) String() string {
 		}
 		var kinds []string
 		for _, f := range g.Problems {
-			kinds = append(kinds, strings.TrimPrefix(f.Member+":"+f.Kind, ":"))
+			kinds = append(kinds, strings.TrimPrefix(string(f.Member)+":"+f.Kind, ":"))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", g.Group, g.State, cell(g.Leader),
-			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping, cell(kinds...))
+			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping,
+			cmp.Or(strings.Join(slices.Compact(kinds), ","), "-"))
 	}
 	w.Flush()
 	fmt.Fprintf(&b, "\n%d of %s", len(l.Groups), countGroups(l.Total))
-	for _, addr := range slices.Sorted(maps.Keys(l.Silent)) {
-		fmt.Fprintf(&b, "\nno answer from %s: %s", addr, l.Silent[addr])
+	for _, line := range l.noAnswers {
+		b.WriteString("\n" + line)
 	}
 	return b.String()
 }

@@ -39,14 +39,14 @@ func without(groups []raft.GroupID, except []string) ([]raft.GroupID, error) {
 
 // clientsOf returns a client for each of the groups, which asks the leader first. It fails if a
 // group runs nowhere, or twice.
-func (c *client) clientsOf(v *hostsView, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
+func (c *client) clientsOf(v *view, groups []raft.GroupID) (map[raft.GroupID]*client, error) {
 	addrs := map[raft.GroupID][]string{}
 	var split []raft.GroupID
 	for _, g := range v.groups {
 		if g.split() && slices.Contains(groups, g.Group) {
 			split = append(split, g.Group)
 		}
-		for _, r := range g.replicas {
+		for _, r := range slices.SortedStableFunc(slices.Values(g.replicas), knowsMore) {
 			if r.State != verdicts.Unstarted && r.State != verdicts.Removed {
 				addrs[g.Group] = append(addrs[g.Group], r.host.addr)
 			}
@@ -103,7 +103,7 @@ type backupFlags struct {
 
 // unheard returns the processes that are missing from the view, and whether they are enough to hide
 // a whole group. Fewer must not prevent a backup.
-func (v *hostsView) unheard() (names string, mayHide bool) {
+func (v *view) unheard() (names string, mayHide bool) {
 	fewest := 0 // voters of any group
 	for _, g := range v.groups {
 		if n := len(g.Voters); n > 0 && (fewest == 0 || n < fewest) {
@@ -111,10 +111,11 @@ func (v *hostsView) unheard() (names string, mayHide bool) {
 		}
 	}
 	missing := v.unasked()
-	if len(v.Silent) > len(missing) { // some have none of the known groups, and so no known id
-		missing = slices.Sorted(maps.Keys(v.Silent))
+	names = join(missing, ", ")
+	if len(v.silent) > len(missing) { // some have none of the known groups, and so no known id
+		names = strings.Join(slices.Sorted(maps.Keys(v.silent)), ", ")
 	}
-	return strings.Join(missing, ", "), len(missing) >= max(fewest, 1)
+	return names, max(len(missing), len(v.silent)) >= max(fewest, 1)
 }
 
 // downloadAll writes an archive of all groups of the Hosts.
@@ -154,7 +155,7 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 		return clients[g].download(ctx, flags.stale, io.MultiWriter(w, &m.bytes))
 	}
 	if f, isFile := w.(backupfile.File); isFile {
-		err = backupfile.WriteArchiveFile(ctx, f, v.Hosts[0].Cluster, groups, source,
+		err = backupfile.WriteArchiveFile(ctx, f, v.hosts[0].Cluster, groups, source,
 			func(g raft.GroupID) bool {
 				if !gone(g) {
 					return false
@@ -163,7 +164,7 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 				return true
 			})
 	} else {
-		err = backupfile.WriteArchive(ctx, w, v.Hosts[0].Cluster, groups, source)
+		err = backupfile.WriteArchive(ctx, w, v.hosts[0].Cluster, groups, source)
 	}
 	if err != nil {
 		return inContext(err)
@@ -187,7 +188,7 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 	if err != nil {
 		return err
 	}
-	if own := v.Hosts[0].Cluster; own != b.archive.Cluster {
+	if own := v.hosts[0].Cluster; own != b.archive.Cluster {
 		return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
 			b.archive.Cluster, own), "use a backup of this cluster")
 	}

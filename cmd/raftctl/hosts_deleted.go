@@ -11,17 +11,17 @@ import (
 )
 
 // reports returns what the Hosts say to package placement. One that does not answer is left out.
-func (c *client) reports(ctx context.Context, v *hostsView) balance.Cluster {
+func (c *client) reports(ctx context.Context, v *view) balance.Cluster {
 	c = c.forGroup("", c.addrs)
-	answers := make([]balance.Process, len(v.Hosts))
+	answers := make([]balance.Process, len(v.hosts))
 	var asked sync.WaitGroup
-	for i, h := range v.Hosts {
+	for i, h := range v.hosts {
 		asked.Go(func() { answers[i], _ = getJSON[balance.Process](ctx, c, h.addr, "/placement") })
 	}
 	asked.Wait()
 	all := balance.Cluster{}
-	for i, h := range v.Hosts {
-		all[raft.PeerID(h.ID)] = &answers[i]
+	for i, h := range v.hosts {
+		all[h.ID] = &answers[i]
 	}
 	return all
 }
@@ -29,22 +29,20 @@ func (c *client) reports(ctx context.Context, v *hostsView) balance.Cluster {
 // dropDeleted takes the replicas of deleted groups out of a view. It returns their groups, and a
 // function that reports whether another group has been deleted since.
 func (c *client) dropDeleted(
-	ctx context.Context, v *hostsView,
+	ctx context.Context, v *view,
 ) (dropped []raft.GroupID, gone func(raft.GroupID) bool) {
 	reports := c.reports(ctx, v)
 	notices := reports.Notices()
-	for _, h := range v.Hosts {
+	for _, h := range v.hosts {
 		deleted := map[raft.GroupID]bool{}
-		for _, g := range reports[raft.PeerID(h.ID)].Groups {
+		for _, g := range reports[h.ID].Groups {
 			if notices.Deleted(g.ID, g.Life) {
 				deleted[g.ID], dropped = true, append(dropped, g.ID)
 			}
 		}
-		h.replicas = slices.DeleteFunc(h.replicas, func(r replica) bool { return deleted[r.Group] })
+		h.replicas = slices.DeleteFunc(h.replicas, func(r *replica) bool { return deleted[r.Group] })
 	}
-	v.groups = nil
 	v.merge()
-	v.judge(nil)
 	return dropped, func(id raft.GroupID) bool {
 		at := slices.IndexFunc(v.groups, func(g *hostedGroup) bool { return g.Group == id })
 		life := v.groups[at].life()

@@ -145,17 +145,6 @@ func TestLongBackupOfTooFewHostsIsRefused(t *testing.T) {
 	ctlUntil(t, 0, "warning: no answer from n2, n3", "backup", "f", "--addr", first, "--partial")
 }
 
-func TestLostReplicaIsNotTakenForADeadProcess(t *testing.T) {
-	leader := replica{Group: "a", Spare: new(uint), Voters: []string{"n1", "n2", "n3"},
-		Problems: []finding{{"n2", "silent", "not heard"}, {"n3", "silent", "not heard"}}}
-	v := &hostsView{Hosts: []*host{{ID: "n1", replicas: []replica{leader}}, {ID: "n2"}}}
-	v.merge()
-	v.judge(nil)
-	require.Len(t, v.Problems, 2)
-	require.Contains(t, strings.Join(v.Problems, "\n"), "n2: is a member, but does not have the group")
-	require.Contains(t, v.Problems, "group a: n3: not heard")
-}
-
 func TestLongBackupPicksNoSideOfASplitGroup(t *testing.T) {
 	long(t)
 	t.Chdir(t.TempDir())

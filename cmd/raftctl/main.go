@@ -16,6 +16,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
 )
 
 const help = `raftctl operates the members of a Raft group.
@@ -109,11 +111,11 @@ const (
 	offline = "offline"
 )
 
-// failure is an error as users see it. Failed requests are answered with the same JSON.
+// failure is an error as users see it. In JSON it is an [adminjson.Failure].
 type failure struct {
-	Text    string `json:"error"`
-	Changed string `json:"changed"` // no, yes or maybe
-	Next    string `json:"next,omitempty"`
+	Text    string
+	Changed string // no, yes or maybe
+	Next    string
 	code    int
 	local   bool // the cause is at one address, so another one may succeed
 	absent  bool // the process at that address does not have the group
@@ -125,7 +127,8 @@ func (f *failure) Error() string { return f.Text }
 
 func (f *failure) print(w io.Writer, asJSON bool) {
 	if asJSON {
-		text, _ := json.Marshal(f) // strings can always be encoded
+		// Strings can always be encoded.
+		text, _ := json.Marshal(adminjson.Failure{Error: f.Text, Changed: f.Changed, Next: f.Next})
 		fmt.Fprintln(w, printable(string(text)))
 		return
 	}

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/raft"
 )
 
 func (t *tool) onlineCommands() []*cobra.Command {
@@ -110,7 +113,7 @@ func (t *tool) removeCommand() *cobra.Command {
 			members := g.best().names()
 			args = items(args...)
 			for _, id := range args {
-				if g.best().memberWith(id).ID == "" {
+				if g.best().memberWith(raft.PeerID(id)).ID == "" {
 					return failed(fmt.Errorf("%s is not a member. Members: %s", id, members), "")
 				}
 			}
@@ -129,12 +132,12 @@ func (t *tool) transferCommand() *cobra.Command {
 				r.parameters.Set("to", to)
 			}
 			s, raw, err := call(ctx, &t.client, r, func(s status) bool {
-				return s.Leader != "" && (to == "" || s.Leader == to)
+				return s.Leader != "" && (to == "" || string(s.Leader) == to)
 			})
 			if err != nil {
 				return err
 			}
-			return t.print(raw, "done. The leader is "+s.Leader)
+			return t.print(raw, "done. The leader is "+string(s.Leader))
 		})})
 }
 
@@ -143,7 +146,7 @@ func (t *tool) snapshotCommand() *cobra.Command {
 		Short: "Take a snapshot on the first member that answers",
 		RunE: action(func(ctx context.Context, _ []string) error {
 			s, raw, err := call(ctx, &t.client, request{path: "/snapshot", harmless: true},
-				func(s *snapshot) bool { return s == nil || s.Index > 0 })
+				func(s *adminjson.Snapshot) bool { return s == nil || s.Index > 0 })
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/adminjson"
 	"github.com/jraft-go/jraft/internal/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -99,39 +100,16 @@ func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
 		return nil
 	}
 	conf := &d.report.Configuration
-	own := &status{Group: string(d.Group)}
-	if conf.Life != 0 {
-		own.Life = fmt.Sprintf("%x", conf.Life)
-	}
-	if conf.Origin != 0 {
-		own.Origin = fmt.Sprintf("%x", conf.Origin)
-	}
+	own := identity{d.Group, adminjson.Hex(conf.Life), adminjson.Hex(uint64(conf.Origin))}
 	v, _ := c.forGroup(d.Group, c.addrs).look(ctx)
-	for _, s := range v.Answers {
-		if s.Leader != "" && !s.inOtherGroup(own) {
+	for _, s := range v.answers() {
+		if s.Leader != "" && !own.differs(identity{s.Group, s.Life, s.Origin}) {
 			return failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",
 				s.ID, s.Leader), "start "+string(d.ID)+" as it is, or with an empty directory. To recover "+
 				"a copy that will never reach that group, unset "+addrVariable)
 		}
 	}
 	return nil
-}
-
-// splits reports leaders that don't know of another leader, as after the recovery of a group whose
-// majority was not lost.
-func (v *view) splits() (lines []string) {
-	leaders := slices.DeleteFunc(v.largestGroup(), func(s *status) bool { return s.Role != "leader" })
-	for _, s := range leaders {
-		for _, other := range leaders {
-			if other.ID != s.ID &&
-				!slices.ContainsFunc(s.Members, func(m member) bool { return m.ID == other.ID }) {
-				lines = append(lines, fmt.Sprintf("%s: leads without %s, which leads as well: if that "+
-					"lasts, a recovery has split the group, and both sides take writes; stop one side",
-					s.ID, other.ID))
-			}
-		}
-	}
-	return lines
 }
 
 // recovery is what the command decides and does.

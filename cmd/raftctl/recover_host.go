@@ -143,9 +143,8 @@ func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 		return nil
 	}
 	v, _ := c.lookAtHosts(ctx) // no answer is no obstacle
-	for _, h := range v.Hosts {
-		for i := range h.replicas {
-			g := &h.replicas[i]
+	for _, h := range v.hosts {
+		for _, g := range h.replicas {
 			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {
 				return failed(fmt.Errorf("%s runs, and has group %s", h.ID, g.Group), "stop it, and name "+
 					"its directory, too. To recover a copy that will never reach it, unset "+addrVariable)

@@ -49,17 +49,6 @@ func TestRecoveryChoosesALearner(t *testing.T) {
 	require.Equal(t, "ab", g.state("n1"))
 }
 
-func TestTwoLeadersAfterARecoveryAreReported(t *testing.T) {
-	old := &status{ID: "n1", Role: "leader", Members: []member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
-	recovered := &status{ID: "n3", Role: "leader", Members: []member{{ID: "n3"}}}
-	v := &view{Answers: []*status{old, recovered}}
-	for _, best := range v.Answers {
-		require.Contains(t, v.problems(best)[0], "n3: leads without n1, which leads as well")
-	}
-	recovered.Members = old.Members // one of them has not heard of the other's election yet
-	require.Empty(t, v.splits())
-}
-
 func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, "n1", "n2", "n3")

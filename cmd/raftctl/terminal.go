@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -40,12 +39,6 @@ func printable(text string) string {
 
 // oneLine changes JSON so that line breaks and tabs in its strings stay escaped when it is decoded.
 var oneLine = strings.NewReplacer(`\\`, `\\`, `\n`, `\\n`, `\t`, `\\t`)
-
-// UnmarshalJSON keeps each text of a member on one line, so that it can't add a row to a table.
-func (s *status) UnmarshalJSON(data []byte) error {
-	type plain status
-	return json.Unmarshal([]byte(oneLine.Replace(string(data))), (*plain)(s))
-}
 
 const (
 	progressInterval = 500 * time.Millisecond

@@ -4,23 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // verification is what a member answers to POST /verify.
-type verification struct {
-	Index                                 uint64
-	Agreed, Diverged, Disputed, Unchecked []string
-}
+type verification adminjson.Verification
 
 // String returns one line for each kind of result.
 func (v verification) String() string {
 	text := fmt.Sprintf("compared the states after entry %d", v.Index)
-	add := func(what string, ids []string) {
+	add := func(what string, ids []raft.PeerID) {
 		if len(ids) > 0 {
-			text += "\n" + what + ": " + strings.Join(ids, ", ")
+			text += "\n" + what + ": " + join(ids, ", ")
 		}
 	}
 	add("equal", v.Agreed)

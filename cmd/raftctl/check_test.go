@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -55,44 +54,6 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 
 	finish()
 	require.Eventually(t, passes, time.Minute, 10*time.Millisecond)
-}
-
-func TestMembersOfAReleaseWithoutAVerdict(t *testing.T) {
-	var v view
-	require.NoError(t, json.Unmarshal([]byte(`[
-		{"id": "n1", "role": "leader", "leader": "n1", "log": {"committed": 900, "applied": 900},
-			"members": [{"id": "n1"}, {"id": "n2"}, {"id": "n3", "last_heard": "7s"}]},
-		{"id": "n2", "leader": "n1", "log": {"applied": 160}, "problems": ["the disk is full"]}
-	]`), &v.Answers))
-	require.Equal(t, []string{
-		"n2: the disk is full", "n3: not heard by the leader for 7s: see that it runs and can be reached",
-	}, v.problems(v.best()))
-	require.Equal(t, []string{"n2: has applied 160 of 900 entries: wait until it has caught up"},
-		v.unconfirmed(900))
-	require.ErrorContains(t, v.check(1), "does not say how many")
-}
-
-func TestAnswersOfTwoLivesAreNotMixed(t *testing.T) {
-	v := view{Answers: []*status{
-		{ID: "n4", Leader: "n2"}, // it joins, and has no life yet
-		{ID: "n1", Life: "b", Role: "leader", Leader: "n1", Term: 9},
-		{ID: "n2", Life: "a", Role: "leader", Leader: "n2", Term: 2},
-		{ID: "n3", Life: "a", Leader: "n2", Term: 2},
-	}}
-	require.Nil(t, v.of("n1"))
-	require.Equal(t, []string{"n1: belongs to another group than n2, and is left out of the table"},
-		v.problems(v.best()))
-}
-
-func TestEachProblemIsToldOnce(t *testing.T) {
-	says := func(id, role string, problems ...finding) *status {
-		return &status{ID: id, Role: role, Leader: "n1", Health: &health{Problems: problems}}
-	}
-	v := view{Answers: []*status{
-		says("n1", "leader", finding{"n2", "behind", "at 5"}),
-		says("n2", "follower", finding{"n2", "behind", "at 6"}, finding{"n3", "unreachable", "by n2"}),
-	}}
-	require.Equal(t, []string{"n2: at 6", "n3: by n2"}, v.problems(v.best()))
 }
 
 func TestCheckNeedsNewsOfMembersThatWereNotAsked(t *testing.T) {

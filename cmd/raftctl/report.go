@@ -1,0 +1,143 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// report returns the result of raftctl members, which can also be encoded as JSON.
+func (v *view) report() fmt.Stringer {
+	if v.detailed {
+		return newGroupReport(v)
+	}
+	return newHostsReport(v)
+}
+
+// groupReport shows the members of one group.
+type groupReport struct {
+	At       time.Time         `json:"time"`
+	Answers  []*status         `json:"answers"`
+	Silent   map[string]string `json:"silent"`
+	Problems []string          `json:"problems"`
+	Health   *adminjson.Health `json:"health,omitempty"` // the verdict of the leader
+
+	group *hostedGroup
+}
+
+func newGroupReport(v *view) *groupReport {
+	r := &groupReport{At: v.at, Answers: v.answers(), Silent: v.silent, Problems: v.problems()}
+	if len(v.groups) > 0 {
+		r.group = v.groups[0]
+		if h := v.best().Health; h != nil && h.Leads {
+			r.Health = h
+		}
+	}
+	return r
+}
+
+// String returns a table of the members, and what is wrong.
+func (r *groupReport) String() string {
+	var b strings.Builder
+	best := r.group.status
+	fmt.Fprintf(&b, "group %s, leader %s, term %d", best.Group, cmp.Or(best.Leader, "none"),
+		best.Term)
+	if best.Version > 0 {
+		fmt.Fprintf(&b, ", version %d", best.Version)
+	}
+	if best.Sleeping {
+		b.WriteString(", sleeping")
+	}
+	b.WriteString("\n\n")
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	head := "MEMBER\tADDRESS\tROLE\tTERM\tDURABLE\tCOMMITTED\tAPPLIED\tLAG\tHEARD"
+	if len(best.Descriptions) > 0 {
+		head += "\tVERSION\tLABELS"
+	}
+	fmt.Fprintln(w, head)
+	for _, m := range best.Members {
+		fmt.Fprintln(w, strings.Join(append(r.row(&m), best.described(m.ID)...), "\t"))
+	}
+	w.Flush()
+	for _, line := range r.conclusion() {
+		fmt.Fprintf(&b, "\n%s", line)
+	}
+	return strings.TrimRight(b.String(), "\n")
+}
+
+func (r *groupReport) row(m *adminjson.Member) []string {
+	best, role := r.group.status, m.Role
+	if m.ID == best.Leader {
+		role = "leader"
+	}
+	term, committed, applied, durable := "-", "-", "-", m.Durable
+	if m.Applied > 0 {
+		applied = fmt.Sprint(m.Applied)
+	}
+	if own := r.group.of(m.ID); own != nil {
+		s := own.status
+		if m.Role == "voter" {
+			role = s.Role
+		}
+		term, durable = fmt.Sprint(s.Term), max(durable, s.Log.Durable)
+		committed, applied = fmt.Sprint(s.Log.Committed), fmt.Sprint(s.Log.Applied)
+	}
+	position, lag := "-", "-"
+	if durable > 0 {
+		position, lag = fmt.Sprint(durable), fmt.Sprint(max(best.Log.Last, durable)-durable)
+	}
+	return []string{string(m.ID), m.Addr, role, term, position, committed, applied, lag,
+		cmp.Or(m.LastHeard, "-")}
+}
+
+// conclusion returns the lines below the table of members. It leaves out the leader's count of
+// spare voters if there are problems and the leader knows of none.
+func (r *groupReport) conclusion() (lines []string) {
+	if h := r.Health; h != nil {
+		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
+			lines = append(lines, "the group commits, and "+spareText(h.Spare))
+		}
+		for _, f := range h.Warnings {
+			if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // else it was asked directly
+				lines = append(lines, "warning: "+f.String())
+			}
+		}
+	}
+	for _, s := range r.Answers {
+		if s.Autopilot != "" {
+			lines = append(lines, fmt.Sprintf("autopilot of %s: %s", s.ID, s.Autopilot))
+		}
+	}
+	switch {
+	case len(r.Problems) > 0:
+		return append(lines, r.Problems...)
+	case !r.group.leads():
+		return append(lines,
+			"no problems found, but only the leader knows how the others are: name its address, too")
+	}
+	return append(lines, "no problems found")
+}
+
+// described returns the version and the labels of a member as cells of a table, if any member has
+// some.
+func (s *status) described(id raft.PeerID) (cells []string) {
+	for _, d := range s.Descriptions {
+		if cells = []string{"-", "-"}; d.ID != id {
+			continue
+		}
+		var labels []string
+		for name, value := range d.Labels {
+			labels = append(labels, name+"="+value)
+		}
+		slices.Sort(labels)
+		return []string{fmt.Sprint(d.Version), cmp.Or(strings.Join(labels, " "), "-")}
+	}
+	return cells
+}

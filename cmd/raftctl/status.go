@@ -1,0 +1,106 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// status is the answer of a member that was asked about its group.
+type status struct {
+	adminjson.Status
+	raw json.RawMessage
+}
+
+// MarshalJSON returns what the member has answered.
+func (s *status) MarshalJSON() ([]byte, error) { return s.raw, nil }
+
+// UnmarshalJSON keeps each text of a member on one line, so that it can't add a row to a table.
+func (s *status) UnmarshalJSON(data []byte) error {
+	return json.Unmarshal([]byte(oneLine.Replace(string(data))), &s.Status)
+}
+
+func (s *status) names() string {
+	var list []string
+	for _, m := range s.Members {
+		list = append(list, string(m.ID)+" ("+m.Role+")")
+	}
+	return strings.Join(list, ", ")
+}
+
+// memberWith returns the zero member if none has the id.
+func (s *status) memberWith(id raft.PeerID) adminjson.Member {
+	for _, m := range s.Members {
+		if m.ID == id {
+			return m
+		}
+	}
+	return adminjson.Member{}
+}
+
+// asHost returns the member as a Host with one group.
+func (s *status) asHost(addr string) *host {
+	r := &replica{status: s, GroupRow: adminjson.GroupRow{
+		Group: s.Group, Life: s.Life, Leader: s.Leader, Term: s.Term, Applied: s.Log.Applied,
+		Index: s.Index,
+	}}
+	for _, m := range s.Members {
+		if m.Role == "learner" {
+			r.Learners = append(r.Learners, m.ID)
+		} else {
+			r.Voters = append(r.Voters, m.ID)
+		}
+	}
+	verdict := s.verdict()
+	r.Problems, r.Warnings, r.Unconfirmed = verdict.Problems, verdict.Warnings, verdict.Unconfirmed
+	if s.Role == "leader" {
+		r.Spare = &verdict.Spare
+	}
+	return &host{Process: adminjson.Process{ID: s.ID}, addr: addr, replicas: []*replica{r}}
+}
+
+// silence is for how long a leader without a verdict may hear nothing from a member. Leaders
+// usually hear from everybody ten times a second.
+const silence = 2 * time.Second
+
+// verdict returns the member's verdict. If its release gives none, the problems are gathered from
+// the rest of its status.
+func (s *status) verdict() *adminjson.Health {
+	if s.Health != nil {
+		return s.Health
+	}
+	h := &adminjson.Health{}
+	add := func(id raft.PeerID, texts ...string) {
+		for _, text := range texts {
+			h.Problems = append(h.Problems, finding{Member: id, Text: text})
+		}
+	}
+	add(s.ID, s.Problems...)
+	for _, m := range s.Members {
+		if d, err := time.ParseDuration(m.LastHeard); err == nil && d >= silence {
+			add(m.ID, fmt.Sprintf("not heard by the leader for %v: see that it runs and can be reached",
+				d.Round(time.Second)))
+		}
+		add(m.ID, m.Problems...)
+	}
+	if s.ChangingTo != "" {
+		add("", "the members are being changed to: "+s.ChangingTo)
+	}
+	if s.TransferTo != "" {
+		add("", "leadership is being handed to "+string(s.TransferTo))
+	}
+	return h
+}
+
+// join returns the ids with a separator between them.
+func join(ids []raft.PeerID, separator string) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, string(id))
+	}
+	return strings.Join(texts, separator)
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// view is groups as their processes see them. A member that is asked about one group counts as a
+// Host that has only this group.
+type view struct {
+	at       time.Time
+	detailed bool // there is one group, and each of its replicas has a status
+	hosts    []*host
+	silent   map[string]string // the addresses without an answer, and why
+	groups   []*hostedGroup    // by id
+}
+
+// host is a process that has answered.
+type host struct {
+	adminjson.Process
+	addr     string // at which it was asked
+	replicas []*replica
+}
+
+// replica is what one process says about one group.
+type replica struct {
+	adminjson.GroupRow
+	host   *host
+	status *status // only in a detailed view
+}
+
+func (r *replica) leads() bool            { return r.Spare != nil }
+func (r *replica) members() []raft.PeerID { return slices.Concat(r.Voters, r.Learners) }
+
+// askAll asks all addresses at once. It returns the view, which has no groups yet, and the errors
+// of the silent addresses.
+func (c *client) askAll(
+	ctx context.Context, ask func(ctx context.Context, addr string) (*host, error),
+) (v *view, silent error) {
+	v = &view{at: time.Now(), silent: map[string]string{}}
+	hosts, errs := make([]*host, len(c.addrs)), make([]error, len(c.addrs))
+	var asked sync.WaitGroup
+	for i, addr := range c.addrs {
+		asked.Go(func() { hosts[i], errs[i] = ask(ctx, addr) })
+	}
+	asked.Wait()
+	for i, err := range errs {
+		if err != nil {
+			v.silent[c.addrs[i]] = err.Error()
+		} else if hosts[i] != nil {
+			v.hosts = append(v.hosts, hosts[i])
+		}
+	}
+	return v, errors.Join(errs...)
+}
+
+// look asks all members about one group. It fails if none answers.
+func (c *client) look(ctx context.Context) (*view, error) {
+	v, silent := c.askAll(ctx, c.askMember)
+	if v.detailed = true; len(v.hosts) == 0 {
+		return v, c.unanswered(silent)
+	}
+	v.merge()
+	return v, nil
+}
+
+// askMember returns nil for a Host without the group. If it should have it, the leader misses it.
+func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTime)
+	defer cancel()
+	switch s, err := c.status(ctx, addr); {
+	case isAbsent(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	default:
+		return s.asHost(addr), nil
+	}
+}
+
+// lookAtHosts asks all Hosts about all their groups, and wakes none. It fails if no Host answers.
+func (c *client) lookAtHosts(ctx context.Context) (*view, error) {
+	v, silent := c.askAll(ctx, c.forGroup("", c.addrs).askHost)
+	if len(v.hosts) == 0 {
+		return v, noAnswer(silent)
+	}
+	var err error
+	if v.hosts, err = oneCluster(v.hosts); err != nil {
+		return v, failed(err, "name only the processes of one cluster")
+	}
+	v.merge()
+	return v, nil
+}
+
+// merge sorts what the processes have said by group, and judges each group.
+func (v *view) merge() {
+	byGroup := map[raft.GroupID][]*replica{}
+	for _, h := range v.hosts {
+		for _, r := range h.replicas {
+			id := r.Group
+			if v.detailed {
+				id = "" // an answer from another group is a problem of the one that was meant
+			}
+			r.host, byGroup[id] = h, append(byGroup[id], r)
+		}
+	}
+	v.groups = nil
+	for _, id := range slices.Sorted(maps.Keys(byGroup)) {
+		v.groups = append(v.groups, newHostedGroup(byGroup[id]))
+	}
+	v.judge(evidence{})
+}
+
+// A healthy member is confirmed within a few heartbeats of an election or a restart. raftctl waits
+// confirmTime for that.
+const (
+	confirmTime  = 2 * time.Second
+	confirmPause = 100 * time.Millisecond
+)
+
+// survey looks at one group, or at all if the addresses are Hosts and no group is named. It looks
+// again while some members are neither known to work nor known not to. Those that remain so are
+// problems.
+func (c *client) survey(ctx context.Context) (*view, error) {
+	look := c.look
+	v, err := look(ctx)
+	if errors.Is(err, errHost) {
+		look = c.lookAtHosts
+		v, err = look(ctx)
+	}
+	wanted := evidence{since: time.Now(), applied: map[raft.GroupID]raft.Index{}}
+	for _, g := range v.groups {
+		wanted.applied[g.Group] = g.committed()
+	}
+	for ; err == nil && v.waitingMayHelp(); v, err = look(ctx) {
+		if v.judge(wanted); v.sound() || time.Since(wanted.since) > confirmTime {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return v, nil
+		case <-time.After(confirmPause):
+		}
+	}
+	return v, err
+}
+
+// answers returns the statuses of a detailed view.
+func (v *view) answers() (all []*status) {
+	for _, h := range v.hosts {
+		all = append(all, h.replicas[0].status)
+	}
+	return all
+}
+
+// best returns the status of the member that knows most, in a detailed view.
+func (v *view) best() *status { return v.groups[0].status }
+
+func (v *view) asked(id raft.PeerID) bool {
+	return slices.ContainsFunc(v.hosts, func(h *host) bool { return h.ID == id })
+}
+
+// unasked returns the members of any group that have not answered.
+func (v *view) unasked() []raft.PeerID {
+	ids := map[raft.PeerID]bool{}
+	for _, g := range v.groups {
+		for _, id := range g.members() {
+			ids[id] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(ids)), v.asked)
+}
+
+// noAnswers has a line for each silent address.
+func (v *view) noAnswers() (lines []string) {
+	for _, addr := range slices.Sorted(maps.Keys(v.silent)) {
+		lines = append(lines, "no answer from "+addr+": "+v.silent[addr])
+	}
+	return lines
+}
