@@ -19,7 +19,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// launchPilot starts a machine that waits for an order to found a group of two, and returns its URL.
+// launchPilot starts a machine that waits for an order to found a group of two, and returns
+// its URL.
 func launchPilot(t *testing.T, network *transport.Network, id raft.PeerID) string {
 	p, err := autopilot.Launch(t.Context(), node.Options{
 		ID: id, Dir: t.TempDir(), StateMachine: &text{}, Transport: network.Transport(peerOf(id).Addr),
