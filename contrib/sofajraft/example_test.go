@@ -3,7 +3,9 @@ package sofajraft_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 
 	"github.com/jraft-go/jraft/contrib/sofajraft"
 	"github.com/jraft-go/jraft/contrib/sofajraft/sofatest"
@@ -18,6 +20,7 @@ func Example() {
 }
 
 func runMember(ctx context.Context, addr, dir string) error {
+	// readme:begin
 	t, err := sofajraft.Listen(addr, sofajraft.Options{
 		Dir: dir + "/transport", Logger: slog.Default(),
 	})
@@ -37,6 +40,31 @@ func runMember(ctx context.Context, addr, dir string) error {
 		return errors.Join(err, t.Close())
 	}
 	t.ServeCLI(n) // for the CliService and RouteTable of Java programs
+	// readme:end
 	<-ctx.Done()
 	return errors.Join(n.Stop(context.Background()), t.Close())
+}
+
+// A new member knows no voters. It waits until the leader of the group adds it.
+func ExampleListen() {
+	dir, err := os.MkdirTemp("", "example")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	t, err := sofajraft.Listen("127.0.0.1:0", sofajraft.Options{Dir: dir + "/transport"})
+	if err != nil {
+		panic(err)
+	}
+	defer t.Close()
+	n, err := node.Start(node.Options{
+		ID: t.ID(), Group: "counter", Dir: dir + "/member", StateMachine: sofatest.NewCounter(),
+		Transport: t, MaxCommandBytes: 1 << 20,
+	})
+	if err != nil {
+		panic(err)
+	}
+	defer n.Stop(context.Background())
+	fmt.Println(len(n.Status().Configuration.Voters), "voters")
+	// Output: 0 voters
 }

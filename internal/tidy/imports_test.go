@@ -162,6 +162,19 @@ var soleImporters = map[string][]string{
 	"github.com/spf13/cobra":     {"cmd/raftctl"},
 }
 
+// notForUsers are importable, but only tests, examples and go.mod files refer to them.
+var notForUsers = []string{
+	"bench", "examples", "test", "tools",
+	"contrib/hashicorp/bench", "contrib/hashicorp/check", "contrib/hashicorp/upstream",
+	"contrib/prometheus/check", "contrib/sofajraft/sofatest",
+}
+
+// public reports whether the file belongs to a package that users import, or to its tests.
+func (f *goFile) public() bool {
+	return f.ast.Name.Name != "main" && !f.in(notForUsers...) &&
+		!slices.Contains(strings.Split(f.dir, "/"), "internal")
+}
+
 func importTable(t *tree) []string {
 	var out []string
 	for _, f := range t.sources {
@@ -201,6 +214,10 @@ func forbidden(f *goFile, p string) string {
 	if f.test && ours == "internal/launch" {
 		return "" // it knows nothing of the library, so the tests of examples may use it, too
 	}
+	example := f.test && strings.HasPrefix(path.Base(f.path), "example")
+	if example && f.public() && !strings.Contains(ours, "internal/") {
+		return "" // an example is a user's program
+	}
 	if f.in(publicOnly...) {
 		top := strings.Split(f.dir, "/")[0]
 		if strings.HasPrefix(ours, "internal/") && !strings.HasPrefix(ours, top) {
@@ -234,6 +251,7 @@ func TestImportTable(t *testing.T) {
 		files{
 			"fsm/a.go":                     imports(module + "/raft"),
 			"fsm/a_test.go":                imports(module + "/internal/vfs"),
+			"fsm/example_test.go":          imports(module + "/node"),
 			"node/a_test.go":               imports(module + "/transport/grpctransport"),
 			"transport/grpctransport/a.go": imports("google.golang.org/grpc/codes"),
 			"examples/x/main.go":           imports(module + "/node"),
@@ -244,6 +262,7 @@ func TestImportTable(t *testing.T) {
 		},
 		files{"fsm/a.go": imports(module + "/ballotbox")},
 		files{"fsm/a_test.go": imports(module + "/snapshot")},
+		files{"fsm/example_test.go": imports(module + "/internal/core")},
 		files{"raft/a.go": imports(module + "/internal/vfs")},
 		files{"internal/sim/a.go": imports(module + "/node")},
 		files{"internal/sim/a_test.go": imports(module + "/node")},
