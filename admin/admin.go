@@ -1,5 +1,7 @@
-// Package admin serves the operations of a member over HTTP, for probes, operators and scripts. So
-// a service does not have to write them.
+// Package admin serves a member's operations over HTTP: liveness and readiness probes, a status
+// page for the browser, and the API that raftctl uses for membership changes, backups and restores.
+// Mount [Handler] for a member, [PilotHandler] for one with an autopilot, or [HostHandler] for a
+// process with many groups. They serve only GET until [WithAuthorize] says who may do more.
 package admin
 
 import (

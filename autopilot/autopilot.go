@@ -1,7 +1,7 @@
-// Package autopilot runs a group without an operator. Machines with the same configuration found
-// one group, and later ones join it. The leader keeps the wanted number of voters, spreads them
-// over zones, and replaces the dead. It makes no change after which the group would tolerate fewer
-// failures, according to [node.Node.Health].
+// Package autopilot runs a group without an operator. Machines with the same settings
+// bootstrap one group, and later ones join it. The leader keeps the wanted number of voters,
+// spreads them over zones, and replaces dead ones. It makes no change after which the group would
+// tolerate fewer failures, according to [node.Node.Health].
 //
 // Call [Start] or [Launch] instead of [node.Start], on every member. docs/AUTOPILOT.md has the
 // rules and their limits.

@@ -1,8 +1,9 @@
-// Package ballotbox finds out what a quorum has agreed on: the commit index, the winner of an
-// election, and the last heartbeat round that proves leadership. Everything works for simple and
-// for joint configurations (§6: a joint one needs a majority of the old voters and one of the new).
-// It corresponds to com.alipay.sofa.jraft.core.BallotBox and entity.Ballot. Users of the library
-// need nothing of it.
+// Package ballotbox does the quorum arithmetic of Raft. A program that runs members needs nothing
+// of it: start with package node.
+//
+// It finds out what a quorum has agreed on: the commit index, the winner of an election, and the
+// last heartbeat round that proves leadership. Everything works for simple and for joint
+// configurations (§6: a joint one needs a majority of the old voters and one of the new).
 //
 // The types have no locks: each is owned by one goroutine.
 package ballotbox

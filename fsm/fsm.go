@@ -28,8 +28,6 @@ import (
 // and the methods of a Saver, run concurrently with them, so guard the state with a lock. If a
 // method panics, this member fails with the panic as its cause; the process and its other members
 // continue.
-//
-// It corresponds to com.alipay.sofa.jraft.StateMachine.
 type StateMachine interface {
 	// Apply applies one command. The caller of Node.Apply gets the returned value as Result.Value. To
 	// refuse a command, return an error as that value: the error of Node.Apply is only about

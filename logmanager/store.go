@@ -6,9 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Store keeps the logs and hard states of any number of groups on disk. It corresponds to
-// sofa-jraft's LogStorage and RaftMetaStorage together: with one ordered stream there is nothing to
-// synchronize between them.
+// Store keeps the logs and hard states of any number of groups on disk. Both are in one ordered
+// stream, so there is nothing to synchronize between them.
 //
 // Only one goroutine calls Write at a time. Read and Load may be called concurrently with it, and
 // by several goroutines.

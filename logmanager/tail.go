@@ -11,8 +11,7 @@ import (
 // Tail is the log of one member in memory, as the protocol sees it (§5.3): all its terms and
 // configurations, its newest entries, and how much of it is durable. It does no I/O. It collects
 // changes into a [Write]; the owner takes that with TakeWrite, has it carried out, and reports that
-// with Written. It corresponds to the in-memory half of
-// com.alipay.sofa.jraft.storage.impl.LogManagerImpl.
+// with Written.
 //
 // Only one goroutine uses a Tail. The entries that it returns are shared, and never change.
 type Tail struct {

@@ -27,8 +27,7 @@ type Peer struct {
 	Priority int
 }
 
-// Configuration lists the members of a group (§6). It corresponds to
-// com.alipay.sofa.jraft.conf.ConfigurationEntry.
+// Configuration lists the members of a group (§6).
 type Configuration struct {
 	Index    Index  // the entry that contains it
 	Voters   []Peer // a majority of them elects leaders and commits entries

@@ -60,7 +60,11 @@ const (
 	frameIndexAt = 17
 	frameTimeAt  = 25
 	hasTime      = 128 // added to the kind
+)
 
+// The sizes of frames, for those who write a store or a transport. A frame is the encoded form of
+// an entry, see [Entry.AppendFrame].
+const (
 	// FrameHead is the size of a frame without its data, if the entry has a time, as all entries of
 	// leaders have.
 	FrameHead = 33

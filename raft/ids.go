@@ -29,7 +29,7 @@ type GroupID string
 type SessionID string
 
 // LogID identifies an entry: no two entries of a group have the same term and index (§5.3, Log
-// Matching). It corresponds to com.alipay.sofa.jraft.entity.LogId.
+// Matching).
 type LogID struct {
 	Term  Term
 	Index Index

@@ -1,8 +1,9 @@
-// Package replicator knows what one follower needs next: where its log agrees with the leader's,
-// what is in flight to it, and when to wait. It corresponds to
-// com.alipay.sofa.jraft.core.Replicator, but does no I/O: the core asks it what may be sent, and
-// reports what was sent and what came back. Of this package, a user of the library needs only
-// [Limits].
+// Package replicator does the flow control between a leader and its followers. A program needs only
+// [Limits], to raise node.Options.Replication on links with long round trips.
+//
+// The rest knows what one follower needs next: where its log agrees with the leader's, what is in
+// flight to it, and when to wait. It does no I/O: the core asks it what may be sent, and reports
+// what was sent and what came back.
 //
 // The types have no locks: each is owned by one goroutine.
 package replicator

@@ -4,8 +4,7 @@ import "time"
 
 // Policy says when a member takes a snapshot by itself, and how much it keeps. A snapshot is due
 // when the first threshold is reached. Each threshold is varied at random by up to a quarter, so
-// that the members don't take theirs at the same time. It corresponds to NodeOptions'
-// snapshotIntervalSecs and snapshotLogIndexMargin.
+// that the members don't take theirs at the same time.
 //
 // To take snapshots only on request, with Node.Snapshot of package node, set Bytes to -1. A member
 // whose disk is full still takes one, because that frees space in the log. Installing the leader's

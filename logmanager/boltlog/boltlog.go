@@ -3,8 +3,7 @@
 // whole pages. Damage anywhere in the file is found when it is opened and loaded.
 //
 // In the file, bucket "meta" has the format version and the owner, bucket "groups" has a [record]
-// for each group, and bucket "log/"+group has the group's entries: big-endian index to frame. The
-// package corresponds to com.alipay.sofa.jraft.storage.impl.RocksDBLogStorage.
+// for each group, and bucket "log/"+group has the group's entries: big-endian index to frame.
 package boltlog
 
 //lint:file-ignore SA1019 Importers that pin bbolt 1.3, which has no bbolt/errors, could not tidy.

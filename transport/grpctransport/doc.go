@@ -1,4 +1,5 @@
-// Package grpctransport connects members over gRPC.
+// Package grpctransport connects members over gRPC, with mutual TLS. Choose it to share a port with
+// your own gRPC services; otherwise package tcptransport is faster.
 //
 // One transport serves all members of a process:
 //
