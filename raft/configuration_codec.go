@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"math"
 	"sync"
 	"unique"
@@ -60,6 +61,36 @@ var msgpack = sync.OnceValue(func() *codec.MsgpackHandle {
 	return h
 })
 
+// A coder takes more memory than a configuration, and the start of a group needs dozens. One that
+// has failed is not used again.
+var (
+	encoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), msgpack()) }}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, msgpack()) }}
+)
+
+func encode(w *wireConfiguration) (out []byte, err error) {
+	e := encoders.Get().(*codec.Encoder)
+	e.ResetBytes(&out)
+	if err = e.Encode(w); err == nil {
+		encoders.Put(e)
+	}
+	return out, err
+}
+
+// decode returns how many bytes it has read.
+func decode[T any](data []byte, into *T) (int, error) {
+	if len(data) == 0 { // ResetBytes would ignore nil, and keep the data of the last call
+		return 0, io.EOF
+	}
+	d := decoders.Get().(*codec.Decoder)
+	d.ResetBytes(data)
+	if err := d.Decode(into); err != nil {
+		return 0, err
+	}
+	defer decoders.Put(d)
+	return d.NumBytesRead(), nil
+}
+
 // EncodeConfiguration returns the data of a configuration entry. It does not contain the index,
 // which is that of the entry.
 func EncodeConfiguration(c Configuration) []byte {
@@ -76,8 +107,8 @@ func EncodeConfiguration(c Configuration) []byte {
 	for _, i := range c.Incarnations {
 		w.Incarnations = append(w.Incarnations, wireIncarnation{string(i.ID), i.Number})
 	}
-	var out []byte
-	if err := codec.NewEncoderBytes(&out, msgpack()).Encode(&w); err != nil {
+	out, err := encode(&w)
+	if err != nil {
 		// These types can always be encoded, so this is no input that a caller could avoid.
 		panic(fmt.Sprintf("raft: encode configuration: %v", err))
 	}
@@ -91,11 +122,11 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 		return Configuration{}, fmt.Errorf("raft: configuration at index %d: %w", i, err)
 	}
 	var w wireConfiguration
-	d := codec.NewDecoderBytes(bytes.Clone(data), msgpack())
-	if err := d.Decode(&w); err != nil {
+	n, err := decode(bytes.Clone(data), &w)
+	if err != nil {
 		return Configuration{}, fmt.Errorf("raft: configuration at index %d: %w", i, err)
 	}
-	if n := d.NumBytesRead(); n != len(data) {
+	if n != len(data) {
 		return Configuration{}, fmt.Errorf("raft: configuration at index %d: %d trailing bytes",
 			i, len(data)-n)
 	}
@@ -144,7 +175,7 @@ func checkSize(data []byte) error {
 		Diverged     codec.Raw `codec:"diverged"`
 		Disputed     codec.Raw `codec:"disputed"`
 	}
-	if err := codec.NewDecoderBytes(data, msgpack()).Decode(&lists); err != nil {
+	if _, err := decode(data, &lists); err != nil {
 		return err
 	}
 	for _, list := range [...][]byte{lists.Voters, lists.Learners, lists.Outgoing} {
