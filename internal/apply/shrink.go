@@ -9,6 +9,13 @@ import (
 // Shrink frees the buffers of the runner and its applier, after the work that is queued. It does
 // not wait, and causes no report.
 func (r *Runner) Shrink() {
+	if r.workers != nil && r.wakeUps.CompareAndSwap(0, 1) { // it is idle, so no worker need wake up
+		r.shrink()
+		if r.wakeUps.Add(-1) > 0 {
+			r.workers.add(r)
+		}
+		return
+	}
 	r.mu.Lock()
 	r.shrinks = true
 	r.mu.Unlock()
