@@ -59,10 +59,11 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 
 // withheldVersions returns by how much this member keeps its group below Options.Version.
 func (l *loop) withheldVersions() uint32 {
-	runs, limits := l.replica.opts.Version, l.replica.host.upgrades.limits.Load()
-	if limits == nil {
+	limits := l.replica.host.upgrades.limits.Load()
+	if limits == nil || !limits.starting && len(limits.lowest) == 0 {
 		return 0
 	}
+	runs := l.replica.opts.Version
 	limit, limited := limits.lowest[runs]
 	switch {
 	case l.beganEmpty && limit == 0: // a new group must not be left without any version

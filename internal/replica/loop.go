@@ -23,26 +23,25 @@ type loop struct {
 	work    *work         // taken from the inbox, and not yet given to the member; nil between turns
 	turnAt  time.Duration // the time of the last turn
 
-	initial   *logmanager.Write // see beginLog; nil: it is durable
-	connected []raft.Peer       // what the transport was last asked to stay connected to
-	diskFull  bool              // as last logged
+	initial     *logmanager.Write // see beginLog; nil: it is durable
+	leaderless  *leaderless       // nil: there is a leader
+	turnRequest *turnRequest      // for a comparison; nil: none
+	memory      memory
+	beganEmpty  bool // the member was started without data
+	diskFull    bool // as last logged
 
-	published time.Duration // when the status was published last
-	stale     bool          // the status may have changed since then
-	notable   bool          // in more than its indexes, so it does not queue with other members
-	booked    time.Duration // when it is published next, if that is after published
-	outline   core.Outline  // of the view that was published last
-	logged    logged
-
+	stale        bool          // the status may have changed since it was published
+	notable      bool          // in more than its indexes, so it does not queue with other members
 	clockCheckAt time.Duration // see checkClocks
+	outline      core.Outline  // of the view that was published last
+	published    time.Duration // when that was
+	booked       time.Duration // when the next one is published, if that is after published
 
-	turnRequest *turnRequest // for a comparison; nil: none
-	gap         *versionGap  // as the Host knows it; nil: it does not
-	beganEmpty  bool         // the member was started without data
-
-	leaderless *leaderless // nil: there is a leader
+	// A calm turn uses none of these.
+	connected  []raft.Peer // what the transport was last asked to stay connected to
+	gap        *versionGap // as the Host knows it; nil: it does not
+	logged     logged
 	hindrances []hindrance
-	memory     memory
 }
 
 // publishInterval is how old a published status may be while the member is busy.

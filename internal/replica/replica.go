@@ -18,47 +18,48 @@ import (
 
 // Replica is a member that runs in real time. Its methods may be called concurrently.
 type Replica struct {
-	host           *Host
-	links          *beat.Links // nil: there is no beat
-	opts           Options
-	log            *slog.Logger
-	store          logmanager.Store
-	closeSnapshots func() error // nil: Start did not open it
-	snapshots      snapshot.Store
-	epoch          time.Time // what now counts from
-
-	tuned      atomic.Pointer[Tuned]
-	tuning     sync.Mutex // held during Tune
-	ledger     *apply.Ledger
-	settled    settled
-	storeInUse sync.RWMutex // keeps the store open for ReadLog
-
-	over        atomic.Bool // says what ending does, without a cache miss in each turn
-	loop        *loop
+	// Every turn or command uses the first two groups of fields. Among thousands of replicas each cache
+	// line is a miss, so they stay together.
+	host        *Host
+	links       *beat.Links // nil: there is no beat
+	epoch       time.Time   // what now counts from
+	over        atomic.Bool // says what ending does
 	lock        memberLock
 	inbox       inbox
+	settled     settled
+	view        atomic.Pointer[View]
 	applier     *apply.Runner
+	applied     *member.Applied
+	appliedTime atomic.Uint64 // the latest that the state machine has seen, encoded
 	snapshotter *snapshotter.Snapshotter
-	callbacks   callbacks
 	verifier    verifier
-	discarding  sync.WaitGroup // of snapshots
+	tenure      tenure
 
 	pendingCommands atomic.Int64 // accepted and not completed
 	pendingBytes    atomic.Int64 // of these commands, with their frames
 	line            line
-	busy            atomic.Pointer[busyError]
-	pendingReads    atomic.Int64 // callers in awaitApplied
-	dropped         atomic.Uint64
+	leader          knownLeader
+	loop            loop
 
-	applied     *member.Applied
-	appliedTime atomic.Uint64 // the latest that the state machine has seen, encoded
-	readables   *member.Readable
-	leaseMisses atomic.Uint64 // Lease reads that had to ask
-	leader      knownLeader
-	view        atomic.Pointer[View]
-	events      events
-	tenure      tenure
-	metrics     metrics
+	opts           Options
+	log            *slog.Logger
+	store          logmanager.Store
+	storeInUse     sync.RWMutex // keeps the store open for ReadLog
+	ledger         *apply.Ledger
+	snapshots      snapshot.Store
+	closeSnapshots func() error   // nil: Start did not open it
+	discarding     sync.WaitGroup // of snapshots
+	tuned          atomic.Pointer[Tuned]
+	tuning         sync.Mutex // held during Tune
+
+	callbacks    callbacks
+	busy         atomic.Pointer[busyError]
+	readables    *member.Readable
+	pendingReads atomic.Int64  // callers in awaitApplied
+	leaseMisses  atomic.Uint64 // Lease reads that had to ask
+	dropped      atomic.Uint64
+	events       events
+	metrics      metrics
 
 	expectedLife atomic.Uint64 // see notice.Keeper.Expect
 	predecessors []uint64      // the deleted lives of its name, if its Host has made it after those

@@ -173,7 +173,8 @@ func (r *Replica) boot() error {
 func (r *Replica) newLoop(
 	stored logmanager.Stored, state member.Recovered, a *apply.Applier,
 ) (*loop, error) {
-	l := &loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
+	r.loop = loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
+	l := &r.loop
 	m, err := member.New[*waiter](r.now(), member.Options{
 		Core: r.coreOptions(), Log: stored, State: state, Applier: a,
 		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.tenancy.terms().sharedLog,
@@ -182,7 +183,7 @@ func (r *Replica) newLoop(
 	if err != nil {
 		return nil, err
 	}
-	l.member, r.loop = m, l
+	l.member = m
 	return l, r.checkStateExists(l.member.Status())
 }
 

@@ -45,7 +45,7 @@ func (r *Replica) currentView() *View {
 
 // renewView builds the view, if it is outdated.
 func (r *Replica) renewView() {
-	k, l := &r.lock, r.loop
+	k, l := &r.lock, &r.loop
 	k.mu.Lock()
 	defer func() {
 		k.mu.Unlock()
