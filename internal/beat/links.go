@@ -65,12 +65,6 @@ func (l *Links) To(id raft.PeerID) *Link {
 // TakeDoubt reports whether, since the last call, a peer has seemed to lack a bond of this member.
 func (l *Links) TakeDoubt() bool { return l.doubted.Load() && l.doubted.Swap(false) }
 
-// Precedes orders members that are equally fit to lead. Each group has an order of its own, so the
-// groups of a process that fails spread over the others.
-func (l *Links) Precedes(a, b raft.PeerID) bool {
-	return mix(l.hash^hashOf(string(a))) < mix(l.hash^hashOf(string(b)))
-}
-
 // SetTies replaces the member's ties, one for each peer, and reports whether they have changed. A
 // link that was read before may then be outdated. The slice is not kept.
 func (l *Links) SetTies(ties []Tie) bool {

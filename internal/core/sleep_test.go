@@ -360,7 +360,8 @@ func TestGroupsChooseDifferentLeaders(t *testing.T) {
 	successions := map[string]bool{}
 	for i := range 30 {
 		h := newHosts(t, func(o *Options) {
-			o.Links = beat.New(0, beat.Options{Run: 1}).Join(raft.GroupID(fmt.Sprint("g", i)))
+			o.Group = raft.GroupID(fmt.Sprint("g", i))
+			o.Links = beat.New(0, beat.Options{Run: 1}).Join(o.Group)
 		})
 		first, _ := h.roles()
 		successions[string(first.id+first.successor())] = true

@@ -31,19 +31,13 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
 	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked ||
-		c.priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
-		!c.letsLead(candidate) {
+		c.lineup().priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
+		!c.lineup().letsLead(candidate) {
 		return
 	}
 	if c.leaderless.refusedAt == 0 {
 		c.leaderless.refusedAt = c.now
 	}
-}
-
-// letsLead reports whether the newest configuration has a peer as a voter that may lead.
-func (c *Core) letsLead(id raft.PeerID) bool {
-	p, voter := peerOf(c.configuration().Voters, id)
-	return voter && c.priority(p) != raft.NeverLeader
 }
 
 // mustStandIn reports whether this member may campaign although it may not lead, because it has
@@ -61,7 +55,7 @@ func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSla
 
 // lastDeference is how long the voters of the lowest rank defer to all others.
 func (c *Core) lastDeference() time.Duration {
-	return time.Duration(c.rank(raft.NeverLeader)) * c.o.ElectionTimeout
+	return time.Duration(c.lineup().lastRank()) * c.o.ElectionTimeout
 }
 
 // awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
@@ -86,7 +80,7 @@ func (c *Core) lookForIdleVoters() {
 	}
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
-		if c.letsLead(id) {
+		if c.lineup().letsLead(id) {
 			c.sendTerm(id, c.term()+1, &message.RequestVote{Pre: true, Last: c.tail.Last(), Addr: addr})
 		}
 	})
@@ -96,7 +90,7 @@ func (c *Core) lookForIdleVoters() {
 // has no entry that this member lacks. The series goes on while this member stands in.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
-	if !c.letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
+	if !c.lineup().letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
 		return
 	}
 	if g.first == 0 || c.now-g.last >= 2*c.grantLife() {
@@ -108,7 +102,7 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 // noteGrantedCandidate takes that sign back when a voter that may lead campaigns after all, with
 // this member's pre-vote. If it does not win, this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
-	if c.letsLead(id) {
+	if c.lineup().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
@@ -121,7 +115,7 @@ func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 func (c *Core) askForStandIn() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)
-	diverged := c.priority(p) != p.Priority
+	diverged := c.lineup().priority(p) != p.Priority
 	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
 		p.Priority == raft.NeverLeader {
 		return

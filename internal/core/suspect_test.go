@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -26,6 +27,20 @@ func (c *Core) electionAt() time.Duration {
 func (m *member) dies() {
 	m.crash()
 	m.c.breakFrom(m.id)
+}
+
+// inLine returns members in the order of their merit.
+func (c *cluster) inLine(ids ...raft.PeerID) (line []*member) {
+	for _, id := range ids {
+		line = append(line, c.member(id))
+	}
+	slices.SortFunc(line, func(a, b *member) int {
+		if a.lineup().precedes(a.id, b.id) {
+			return -1
+		}
+		return 1
+	})
+	return line
 }
 
 // leaderWithin waits for a leader in steps of a hundredth of an election timeout.
@@ -60,13 +75,13 @@ func TestSuspectsDoNotSplitTheVote(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.settle()
-	b, d := c.member("b"), c.member("c")
+	line := c.inLine("b", "c")
 	c.member("a").dies()
-	b.candidacy.at, d.candidacy.at = c.now+1, c.now+1
+	line[0].candidacy.at, line[1].candidacy.at = c.now+1, c.now+1
 	l := c.leaderWithin(testElection / 20)
-	require.Equal(t, raft.PeerID("b"), l.id)
+	require.Equal(t, line[0].id, l.id)
 	require.Equal(t, raft.Term(2), l.term())
-	require.Equal(t, Follower, d.role)
+	require.Equal(t, Follower, line[1].role)
 }
 
 // If they have split the vote all the same, the next election comes soon, once in a term.
@@ -109,14 +124,15 @@ func TestFalseAlarmCostsNothing(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	c.settle()
-	b := c.member("b")
+	line := c.inLine("b", "c")
+	b := line[0]
 	c.lose = func(m *raft.Message) bool {
 		return only[*message.Propose](m) || only[*message.ReadIndex](m)
 	}
 	b.propose("x")
 	b.Read(c.now, 3)
 	b.StreamBroken(c.now, "a")
-	b.StreamBroken(c.now, "c") // not its leader
+	b.StreamBroken(c.now, line[1].id) // not its leader
 	c.passBy(2*time.Millisecond, time.Millisecond/4)
 	require.Equal(t, raft.PeerID("a"), b.leader)
 	require.Zero(t, b.candidacy.reason, "the leader itself said that it still leads")
@@ -134,7 +150,7 @@ func TestSuspicionEndsWithTheNextHeartbeat(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.settle()
-	b := c.member("b")
+	b := c.inLine("b", "c")[0]
 	c.lose = only[*message.RequestVoteReply]
 	b.StreamBroken(c.now, "a")
 	require.False(t, b.hearsLeader())

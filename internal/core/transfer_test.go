@@ -59,14 +59,17 @@ func TestTransferToAPeer(t *testing.T) {
 func TestTransferToTheBest(t *testing.T) {
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	a := c.elect("a")
-	c.member("b").crash()
+	line := c.inLine("b", "c", "d", "e")
+	line[0].crash()
 	c.settle()
-	c.lose = func(m *raft.Message) bool { return m.To == "c" && only[*message.AppendEntries](m) }
+	c.lose = func(m *raft.Message) bool {
+		return m.To == line[1].id && only[*message.AppendEntries](m)
+	}
 	a.propose("x")
 	c.pass(5 * testHeartbeat)
 	r := a.hand("")
 	require.NoError(t, r.Err)
-	require.Equal(t, raft.PeerID("d"), r.To, "b is down, c behind")
+	require.Equal(t, line[2].id, r.To, "the first in line is down, the second behind")
 }
 
 func TestTransferIsRefusedClearly(t *testing.T) {

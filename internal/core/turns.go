@@ -1,14 +1,9 @@
 package core
 
-import (
-	"slices"
-	"time"
-
-	"github.com/jraft-go/jraft/raft"
-)
+import "time"
 
 // Members that campaign at the same moment split the vote, and the best one should win. These are
-// the waits that put them in order.
+// the waits that put them in the order of their merit.
 
 // jitter draws a time below d.
 func (c *Core) jitter(d time.Duration) time.Duration {
@@ -44,7 +39,7 @@ func (c *Core) firstTurn() time.Duration {
 func (c *Core) turn() time.Duration {
 	wait := 1 + c.jitter(c.times.turn/4)
 	for _, p := range c.configuration().Voters {
-		if p.ID != c.leader && c.precedes(p.ID) {
+		if p.ID != c.leader && c.lineup().precedes(p.ID, c.o.ID) {
 			wait += c.turnLength()
 		}
 	}
@@ -62,46 +57,14 @@ func (c *Core) turnLength() time.Duration { return c.times.turn + c.timerSlack()
 // timeout for each priority above its own. A member with a handicap comes after all priorities, and
 // so does one that has just failed as the leader: its log is the longest, so it would win.
 func (c *Core) deference() time.Duration {
-	self, _ := c.configuration().Peer(c.o.ID)
-	n := c.rank(c.priority(self))
-	if c.fitness() != fit && !c.alone() && !c.mustStandIn() {
-		n = c.rank(raft.NeverLeader)
+	line := c.lineup()
+	own := line.merit(c.o.ID)
+	if !c.alone() && !c.mustStandIn() {
+		own.fitness = c.fitness()
 	}
+	n := line.rank(own)
 	if c.leaderless.wasBlocked {
-		n = max(n+1, c.rank(raft.NeverLeader))
+		n = max(n+1, line.lastRank())
 	}
 	return time.Duration(n) * c.o.ElectionTimeout
-}
-
-// rank returns how many different priorities of voters are above the given one.
-func (c *Core) rank(priority int) (above int) {
-	voters := c.configuration().Voters
-	for i, v := range voters {
-		same := func(p raft.Peer) bool { return c.priority(p) == c.priority(v) }
-		if c.priority(v) > priority && !slices.ContainsFunc(voters[:i], same) {
-			above++
-		}
-	}
-	return above
-}
-
-// precedes reports whether another voter should take over rather than this one: its priority is
-// higher, or equal and it comes first in the configuration or, in a Host, in the group's order.
-func (c *Core) precedes(id raft.PeerID) bool {
-	conf := c.configuration()
-	self, _ := conf.Peer(c.o.ID)
-	first := true // until this member's own entry in the list
-	for _, p := range conf.Voters {
-		switch p.ID {
-		case c.o.ID:
-			first = false
-		case id:
-			if c.o.Links != nil {
-				first = c.o.Links.Precedes(id, c.o.ID)
-			}
-			return c.priority(p) != raft.NeverLeader &&
-				(c.priority(p) > c.priority(self) || c.priority(p) == c.priority(self) && first)
-		}
-	}
-	return false
 }

@@ -219,17 +219,3 @@ func majorityDigest(
 	}
 	return message.Digest{}
 }
-
-// priority returns the priority that a member has now. One whose state has diverged does not lead,
-// because it can't send snapshots (diverged.go), unless the group has no other voter that may.
-func (c *Core) priority(p raft.Peer) int {
-	conf := c.configuration()
-	diverged := conf.Verification.Diverged
-	sound := func(v raft.Peer) bool {
-		return v.Priority != raft.NeverLeader && !slices.Contains(diverged, v.ID)
-	}
-	if slices.Contains(diverged, p.ID) && slices.ContainsFunc(conf.Voters, sound) {
-		return raft.NeverLeader
-	}
-	return p.Priority
-}

@@ -1,0 +1,99 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// merit is how well a member would lead. It is the one order among members: it says who campaigns
+// first (turns.go), which of two rivals waits (rivals.go), to whom a leader hands over
+// (transfer.go), and whether it does so unasked (priority.go).
+//
+// Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it.
+type merit struct {
+	fitness  fitness
+	priority int
+	log      raft.Index // known to be stored; only a leader knows that of others
+	lot      uint64     // breaks ties; the lowest wins
+}
+
+// outranks reports whether a member is clearly the better leader, and not just the first of equals.
+func (m merit) outranks(o merit) bool {
+	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
+}
+
+// precedes orders all members of a group.
+func (m merit) precedes(o merit) bool {
+	if m.outranks(o) || o.outranks(m) {
+		return m.outranks(o)
+	}
+	return cmp.Or(cmp.Compare(o.log, m.log), cmp.Compare(m.lot, o.lot)) < 0
+}
+
+// lineup is the voters' merit as far as the configuration tells it, so all members agree on it.
+type lineup struct {
+	*raft.Configuration
+	group raft.GroupID
+}
+
+func (c *Core) lineup() lineup { return lineup{c.configuration(), c.o.Group} }
+
+// merit returns that of a member, if it is fit.
+func (l lineup) merit(id raft.PeerID) merit {
+	p, _ := l.Peer(id)
+	return merit{priority: l.priority(p), lot: beat.Lot(l.group, id)}
+}
+
+// priority returns the priority that a member has now. One whose state has diverged does not lead,
+// because it can't send snapshots (diverged.go), unless the group has no other voter that may.
+func (l lineup) priority(p raft.Peer) int {
+	diverged := l.Verification.Diverged
+	sound := func(v raft.Peer) bool {
+		return v.Priority != raft.NeverLeader && !slices.Contains(diverged, v.ID)
+	}
+	if slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound) {
+		return raft.NeverLeader
+	}
+	return p.Priority
+}
+
+// letsLead reports whether a peer is a voter that may lead.
+func (l lineup) letsLead(id raft.PeerID) bool {
+	p, voter := peerOf(l.Voters, id)
+	return voter && l.priority(p) != raft.NeverLeader
+}
+
+// precedes reports whether one member should lead rather than another.
+func (l lineup) precedes(a, b raft.PeerID) bool {
+	return l.letsLead(a) && l.merit(a).precedes(l.merit(b))
+}
+
+// rank returns how many different priorities have a voter that outranks the given merit.
+func (l lineup) rank(m merit) (above int) {
+	for i, v := range l.Voters {
+		same := func(p raft.Peer) bool { return l.priority(p) == l.priority(v) }
+		if l.letsLead(v.ID) && l.merit(v.ID).outranks(m) && !slices.ContainsFunc(l.Voters[:i], same) {
+			above++
+		}
+	}
+	return above
+}
+
+// lastRank is that of a member which comes after all voters that may lead.
+func (l lineup) lastRank() int { return l.rank(merit{fitness: barred}) }
+
+// followerMerit returns a follower's merit, as this leader sees it.
+func (c *Core) followerMerit(p *follower) merit {
+	m := c.lineup().merit(p.ID)
+	m.log = p.Match
+	switch {
+	case p.DiskFull || p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive):
+		m.fitness = caretaker
+	case c.peerReplays(p):
+		m.fitness = replaying
+	}
+	return m
+}
