@@ -147,7 +147,11 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	default:
 		c.answerVote(r, no)
 	}
-	if r.pre && !no.has(notAVoter) && (!r.transfer || c.Asleep()) {
+	if no.has(notAVoter) {
+		return
+	}
+	c.meetRival(r, no)
+	if r.pre && (!r.transfer || c.Asleep()) {
 		c.remind(r.from)
 	}
 }
@@ -163,6 +167,7 @@ func (c *Core) voter(r *voteRequest, released uint64) voter {
 		promised:    c.promisedVote(r.term, released),
 		stalled:     c.stalled(c.o.ElectionTimeout),
 		founded:     c.founded(),
+		better:      r.pre && c.goesFirst(r),
 	}
 	if l := c.leading; l != nil {
 		v.leads, v.successor = true, l.transfer.to
@@ -176,7 +181,6 @@ func (c *Core) answerVote(r *voteRequest, no objections) {
 		c.becomeFollower(r.term, "", errHigherTerm)
 	}
 	if no != 0 {
-		c.retrySplitVote()
 		c.send(r.from, &message.RequestVoteReply{Asked: r.term})
 		return
 	}
@@ -199,20 +203,16 @@ func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	case no.has(notAVoter):
 	case no == 0:
 		c.noteGrantedCandidate(r.from)
-		c.deferElectionTo(r.from)
-		c.overtake(r)
-		c.giveWay(r.from)
 		if l := c.leading; l != nil && l.transfer.to == r.from {
 			l.transfer.agreed = true
 		}
 	case r.last.Less(c.tail.Last()):
 		c.askForConfiguration(r.from)
 		c.noteRefusedCandidate(r.from)
-		c.outdoCandidate()
 	}
 	c.send(r.from, &message.RequestVoteReply{
 		Pre: true, Granted: no == 0, Removed: c.hasRemoved(r.from, r.last), Asked: r.term,
-		Blank: c.blank() && !no.has(notAVoter),
+		Blank: c.blank(),
 	})
 }
 
@@ -250,7 +250,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
-	asking := c.role == PreCandidate || c.follows() && c.candidacy.asking || c.awaitsCandidate()
+	asking := c.asking() || c.awaitsCandidate()
 	c.noteFoundingAnswer(from, b)
 	if b.Pre && b.Granted {
 		c.noteIdleVoter(from)

@@ -1,8 +1,8 @@
 package core
 
 import (
-	"slices"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 

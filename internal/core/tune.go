@@ -36,7 +36,7 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.times = newTimes(&c.o)
 	c.detector.retime(now, &c.o, &c.times, c.drawTimeout())
 	if c.candidacy.reason == noLeader {
-		c.plan(noLeader, min(c.candidacy.at, now+c.drawTimeout()))
+		c.askWithin(c.drawTimeout())
 	}
 }
 

@@ -32,10 +32,11 @@ type voter struct {
 	promised    bool        // a lease covers the candidate's term
 	stalled     bool        // a write has been in flight for an election timeout
 	founded     bool        // the group has had a leader
+	better      bool        // this member is about to campaign, and has more merit
 }
 
 // objections are the reasons to refuse a request. A request without any is granted.
-type objections uint8
+type objections uint16
 
 const (
 	// The paper's. Safety rests on these.
@@ -63,6 +64,9 @@ const (
 	// mayHaveLed: in a group's first election, a vote is not repeated. The candidate may have won
 	// with it, and lost its log since. It would look no worse, because every log is still empty.
 	mayHaveLed
+	// goesFirst: of two members that are about to campaign, the better one asks first, so they don't
+	// split the vote. It holds back one pre-vote from each rival: see rivals.go.
+	goesFirst
 )
 
 func (o objections) has(any objections) bool { return o&any != 0 }
@@ -102,6 +106,9 @@ func (v *voter) byOurRules(r *voteRequest) (no objections) {
 	if !v.founded && v.repeats(r) {
 		no |= mayHaveLed
 	}
+	if v.better {
+		no |= goesFirst
+	}
 	return no
 }
 
@@ -115,7 +122,7 @@ func (v *voter) repeats(r *voteRequest) bool {
 // ignores reports whether a request is refused in silence, without a look at its term.
 func (v *voter) ignores(r *voteRequest, no objections) bool {
 	if r.pre { // in a group's first election, a refusal says that the group has begun already
-		return no == diskStalled && !v.founded
+		return no == goesFirst || no == diskStalled && !v.founded
 	}
 	return no.has(notAVoter|mayHaveLed) || r.term > v.term && no.has(leaderIsHeard|leasePromised)
 }

@@ -63,8 +63,8 @@ var omissions = []omission{
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
-		"core.leaderless.hurries", "core.leaderless.hurriedFor", "core.leaderless.overtaken",
-		"core.leaderless.gaveWay", "core.leaderless.wasBlocked", "core.Core.blockage",
+		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.outdone", "core.rivals.gaveWay",
+		"core.leaderless.wasBlocked", "core.Core.blockage",
 		"core.candidacy.since", "core.detector.leader",
 	}},
 	{why: "it is a timer that is overdue whenever the clock has leapt",

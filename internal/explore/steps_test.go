@@ -54,11 +54,15 @@ var (
 			m.tick()
 		})}
 
-	// The request for a vote or pre-vote arrives, and is answered.
+	// The request for a vote or pre-vote arrives, and is answered. One for a pre-vote arrives twice,
+	// because a member with more merit lets the first go unanswered.
 	ask = &step{name: "X asks Y", free: true,
 		possible: func(who, whom *state) bool { return who.requestTo(whom.id) >= 0 },
 		do: func(c *conversation) {
-			c.queue = append(c.queue, c.who.requests[c.who.requestTo(c.whom.id)])
+			request := c.who.requests[c.who.requestTo(c.whom.id)]
+			if c.queue = append(c.queue, request); request.Body.(*message.RequestVote).Pre {
+				c.queue = append(c.queue, request)
+			}
 			c.deliver()
 		}}
 

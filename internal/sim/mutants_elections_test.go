@@ -18,6 +18,10 @@ var electionScripted = []mutant{
 		{"latenessMargin*max(", "0*max("}}},
 	{"a reset is taken for a death", "internal/core/candidacy.go", [][2]string{
 		{"c.detector.excuse()", ""}}},
+	{"rivals don't give way", "internal/core/rivals.go", [][2]string{
+		{"c.giveWay(r.from)", ""}}},
+	{"a better member holds back every pre-vote", "internal/core/rivals.go", [][2]string{
+		{"!slices.Contains(c.leaderless.outdone, rival) &&", "!slices.Contains([]int{}, 0) &&"}}},
 	{"bytes that move are no progress", "internal/core/blocked.go", [][2]string{
 		{"p != nil && c.awaits(p) {", "p != nil && false {"}}},
 	{"leadership is handed to a member that replays", "internal/core/fitness.go", [][2]string{

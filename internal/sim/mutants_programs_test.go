@@ -20,6 +20,6 @@ var programScripted = []mutant{
 		{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/verify.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
-	{"a diverged member goes on leading", "internal/core/verify.go", [][2]string{
+	{"a diverged member goes on leading", "internal/core/merit.go", [][2]string{
 		{"return raft.NeverLeader", "return p.Priority"}}},
 }

@@ -1,0 +1,51 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// Messages take longer than a turn, so all members ask at once. They settle who goes first, and no
+// term is spent on a split vote.
+func TestScenarioRivalsOnSlowLinks(t *testing.T) {
+	const starts = 20
+	w := calm(3)
+	w.LinkDelay = w.Election / 20
+	playIn(t, w, func(c *Cluster) {
+		first := c.elect().Status.Term
+		for range starts {
+			c.elapse(c.swarm.Election)
+			down := c.leader()
+			for _, m := range c.but(down) {
+				m.crash(true, time.Millisecond)
+			}
+			down.crash(true, 4*c.swarm.Election)
+			c.elect()
+			c.elapse(4 * c.swarm.Election)
+		}
+		spent := c.elect().Status.Term - first
+		c.check(spent <= starts+2, "I34 stable leadership", "%d elections take %d terms", starts, spent)
+	})
+}
+
+// Only one member reaches a majority. It needs the pre-votes of two that can't win, and gets them
+// whether or not they have more merit.
+func TestScenarioBetterRivalCannotWin(t *testing.T) {
+	for hub := range 3 {
+		play(t, 5, func(c *Cluster) {
+			c.elect()
+			c.elapse(c.swarm.Election)
+			const long = time.Minute
+			for i, m := range c.members {
+				m.crash(true, time.Millisecond)
+				for _, j := range c.others(i) {
+					if i > 2 || j > 2 || i != hub && j != hub {
+						c.cutFor(long, []int{i}, []int{j})
+					}
+				}
+			}
+			c.elect(c.members[hub])
+			c.elapse(long)
+		})
+	}
+}
