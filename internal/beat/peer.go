@@ -218,6 +218,6 @@ func (t *Table) publish(p *peer) {
 	clock := wall.Add(-k.HeardAt)
 	if is != p.told || k.Wall != 0 && clock.Sub(p.toldClock).Abs() > clockStep {
 		p.told, p.toldClock = is, clock
-		t.wakeIf(func(l *Links) bool { return l.tie(p.id) != nil })
+		t.wakeTied(p)
 	}
 }

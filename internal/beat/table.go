@@ -24,12 +24,6 @@ const (
 	// maxPeers is the size of the table from which on a beat adds no peer. The groups' own peers are
 	// always added: their configurations bound them.
 	maxPeers = 1024
-
-	// wakeSteps times in a heartbeat interval, wakeBatch groups are given a turn: by default 6,400 a
-	// second. A process that lags takes wakeBatchLagging or fewer, so that callers go first.
-	wakeSteps        = 10
-	wakeBatch        = 64
-	wakeBatchLagging = 16
 )
 
 // Options are the settings of a process.
@@ -74,7 +68,7 @@ type Table struct {
 	now    time.Duration
 	peers  []*peer                       // sorted by id
 	groups [message.BeatBuckets][]*Links // by bucket
-	waking []*Links                      // oldest first; each at most once
+	waker  waker
 	seq    uint64
 	lag    time.Duration // the recent peak
 
@@ -84,7 +78,7 @@ type Table struct {
 	joined atomic.Bool // see [Links.Announce]
 	joins  uint64
 
-	beatAt, wakeAt, joinsAt time.Duration
+	beatAt, joinsAt time.Duration
 }
 
 // Self is what members know of their own process.
@@ -141,8 +135,8 @@ func (t *Table) Deadline() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := t.beatAt
-	if len(t.waking) > 0 {
-		at = min(at, t.wakeAt)
+	if len(t.waker.queue) > 0 {
+		at = min(at, t.waker.at)
 	}
 	for _, p := range t.peers {
 		if p.urgent {
@@ -237,40 +231,4 @@ func (t *Table) beat(p *peer, wall time.Time, out *Output) {
 		}
 		send(&message.Propose{})
 	}
-}
-
-// wake queues a group for a turn.
-func (t *Table) wake(l *Links) {
-	if !l.queued {
-		l.queued = true
-		t.waking = append(t.waking, l)
-	}
-}
-
-func (t *Table) wakeIf(concerned func(*Links) bool) {
-	for _, bucket := range &t.groups {
-		for _, l := range bucket {
-			if concerned(l) {
-				t.wake(l)
-			}
-		}
-	}
-}
-
-func (t *Table) wakeSome(lag time.Duration, out *Output) {
-	if len(t.waking) == 0 || t.now < t.wakeAt {
-		return
-	}
-	t.wakeAt = t.now + t.o.HeartbeatInterval/wakeSteps
-	n := min(wakeBatch, len(t.waking))
-	if lag >= t.o.HeartbeatInterval {
-		n = min(n, max(int(wakeBatchLagging*t.o.HeartbeatInterval/lag), 1))
-	}
-	for _, l := range t.waking[:n] {
-		if l.queued = false; !l.closed {
-			out.Wake = append(out.Wake, l.group)
-		}
-	}
-	clear(t.waking[:n])
-	t.waking = t.waking[n:]
 }

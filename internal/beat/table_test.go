@@ -156,7 +156,7 @@ func TestPausedProcessListensBeforeItJudges(t *testing.T) {
 }
 
 func TestWakingIsPaced(t *testing.T) {
-	for lag, batch := range map[time.Duration]int{0: wakeBatch, interval: wakeBatchLagging} {
+	for lag, batch := range map[time.Duration]int{interval / 2: wakeBatch, interval: wakeBatchLagging} {
 		w := newPair(1000)
 		w.b.paused, w.a.levels.Lag = true, lag
 		w.a.StreamBroken(w.now, "b")
@@ -167,6 +167,45 @@ func TestWakingIsPaced(t *testing.T) {
 		w.run(election)
 		require.Len(t, w.a.woken, 1000)
 	}
+}
+
+func TestWakingSpeedsUpWhileNoProcessLags(t *testing.T) {
+	for _, c := range []struct {
+		own, peers time.Duration
+		woken      int // in the first heartbeat interval
+	}{
+		{0, 0, 3520},
+		{interval / 4, 0, 1216},
+		{0, interval / 2, wakeSteps * wakeBatch},
+	} {
+		w := newPair(4000)
+		w.a.levels.Lag, w.b.levels.Lag = c.own, c.peers
+		for range 2 { // it begins slowly each time
+			w.run(election)
+			w.a.woken = nil
+			w.a.wakeIf(func(*Links) bool { return true })
+			w.run(interval / wakeSteps)
+			require.Len(t, w.a.woken, wakeBatch)
+			w.run(interval - interval/wakeSteps)
+			require.Equal(t, c.woken, len(w.a.woken))
+		}
+	}
+}
+
+func TestFollowersOfALostPeerAreWokenFirst(t *testing.T) {
+	w := newPair(2 * wakeBatch)
+	var followers []raft.GroupID
+	for i, l := range w.a.members {
+		if i%2 == 0 {
+			l.SetTies([]Tie{{"b", 1, "b"}, {"c", 1, "c"}})
+		} else {
+			followers = append(followers, l.group)
+		}
+	}
+	w.b.paused = true
+	w.a.StreamBroken(w.now, "b")
+	w.run(interval / wakeSteps)
+	require.ElementsMatch(t, followers, w.a.woken)
 }
 
 func TestOneEndedMemberWakesOnlyItsGroup(t *testing.T) {

@@ -57,8 +57,8 @@ var hostScripted = []mutant{
 		{" && p.last.Hears == t.o.Run", ""}}},
 	{"on a host, the beat ignores a hung disk", "internal/beat/table.go", [][2]string{
 		{"Stalled: stalled,", "Stalled: stalled && false,"}}},
-	{"on a host, all groups wake at once", "internal/beat/table.go", [][2]string{
-		{"n := min(wakeBatch, len(t.waking))", "n := len(t.waking)"}}},
+	{"on a host, all groups wake at once", "internal/beat/wake.go", [][2]string{
+		{"n := min(w.batch, len(w.queue))", "n := len(w.queue)"}}},
 	{"on a host, an earlier deadline keeps its place", "internal/shard/shard.go", [][2]string{
 		{"heap.Fix(h, t.position)", ""}}},
 	{"on a host, a bad write joins the batch", "internal/shard/batch.go", [][2]string{
