@@ -156,7 +156,8 @@ func TestPausedProcessListensBeforeItJudges(t *testing.T) {
 }
 
 func TestWakingIsPaced(t *testing.T) {
-	for lag, batch := range map[time.Duration]int{interval / 2: wakeBatch, interval: wakeBatchLagging} {
+	batches := map[time.Duration]int{interval / 2: wakeBatch, interval: wakeBatchLagging}
+	for lag, batch := range batches {
 		w := newPair(1000)
 		w.b.paused, w.a.levels.Lag = true, lag
 		w.a.StreamBroken(w.now, "b")

@@ -103,9 +103,9 @@ type times struct {
 	// relaxed separates the rounds of a leader for which the beat vouches. They still reveal lost
 	// entries, and carry reports.
 	relaxed time.Duration
-	// idle is how long a leader must have had nothing to do when it offers sleep. It is short, because
-	// waking costs nothing.
-	idle time.Duration
+	// rest is the longest time between those rounds while every entry is acknowledged. It is less than
+	// forgotten, and half of what package health lets a state machine stall.
+	rest time.Duration
 	// forgotten is how long a follower that has not agreed to sleep waits for a heartbeat that is due,
 	// before it asks for one. A few may be lost or late without causing more messages.
 	forgotten time.Duration
@@ -156,7 +156,7 @@ func newTimes(o *Options) times {
 		joinerReport: 5 * election,
 
 		relaxed:   max(election/2, heartbeat),
-		idle:      election / 4,
+		rest:      5 * election / 2,
 		forgotten: 3 * election,
 		probe:     60 * election,
 	}

@@ -34,11 +34,17 @@ func (c *Cluster) hosts() {
 	if w.Fills {
 		s.fill()
 	}
+	if g := s.groups[len(s.groups)-1]; s.draw.Chance(0.4) {
+		s.trickle(g)
+	}
 	s.elapse(s.first().swarm.Length)
 	s.heal()
 	g := s.groups[s.draw.Pick(len(s.groups))]
 	if s.draw.Chance(0.2) {
 		s.compares(g)
+	}
+	if s.draw.Chance(0.4) { // the outage then hits a group that rests
+		s.trickles(g, 10)
 	}
 	s.suffer(outages[s.draw.Pick(len(outages))], g)
 	s.end(c.Finish)

@@ -102,6 +102,9 @@ func (m *member) followsLeader() bool {
 func (s *site) watchSleepers() {
 	for _, h := range s.hosts {
 		for _, m := range h.members {
+			if m.c.serving && m.rests() {
+				s.count("rest amid faults")
+			}
 			if m.checkLease(); !m.misled() {
 				m.misledFor = 0
 				continue

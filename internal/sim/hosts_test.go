@@ -38,7 +38,8 @@ func requireHostTraffic(t *testing.T, seen map[string]int, n int) {
 	t.Helper()
 	wanted := []string{"a write", "a read"}
 	if n >= 50 {
-		wanted = append(wanted, "sleep amid faults", "a crash", "a write for several groups")
+		wanted = append(wanted, "sleep amid faults", "rest amid faults", "a crash",
+			"a write for several groups")
 	}
 	if n >= enoughSeeds {
 		wanted = append(wanted, "a move", "power fails while space is reclaimed", "a late start",

@@ -14,8 +14,26 @@ var hostScripted = []mutant{
 	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
 		{"c.verifier.waits = waits", ""}}},
 	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
-		{"\tslept := s.asleep\n",
-			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept := s.asleep\n"}}},
+		{"\tslept, rested :=",
+			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
+	{"on a host, each write puts off the next round", "internal/core/rest.go", [][2]string{
+		{"\tif pause < c.times.rest {", "\tif c.planRest(); pause < c.times.rest {"}}},
+	{"on a host, a leader never rests", "internal/core/rest.go", [][2]string{
+		{"return !c.o.LeaseReads &&", "return false &&"}}},
+	{"on a host, a leader rests on a lost append", "internal/core/rest.go", [][2]string{
+		{" || p.Match < last ||", " ||"}}},
+	{"on a host, a leader rests beside a hung state machine", "internal/core/rest.go", [][2]string{
+		{" || p.Applied < l.rest.owed ||", " ||"}}},
+	{"on a host, a leader rests while a follower asks", "internal/core/rest.go", [][2]string{
+		{" || !b.settled ||", " ||"}}},
+	{"on a host, a resting leader misses that a host is back", "internal/core/rest.go", [][2]string{
+		{"return !c.o.Links.To(p.ID).Down()", "return false"}}},
+	{"on a host, a rest counts as a silence of the quorum", "internal/core/sleep.go", [][2]string{
+		{"replied, l.since, l.sleep.sleptAt)", "replied, l.since)"}}},
+	{"on a host, a rest makes followers seem to lag", "internal/core/rest.go", [][2]string{
+		{"return c.o.Links != nil && c.leading.sleep", "return false && c.leading.sleep"}}},
+	{"on a host, the commit index is announced twice", "internal/core/announce.go", [][2]string{
+		{"p.toldAhead = commit", ""}}},
 	{"on a host, the beat acknowledges entries", "internal/core/sleep.go", [][2]string{
 		{"\tc.keepSpeaker(p.ID)\n",
 			"\tc.keepSpeaker(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},

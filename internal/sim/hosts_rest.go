@@ -1,0 +1,75 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const staysInformed = "I99 a resting leader stays informed"
+
+// informedWithin is after how many election timeouts a leader knows what a follower has applied.
+const informedWithin = 3
+
+// drawPause returns a time between two writes that lets their leader rest, and hardly ever sleep.
+func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
+
+// trickle has a group write one command at a time, for as long as its clients run.
+func (s *site) trickle(g *Cluster) {
+	if !g.serving {
+		return
+	}
+	if l := g.leader(); l != nil {
+		g.writeOne(l)
+	}
+	g.after(s.drawPause(), func() { s.trickle(g) })
+}
+
+// rests reports whether a member is awake and leads, and plans no round for an election timeout.
+func (m *member) rests() bool {
+	return m.machine != nil && m.Status.Role == core.Leader && !m.Status.Asleep &&
+		m.machine.Deadline()-m.clock() > m.host.s.election
+}
+
+// application is what a member had applied at some time.
+type application struct {
+	at    time.Duration
+	by    raft.PeerID
+	index raft.Index
+}
+
+// trickles writes single commands to a group without faults, and demands I99 meanwhile. The leader
+// usually rests afterwards.
+func (s *site) trickles(g *Cluster, writes int) {
+	var applied []application
+	for range writes {
+		l := g.leader()
+		if l == nil { // it hands over to a higher priority
+			return
+		}
+		for _, m := range s.working(g) {
+			applied = append(applied, application{s.now, m.ID, m.Status.Applied})
+		}
+		g.writeOne(l)
+		if s.elapse(s.drawPause()); l != g.leader() {
+			return
+		}
+		l.checkInformed(applied)
+	}
+}
+
+// checkInformed demands that a leader knows what its followers had applied a while ago.
+func (m *member) checkInformed(applied []application) {
+	f := m.machine.Facts()
+	limit := informedWithin*f.ElectionTimeout + 4*m.c.roundTime()
+	for i, p := range f.Status.Peers {
+		known := f.Seen.Peers[i].Applied
+		missed := slices.IndexFunc(applied, func(a application) bool {
+			return a.by == p.ID && a.index > known && m.c.now-a.at > limit
+		})
+		m.c.check(missed < 0, staysInformed, "m%d of %s takes %s to have applied %d, and that has been "+
+			"outdated for over %v", m.Index, m.label, p.ID, known, limit)
+	}
+}
