@@ -3,7 +3,8 @@ package main
 import (
 	"bytes"
 	"crypto"
-	"crypto/ed25519"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
@@ -160,7 +161,8 @@ func certificatesIn(name string) ([]*x509.Certificate, error) {
 
 // sign returns a certificate, and its new key in PEM. Without a signer it signs itself.
 func sign(s *signer, c *x509.Certificate) (_ *x509.Certificate, key []byte, err error) {
-	public, private, err := ed25519.GenerateKey(rand.Reader)
+	// A service may use the certificate for HTTPS as well, and browsers refuse Ed25519.
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -168,7 +170,7 @@ func sign(s *signer, c *x509.Certificate) (_ *x509.Certificate, key []byte, err 
 	if s == nil {
 		s = &signer{certs.Chain{c}, private}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, c, s.chain[0], public, s.key)
+	der, err := x509.CreateCertificate(rand.Reader, c, s.chain[0], private.Public(), s.key)
 	if err != nil {
 		return nil, nil, err
 	}
