@@ -8,6 +8,12 @@ import (
 	"time"
 )
 
+// URLLabel is the key in node.Options.Labels for the URL at which a member has mounted [Handler],
+// such as https://10.0.0.1:8080/raft. With it the page links to the pages of the other members, and
+// raftctl finds all members from the address of one. raftctl follows a URL only to the host of
+// that member's own address, and sends a password there only over HTTPS, or on loopback.
+const URLLabel = "admin-url"
+
 //go:embed page
 var pageFiles embed.FS
 

@@ -47,7 +47,7 @@ function summary({ groups: states, can_commit: canCommit }) {
   const say = (n, one, many) => (n ? `${count(n)} ${n === 1 ? one : many}. ` : "");
   const troubles = say(states.unavailable, "takes no commands here", "take no commands here") +
     say(states.unstarted, "is not started", "are not started") +
-    say(states.degraded, "has a problem, and works on", "have a problem, and work on") +
+    say(states.degraded, "is degraded", "are degraded") +
     say(states.removed, "has removed this member", "have removed this member");
   if (troubles) return `${troubles}${number(states.ok)} of ${number(all)} are fine.`;
   if (!canCommit || states.unconfirmed) return "Not all members were seen to work yet.";
@@ -60,7 +60,7 @@ function summary({ groups: states, can_commit: canCommit }) {
 const looks = [
   { text: "unavailable", color: "down", large: true, fits: g => g.state === "unavailable" },
   { text: "not started", color: "text", large: true, fits: g => g.state === "unstarted" },
-  { text: "with a problem", color: "candidate", large: true,
+  { text: "degraded", color: "candidate", large: true,
     fits: g => g.state !== "ok" && g.state !== "unconfirmed" },
   { text: "sleeping", color: "unknown", fits: g => g.sleeping },
   { text: "awake, led here", color: "leader", fits: g => g.leader === host.id },
@@ -169,7 +169,7 @@ $("previous").onclick = () => turnTo(pages.slice(0, -1));
 function showFailure(e) {
   $("failure").hidden = !e;
   document.body.className = e ? "stale" : "";
-  if (e) show($("failure"), `The status is not to be had: ${e.message}`);
+  if (e) show($("failure"), `The status could not be loaded: ${e.message}`);
 }
 
 async function allGroups(after) {

@@ -42,6 +42,26 @@ function about(id, ...verdicts) {
 const sentences = findings => [...findings.values()]
   .map(text => `${text[0].toUpperCase()}${text.slice(1)}.`).join(" ");
 
+// The label with the URL of a member's own page, see admin.URLLabel.
+const urlLabel = "admin-url";
+
+// pageOf returns the address of a member's page, or "". Members choose their labels, so one may
+// hold anything, such as a script.
+function pageOf(description) {
+  try {
+    const { protocol, origin, pathname } = new URL(description?.labels?.[urlLabel]);
+    return /^https?:$/.test(protocol) ? `${origin}${pathname.replace(/\/*$/, "/")}${query}` : "";
+  } catch {
+    return "";
+  }
+}
+
+function link(element, href, text) {
+  element.hidden = !href;
+  if (href && element.getAttribute("href") !== href) element.href = href;
+  show(element, text);
+}
+
 // understand makes one picture of the group from all reports.
 function understand(body) {
   const reports = body.reports ?? [body];
@@ -62,6 +82,7 @@ function understand(body) {
     else if (process && !own) state = /^(killed|starts)$/.test(old?.state) ? "starts" : "no answer";
     const role = id === best.leader ? "leader" : own?.role ?? m.role;
     const outside = m.role === "not a member";
+    const description = best.descriptions?.find(d => d.id === id);
     const known = !outside && (own || process || m.last_heard || role === "leader");
     return {
       id, process, state, role, kind: m.role, addr: m.addr ?? process?.addr,
@@ -70,7 +91,7 @@ function understand(body) {
       label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes" : role),
       term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
       total: body.load?.totals[id],
-      findings, description: best.descriptions?.find(d => d.id === id),
+      findings, description, page: id === body.id ? "" : pageOf(description),
       snapshot: own?.snapshot?.index, follows: !own || own.leader,
     };
   });
@@ -145,13 +166,13 @@ const buttons = [
     press: (m, b) => process(b, m, m.state === "cut off" ? "reconnect" : "cut") },
   { text: () => "Make leader", off: m => m.role === "leader" || m.state || m.kind !== "voter",
     press: (m, b) => send(b, "transfer", { to: m.id }) },
-  { text: m => ({ learner: "Give vote", "not a member": "Add" }[m.kind] ?? "Take vote"),
+  { text: m => ({ learner: "Promote", "not a member": "Add" }[m.kind] ?? "Demote"),
     off: m => m.kind === "leaving voter" || !m.addr,
     press: async (m, b) => {
       if (m.kind === "not a member") return send(b, "members", { add: `${m.id}=${m.addr}` });
       if (m.kind === "learner") return send(b, "members", { promote: m.id });
-      const question = `Take the vote of ${m.id}? It stays as a learner. Fewer voters tolerate fewer failures.`;
-      return await confirmed(question, "Take vote") && send(b, "members", { demote: m.id });
+      const question = `Demote ${m.id} to a learner? Fewer voters tolerate fewer failures.`;
+      return await confirmed(question, `Demote ${m.id}`) && send(b, "members", { demote: m.id });
     } },
   { text: () => "Remove", off: m => m.kind === "not a member",
     press: async (m, b) => await confirmed(`Remove ${m.id} from the group?`, `Remove ${m.id}`) &&
@@ -166,7 +187,7 @@ const cards = new Map();
 function card(id) {
   const parts = {
     moved: 0, role: make("span", "role"), term: make("span", "term"), bar: make("div", ""),
-    facts: make("p", "facts"), problems: make("p", "problems"),
+    facts: make("p", "facts"), problems: make("p", "problems"), link: make("a", "page"),
     buttons: buttons.map(b => {
       const e = make("button", "");
       e.onclick = () => b.press(parts.member, e);
@@ -174,7 +195,7 @@ function card(id) {
     }),
   };
   parts.element = make("li", "member", make("h3", "", id, parts.role, parts.term),
-    make("div", "log", parts.bar), parts.facts, parts.problems,
+    make("div", "log", parts.bar), parts.facts, parts.link, parts.problems,
     make("div", "buttons", ...parts.buttons));
   cards.set(id, parts);
   $("members").append(parts.element);
@@ -183,7 +204,8 @@ function card(id) {
 
 // described returns the version and the labels of a member, to go before its other facts.
 function described({ version, labels = {} } = {}) {
-  const parts = Object.entries(labels).map(([name, value]) => `${name}=${value} · `);
+  const parts = Object.entries(labels).filter(([name]) => name !== urlLabel)
+    .map(([name, value]) => `${name}=${value} · `);
   return (version ? `version ${version} · ` : "") + parts.join("");
 }
 
@@ -203,6 +225,7 @@ function showMember(m, view, window) {
     : !m.durable ? "Only the leader knows how far its log is."
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
       (m.total === undefined ? "" : ` · counter ${number(m.total)}`)));
+  link(c.link, m.page, `Open the page of ${m.id}`);
   show(c.problems, sentences(m.findings));
   buttons.forEach((b, i) => {
     const e = c.buttons[i], text = b.text(m) || "";
@@ -218,12 +241,12 @@ function summary(view) {
   if (view.outsider) return `${view.outsider} is not a member of a group.`;
   if (!view.leader) return "No leader. A majority of the voters must run and reach each other.";
   const { health, leader } = view;
-  if (!health) return `${leader} leads. Open this page there to see how the others are.`;
+  if (!health) return `${leader} leads. Only its page shows how the others are.`;
   if (!health.can_commit) return `${leader} leads, but commits nothing.`;
   const troubled = new Set((health.problems ?? []).map(f => f.member).filter(Boolean));
   const names = (ids, one, many) => `${ids.join(" and ")} ${ids.length > 1 ? many : one}`;
-  const others = down.length ? `${names(down, "is", "are")} down, the group works on.`
-    : troubled.size ? `${names([...troubled], "has", "have")} a problem, the group works on.`
+  const others = down.length ? `${names(down, "is", "are")} down, and the group keeps working.`
+    : troubled.size ? `${names([...troubled], "has", "have")} a problem, and the group keeps working.`
     : health.unconfirmed ? `${names(health.unconfirmed, "was", "were")} not seen to work yet.`
     : "All members answer.";
   // A program that watches the processes knows of a failure before the leader does.
@@ -383,6 +406,8 @@ function update(view) {
   show($("title"), title + (view.sleeping ? ", sleeping" : ""));
   document.title = `${view.leader || "no leader"} · ${title}`;
   show($("summary"), summary(view));
+  const leader = view.health ? undefined : view.members.find(m => m.id === view.leader);
+  link($("to-leader"), leader?.page, `Open the page of the leader, ${view.leader}`);
   show($("findings"), sentences(about(undefined, view.health)));
   $("autopilot").hidden = !view.autopilot;
   show($("autopilot"), view.autopilot ? `Autopilot: ${view.autopilot}.` : "");
@@ -414,7 +439,7 @@ async function poll() {
     lost = false;
     update(understand(body));
   } catch (e) {
-    if (!lost) fail(`The status is not to be had: ${e.message}`);
+    if (!lost) fail(`The status could not be loaded: ${e.message}`);
     lost = true;
   }
   setTimeout(poll, lost ? 1000 : 200);

@@ -49,7 +49,7 @@ func TestKillTheLeader(t *testing.T) {
 	await(t, ctx, first+" to lead again", summary(first+" leads"))
 	await(t, ctx, "increments with all members", enough(1500))
 	press(t, ctx, "Kill -9 "+first)
-	await(t, ctx, "the group to work on", summary(first+" is down, the group works on"))
+	await(t, ctx, "the group to keep working", summary(first+" is down, and the group keeps"))
 	await(t, ctx, "increments without "+first, enough(2000))
 	await(t, ctx, "a correct counter", `document.querySelector("#check").className === "" &&
 		document.querySelector("#lost").textContent + document.querySelector("#twice").textContent === "00"`)
