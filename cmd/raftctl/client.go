@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,12 +17,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/certs"
 	"github.com/jraft-go/jraft/raft"
 )
 
 const (
 	addrVariable   = "RAFTCTL_ADDR"
 	headerVariable = "RAFTCTL_HEADER"
+	caVariable     = "RAFTCTL_CA"
 
 	dialTime = 2 * time.Second // for a member to accept a connection, before the next one is tried
 	readTime = 3 * time.Second // for a status
@@ -38,9 +41,13 @@ type client struct {
 	users    map[string]*url.Userinfo // by address
 	group    string                   // empty: the only group of each address, or a whole Host
 	header   string
+	ca       string // the file of the authorities for HTTPS
 	timeout  time.Duration
 	deadline time.Time // when the timeout ends
 	http     *http.Client
+	// guide is the best answer so far. Its labels lead to the other members, also when top has lost
+	// all named addresses.
+	guide *replica
 
 	diverged bool // a backup may come from a member whose state has diverged
 }
@@ -55,6 +62,8 @@ func (c *client) flags(cmd *cobra.Command) {
 		"(default $"+addrVariable+")")
 	f.StringVar(&c.header, "header", "", `a header for each request, as in "Authorization: Bearer `+
 		`SECRET" (default $`+headerVariable+", which other users can't see)")
+	f.StringVar(&c.ca, "ca", "", "for HTTPS: trust only the authorities in this `file`, such as a "+
+		"member's ca.crt (default $"+caVariable+", or else the system's)")
 	if f.Lookup("group") == nil && cmd.Annotations[allGroups] == "" {
 		f.StringVarP(&c.group, "group", "g", "", "the `id` of the group, if the processes run many")
 	}
@@ -81,6 +90,13 @@ func (c *client) connect() error {
 	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
 	transport.MaxIdleConnsPerHost = idleConnections
 	transport.ExpectContinueTimeout = answerTime
+	if file := cmp.Or(c.ca, os.Getenv(caVariable)); file != "" {
+		authorities, err := certificatesIn(file)
+		if err != nil {
+			return failed(err, "correct --ca or "+caVariable)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: certs.Pool(authorities)}
+	}
 	// Package http would follow a redirect with a GET, which succeeds and changes nothing.
 	c.http = &http.Client{Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -120,6 +136,9 @@ func noAnswer(err error) error {
 	}
 	next := "see that the members run, and that the addresses have the path at which the service " +
 		"has mounted admin.Handler, as in http://HOST:PORT/raft"
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		next = "set " + caVariable + " to the members' ca.crt, and use a host that the certificate names"
+	}
 	var refused *failure
 	if errors.As(err, &refused) {
 		next = refused.Next

@@ -30,7 +30,9 @@ Processes that run many groups mount admin.HostHandler. There, --group names one
 members, top, groups, backup, restore and the commands below "dir" work on all groups.
 
 Environment, for running members:
-  RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas
+  RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas. One is
+                  enough if the members have the label admin-url, as with package service
+  RAFTCTL_CA      for HTTPS, the file of the authorities to trust, such as a member's ca.crt
   RAFTCTL_HEADER  the header with the password or token, if the service wants one, as in
                   "Authorization: Bearer SECRET", or for HTTP Basic authentication
                   "Authorization: Basic $(printf USER:PASSWORD | base64)"

@@ -14,7 +14,8 @@ func (t *tool) membersCommand() *cobra.Command {
 	var spare uint
 	c := &cobra.Command{Use: "members", Short: "Show who is a member, who leads, and what is wrong",
 		Long: `With --check the exit code says whether a member may be stopped now: 0 if the group commits,
-and every member is reachable, caught up and applying. Name the addresses of all members.
+and every member is reachable, caught up and applying. Name the addresses of all members, unless
+they have the label admin-url.
 
 A group of one or two voters never has a voter to spare, so waiting would not help. It passes
 when all is well, unless you add --spare 1.
@@ -44,8 +45,8 @@ be stopped: all of the above holds for every group. Name the addresses of all pr
 func (t *tool) topCommand() *cobra.Command {
 	var interval time.Duration
 	c := &cobra.Command{Use: "top", Short: "Show the members live, until Ctrl-C", Args: cobra.NoArgs,
-		Long: `Name the addresses of all members, so that each can say how it is: the leader alone knows
-only how far the others are.`,
+		Long: `Name the addresses of all members, unless they have the label admin-url. Then each can say
+how it is: the leader alone knows only how far the others are.`,
 		RunE: action(func(ctx context.Context, _ []string) error {
 			if interval <= 0 {
 				return failed(fmt.Errorf("--interval is %v", interval), "use a positive time, such as 1s")

@@ -27,6 +27,7 @@ type groupReport struct {
 	Answers  []*status         `json:"answers"`
 	Silent   map[string]string `json:"silent"`
 	Problems []string          `json:"problems"`
+	Notes    []string          `json:"notes,omitempty"`  // about addresses; they are no problems
 	Health   *adminjson.Health `json:"health,omitempty"` // the verdict of the leader
 
 	group *hostedGroup
@@ -34,6 +35,7 @@ type groupReport struct {
 
 func newGroupReport(v *view) *groupReport {
 	r := &groupReport{At: v.at, Answers: v.answers(), Silent: v.silent, Problems: v.problems()}
+	r.Notes = v.notes
 	if len(v.groups) > 0 {
 		r.group = v.groups[0]
 		if h := v.best().Health; h != nil && h.Leads {
@@ -114,6 +116,9 @@ func (r *groupReport) conclusion() (lines []string) {
 		if s.Autopilot != "" {
 			lines = append(lines, fmt.Sprintf("autopilot of %s: %s", s.ID, s.Autopilot))
 		}
+	}
+	for _, text := range r.Notes {
+		lines = append(lines, "note: "+text)
 	}
 	switch {
 	case len(r.Problems) > 0:

@@ -75,6 +75,16 @@ func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc
 // post sends the request to the first member that carries it out. It goes on to the next address
 // only if nothing was changed. The caller closes the body of the response.
 func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
+	body, err := c.postToNamed(ctx, r)
+	if f, ok := errors.AsType[*failure](err); ok && f.local && f.Changed == "no" && !r.host {
+		if others := c.others(ctx); len(others.addrs) > 0 { // a learner refuses, and knows the voters
+			return others.postToNamed(ctx, r)
+		}
+	}
+	return body, err
+}
+
+func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, error) {
 	var refused *failure
 	var silent error
 	for i, addr := range c.addrs {

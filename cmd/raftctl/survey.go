@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -19,13 +20,16 @@ type view struct {
 	detailed bool // there is one group, and each of its replicas has a status
 	hosts    []*host
 	silent   map[string]string // the addresses without an answer, and why
+	notes    []string          // about addresses; they are no problems
 	groups   []*hostedGroup    // by id
 }
 
 // host is a process that has answered.
 type host struct {
 	adminjson.Process
-	addr     string // at which it was asked
+	addr     string        // at which it was asked
+	user     *url.Userinfo // with which; nil: none
+	found    bool          // its address is from a label
 	replicas []*replica
 }
 
@@ -55,19 +59,23 @@ func (c *client) askAll(
 		if err != nil {
 			v.silent[c.addrs[i]] = err.Error()
 		} else if hosts[i] != nil {
+			hosts[i].user = c.users[c.addrs[i]]
 			v.hosts = append(v.hosts, hosts[i])
 		}
 	}
 	return v, errors.Join(errs...)
 }
 
-// look asks all members about one group. It fails if none answers.
+// look asks the members about one group: those that were named, and those that their labels lead
+// to. It fails if none answers.
 func (c *client) look(ctx context.Context) (*view, error) {
 	v, silent := c.askAll(ctx, c.askMember)
-	if v.detailed = true; len(v.hosts) == 0 {
+	v.detailed = true
+	if c.findOthers(ctx, v); len(v.hosts) == 0 {
 		return v, c.unanswered(silent)
 	}
 	v.merge()
+	v.excuseStale()
 	return v, nil
 }
 

@@ -81,7 +81,13 @@ func CheckTyped(addr string) error {
 
 func isLocal(host string) bool {
 	ip, _ := netip.ParseAddr(host)
-	return host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+	return IsLoopback(host) || ip.IsUnspecified()
+}
+
+// IsLoopback reports whether only this machine reaches a host. It looks up no name.
+func IsLoopback(host string) bool {
+	ip, _ := netip.ParseAddr(host)
+	return host == "localhost" || ip.IsLoopback()
 }
 
 // CheckTCP refuses an address that [net.Dial] can never connect to. It looks up no host.
