@@ -2,13 +2,14 @@ package node
 
 import (
 	"slices"
+	"weak"
 
 	"github.com/jraft-go/jraft/internal/replica"
 )
 
 // translation is the lists of a status, which all that are made from one view share.
 type translation struct {
-	view   *replica.View
+	view   weak.Pointer[replica.View] // an outdated one is not kept for this
 	peers  []PeerStatus
 	change *PendingChange
 }
@@ -40,8 +41,8 @@ func (n *Node) statusOf(from *replica.Status) Status {
 		}
 	case len(v.Peers) > 0 || v.Changing != nil:
 		t := n.translated.Load()
-		if t == nil || t.view != v {
-			t = &translation{v, peersOf(v), pendingChangeOf(v)}
+		if t == nil || t.view.Value() != v {
+			t = &translation{weak.Make(v), peersOf(v), pendingChangeOf(v)}
 			n.translated.Store(t)
 		}
 		s.Peers, s.PendingChange = t.peers, t.change
