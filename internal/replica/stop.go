@@ -64,7 +64,7 @@ func endedBy(fault error) error {
 }
 
 // CheckMember returns the error of calls that need a group: [raft.ErrRemoved] if this member was
-// CheckMember from its group, see node.Status.Removed; nil if it was not, or was added again.
+// removed from its group, see node.Status.Removed; nil if it was not, or was added again.
 func (r *Replica) CheckMember() error {
 	if !r.view.Load().Removed {
 		return nil
