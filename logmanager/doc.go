@@ -8,8 +8,8 @@
 // [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in
 // files of fixed size. Space is allocated beforehand, and filled with zeros or taken from an old
 // segment. So a write is an overwrite, which changes nothing in the structures of the file system.
-// [Shared] is the same for the thousands of groups of a Host. docs/internals/FORMAT.md describes
-// the files.
+// [Shared] is the same log for the thousands of groups of a Host, in another dialect of the format.
+// All that differs is in dialect.go. docs/internals/FORMAT.md describes the files.
 //
 // The package corresponds to com.alipay.sofa.jraft.storage: LogManager, LogStorage and
 // RaftMetaStorage.

@@ -25,7 +25,7 @@ func StartSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.startPreparer()
+	s.all.startPreparer()
 	return s, nil
 }
 

@@ -3,8 +3,6 @@ package logmanager
 import (
 	"fmt"
 	"log/slog"
-	"math"
-	"slices"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -58,23 +56,19 @@ func (o *SegmentOptions) complete() error {
 }
 
 // Segments is the default [Store]: one stream of batches for all groups, in files of fixed size. It
-// needs some 40 bytes of memory for each 64 KiB of log, and keeps the configurations.
+// needs 16 bytes of memory for each 64 KiB of log, and keeps the configurations.
 //
 // Load and Read see the effect of Write.Compact at once. Its space is freed by [Segments.Prepare],
 // in whole segments, when no group needs a segment or any older one.
 type Segments struct {
-	stream
-	views views
-
-	// The fields below belong to the goroutine that writes.
-
-	groups       []*group // by number - 1
-	byID         map[raft.GroupID]*group
-	oldestNeeded uint64   // the oldest segment that a group needs, or an older one
-	dirty        []*group // groups whose views have to be published
+	// all has the dialect of version 1, which has no records for its Remove and Reclaim.
+	all Shared
 }
 
-var _ Store = (*Segments)(nil)
+var (
+	_ BoundedStore = (*Segments)(nil)
+	_ CheckedStore = (*Segments)(nil)
+)
 
 // FS is the file system that a store works on. [OpenDir] uses the operating system's; tests of this
 // module pass one in memory, which loses power and fails on demand.
@@ -88,15 +82,9 @@ type FS = vfs.FS
 // of its end is an error, [raft.ErrCorrupt], and so is any other damage; the text names file and
 // offset. Other errors wrap [raft.ErrWrongCluster], [raft.ErrFormat] or [raft.ErrDiskFull].
 func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
-	s := &Segments{
-		byID: map[raft.GroupID]*group{}, oldestNeeded: math.MaxUint64,
-		views: views{byGroup: map[raft.GroupID]view{}},
-	}
-	if err := s.init(files, dir, o, segmentVersion, s); err != nil {
+	s := &Segments{}
+	if err := s.all.load(files, dir, o, &memberDialect); err != nil {
 		return nil, err
-	}
-	for _, g := range s.groups {
-		s.views.publish(g)
 	}
 	return s, nil
 }
@@ -105,21 +93,36 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 // needed, and prepares the next segment. It may be called concurrently with all other methods. An
 // error is harmless: Write creates the segment when it needs it, and files that could not be
 // removed are tried again by the next call.
-func (s *Segments) Prepare() error { return s.prepare() }
+func (s *Segments) Prepare() error { return s.all.Prepare() }
 
 // Load returns what is durable of a group.
-func (s *Segments) Load(id raft.GroupID) (Stored, error) {
-	v := s.views.load(id)
-	return Stored{
-		HardState: v.hard, Base: v.base, Last: v.last, Sizes: v.sizes(),
-		Runs:           slices.Clone(v.runs),
-		Configurations: slices.Clone(v.configurations),
-	}, nil
+func (s *Segments) Load(id raft.GroupID) (Stored, error) { return s.all.Load(id) }
+
+// Groups returns the groups in the store, sorted.
+func (s *Segments) Groups() []raft.GroupID { return s.all.Groups() }
+
+// Write appends the writes to the stream, with one sync for all of them. See [Store].
+func (s *Segments) Write(batch []Write) error { return s.all.Write(batch) }
+
+// Read appends entries to dst, see [Store]. It appends none if the log ends before lo, for instance
+// because it was truncated. It does not wait for writes and syncs, and does not delay them.
+func (s *Segments) Read(
+	id raft.GroupID, lo, hi raft.Index, maxBytes int, dst []raft.Entry,
+) ([]raft.Entry, error) {
+	return s.all.Read(id, lo, hi, maxBytes, dst)
 }
+
+// Compact implements [BoundedStore]. It does nothing while the buffer could not be written: what
+// makes a segment superfluous may be in there.
+func (s *Segments) Compact(id raft.GroupID, to raft.Index) { s.all.Compact(id, to) }
+
+// Room implements [BoundedStore]. A record is never split, so it returns the larger one of the
+// space left in the current segment and the space that can follow it, not their sum.
+func (s *Segments) Room() int64 { return s.all.room() }
 
 // Close marks the end of the stream, unless a write has failed, and releases the files and the
 // lock.
-func (s *Segments) Close() error { return s.close() }
+func (s *Segments) Close() error { return s.all.Close() }
 
 // Check implements [CheckedStore].
-func (s *Segments) Check() error { return s.check() }
+func (s *Segments) Check() error { return s.all.Check() }

@@ -19,9 +19,10 @@ type segment struct {
 	salt   uint32 // of its batches' heads, see batch
 	name   string // the path
 	size   int64
-	filled int64 // blocks were written up to here; beyond, space is only allocated
+	start  uint64 // the sizes of all segments before it, since the log was opened
+	filled int64  // blocks were written up to here; beyond, space is only allocated
 	file   vfs.File
-	opened bool // it has an opening batch; only a shared log keeps track
+	opened bool // it has an opening batch
 	stale  bool // the file is reused: old bytes may follow the last batch
 
 	uncached atomic.Bool // it was written past the page cache

@@ -2,7 +2,6 @@ package logmanager
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/jraft-go/jraft/internal/format"
@@ -41,20 +40,6 @@ const (
 
 // isEntry reports whether a record of that kind is an entry's frame: with a time from 128 on.
 func isEntry(kind byte) bool { return kind < recordTruncate || kind >= 128 }
-
-// checkKind returns an error if a record, whose checksum is right, is of a kind that a later
-// release has added.
-func checkKind(kind byte, record []byte) error {
-	if !isEntry(kind) && kind > recordReset {
-		return format.Unknown("the kind of a record", kind)
-	}
-	if isEntry(kind) {
-		if _, _, err := raft.DecodeFrame(record); errors.Is(err, raft.ErrFormat) {
-			return err
-		}
-	}
-	return nil
-}
 
 // identity says whose log it is. Every segment's head contains it.
 type identity struct {
@@ -293,6 +278,13 @@ func appendTruncate(b []byte, from raft.Index) []byte {
 	return endRecord(b, at)
 }
 
+func decodeTruncate(body []byte) (from raft.Index, ok bool) {
+	if len(body) != 8 {
+		return 0, false
+	}
+	return raft.Index(binary.LittleEndian.Uint64(body)), true
+}
+
 func appendReset(b []byte, id raft.LogID) []byte { return appendID(b, recordReset, id) }
 
 func appendHardState(b []byte, hs raft.HardState) []byte {
@@ -305,6 +297,13 @@ func appendGroup(b []byte, number uint32, id raft.GroupID) []byte {
 	at := len(b)
 	b = binary.LittleEndian.AppendUint32(beginRecord(b, recordGroup), number)
 	return endRecord(append(b, id...), at)
+}
+
+// state is what a state record says of a group.
+type state struct {
+	number     uint32 // of the group
+	hard       raft.HardState
+	base, last raft.LogID
 }
 
 func appendState(b []byte, id raft.GroupID, g *state) []byte {
@@ -328,20 +327,20 @@ func stateBytes(id raft.GroupID, g *state) int {
 	return recordHead + stateHead + len(g.hard.AppendVote(vote[:0])) + len(id)
 }
 
-// decodeState decodes the body of a state record into a new group.
-func decodeState(body []byte) (*group, bool) {
+// decodeState decodes the body of a state record.
+func decodeState(body []byte) (id raft.GroupID, g state, ok bool) {
 	if len(body) < stateHead || len(body) < stateHead+int(body[stateHead-1]) {
-		return nil, false
+		return "", g, false
 	}
 	u := func(at int) uint64 { return binary.LittleEndian.Uint64(body[at:]) }
 	vote := int(body[stateHead-1])
-	g := &group{id: raft.GroupID(body[stateHead+vote:])}
+	id = raft.GroupID(body[stateHead+vote:])
 	g.number = binary.LittleEndian.Uint32(body)
 	g.hard.Term = raft.Term(u(4))
 	g.hard.SetVote(body[stateHead : stateHead+vote])
 	g.base = raft.LogID{Term: raft.Term(u(12)), Index: raft.Index(u(20))}
 	g.last = raft.LogID{Term: raft.Term(u(28)), Index: raft.Index(u(36))}
-	return g, g.number > 0 && g.id != "" && g.base.Index <= g.last.Index
+	return id, g, g.number > 0 && id != "" && g.base.Index <= g.last.Index
 }
 
 // corrupt returns the error for damage at an offset of a file.

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
-	"slices"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -68,6 +66,3 @@ func ownerOf(files vfs.FS, name string, number uint64) (who identity, version ui
 	who, err = identityIn(name, b)
 	return who, versionIn(b), err
 }
-
-// Groups returns the groups in the store, sorted. It must not be called concurrently with Write.
-func (s *Segments) Groups() []raft.GroupID { return slices.Sorted(maps.Keys(s.byID)) }

@@ -16,44 +16,8 @@ const (
 	chunkBytes = 64 << 10
 )
 
-// Read appends entries to dst, see [Store]. It appends none if the log ends before lo, for instance
-// because it was truncated. It does not wait for writes and syncs, and does not delay them.
-func (s *Segments) Read(
-	id raft.GroupID, lo, hi raft.Index, maxBytes int, dst []raft.Entry,
-) ([]raft.Entry, error) {
-	v := s.views.load(id)
-	if lo <= v.base.Index {
-		return dst, fmt.Errorf("log store: read entry %d, the log begins with %d: %w",
-			lo, v.base.Index+1, raft.ErrCompacted)
-	}
-	r := reader{
-		number: v.number, maxBytes: maxBytes, next: lo, hi: min(hi, v.last.Index), entries: dst,
-		window: window{least: windowBytes},
-	}
-	for r.next <= r.hi && !r.full {
-		i := v.pointIndex(r.next)
-		to := r.hi
-		if i+1 < len(v.points) {
-			to = min(to, v.points[i+1].first-1)
-		}
-		seg := v.points[i].segment
-		if err := s.retired.acquire(s.files, seg); err != nil {
-			return dst, fmt.Errorf("log store: read entry %d: %w", lo, err)
-		}
-		err := r.collect(v.points[i], to)
-		if s.retired.release(seg) {
-			s.preparer.notify()
-		}
-		if err != nil {
-			return dst, err
-		}
-	}
-	return r.entries, nil
-}
-
 // reader collects the entries of one call of Read.
 type reader struct {
-	number   uint32
 	maxBytes int
 	next, hi raft.Index // the next entry to collect, and the last one
 	entries  []raft.Entry
@@ -63,10 +27,9 @@ type reader struct {
 	window
 }
 
-// collect collects the entries from r.next to to. All of them are between p and the next point.
-func (r *reader) collect(p point, to raft.Index) error {
-	r.over(p.segment)
-	for at := p.at; r.next <= to && !r.full; {
+// batches collects a group's entries up to index to, beginning with the batch at an offset.
+func (r *reader) batches(group uint32, at int64, to raft.Index) error {
+	for r.next <= to && !r.full {
 		head, err := r.read(at, batchHead)
 		if err != nil {
 			return err
@@ -75,7 +38,7 @@ func (r *reader) collect(p point, to raft.Index) error {
 		if !h.decode(head, r.segment) {
 			return corrupt(r.segment.name, at, "expected a batch here")
 		}
-		if h.group == r.number {
+		if h.group == group {
 			if err := r.batch(at+batchHead, at+batchHead+int64(h.payload), to); err != nil {
 				return err
 			}

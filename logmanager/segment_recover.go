@@ -2,10 +2,8 @@ package logmanager
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"path"
-	"slices"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -61,70 +59,6 @@ type ending struct {
 	torn int64 // an incomplete append follows up to here; stream.end: none
 }
 
-// replayAll replays the segments. If one is damaged, it begins with a later one, provided that
-// snapshots cover everything before that.
-func (s *Segments) replayAll(numbers []uint64) (ending, error) {
-	last, at, damage := s.replayChecked(numbers)
-	if damage == nil || s.covered == nil ||
-		!errors.Is(damage, raft.ErrCorrupt) && !errors.Is(damage, errUnreadable) {
-		return last, damage
-	}
-	for first := max(at, 1); first < len(numbers); first = max(at, first+1) {
-		s.undoReplay()
-		var err error
-		if last, at, err = s.replayChecked(numbers[first:]); errors.Is(err, raft.ErrFormat) {
-			return last, err
-		}
-		if err != nil {
-			at += first
-			continue
-		}
-		if !s.allCovered() {
-			break
-		}
-		s.log.Warn("log store: ignored damage to entries that a snapshot covers; check the disk",
-			"error", damage, "first", s.segments[0].name)
-		for _, number := range numbers[:first] {
-			name := path.Join(s.dir, segmentName(number)+segmentSuffix)
-			s.retired.add([]*segment{{number: number, name: name, closed: true}})
-		}
-		return last, nil
-	}
-	return last, damage
-}
-
-// undoReplay goes back to an empty store.
-func (s *Segments) undoReplay() {
-	for _, seg := range s.segments {
-		_ = seg.file.Close() // nothing was written
-	}
-	s.segments, s.groups, s.byID = nil, nil, map[raft.GroupID]*group{}
-	s.end, s.sequence, s.clean = 0, 0, false
-}
-
-// allCovered reports whether snapshots cover all entries before the first segment.
-func (s *Segments) allCovered() bool {
-	return !slices.ContainsFunc(s.groups, func(g *group) bool {
-		return s.covered(g.id) < g.base.Index
-	})
-}
-
-// replayChecked is replayFrom with a check of the groups that result.
-func (s *Segments) replayChecked(numbers []uint64) (last ending, at int, err error) {
-	if last, at, err = s.replayFrom(numbers); err != nil {
-		return last, at, err
-	}
-	for _, g := range s.groups {
-		if g.hard.Term < g.last.Term {
-			return last, len(numbers), corrupt(s.last().name, s.end, fmt.Sprintf(
-				"group %s has entries of term %d and a hard state of term %d", g.id, g.last.Term, g.hard.Term))
-		}
-	}
-	return last, at, nil
-}
-
-func (s *Segments) isolate(*segment, *batch, []byte) bool { return false }
-
 // replayFrom replays the segments. With an error it returns the index of the segment that failed.
 func (s *stream) replayFrom(numbers []uint64) (last ending, at int, err error) {
 	w := window{least: scanBytes}
@@ -151,7 +85,7 @@ func (s *stream) scan(w *window, last bool) (end ending, err error) {
 	seg := w.segment
 	b, err := w.read(0, int(min(seg.size, segmentHead)))
 	if err == nil {
-		err = seg.readHead(b, s.who, s.version)
+		err = seg.readHead(b, s.who, s.dialect.version)
 	}
 	if err != nil {
 		return end, err
@@ -159,8 +93,8 @@ func (s *stream) scan(w *window, last bool) (end ending, err error) {
 	before := s.end
 	s.end = segmentHead
 	end.tail = s.end
+	var h batch
 	for s.end < seg.size {
-		var h batch
 		valid, err := w.head(&h, s.end)
 		if err != nil {
 			return end, err

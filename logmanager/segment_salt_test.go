@@ -35,10 +35,10 @@ func tear(t *testing.T, command func(*segment) []byte, dir, other string,
 	require.NoError(t, s.Write([]Write{
 		{Group: "g", HardState: &hard, Entries: []raft.Entry{first}},
 	}))
-	at := s.end
-	second, _ := raft.MakeEntry(nil, 1, 2, raft.EntryCommand, command(s.last()))
+	at := s.all.end
+	second, _ := raft.MakeEntry(nil, 1, 2, raft.EntryCommand, command(s.all.last()))
 	require.NoError(t, s.Write([]Write{{Group: "g", Entries: []raft.Entry{second}}}))
-	name := filepath.Base(s.last().name)
+	name := filepath.Base(s.all.last().name)
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	require.NoError(t, err)
 	require.NoError(t, s.Close())

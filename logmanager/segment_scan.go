@@ -1,9 +1,6 @@
 package logmanager
 
 import (
-	"encoding/binary"
-	"fmt"
-
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -63,47 +60,4 @@ func Scan(dir string, visit func(*Record) error) error {
 		return err
 	}
 	return s.Close()
-}
-
-// describe returns a record that was carried out.
-func (b *replayed) describe(kind byte, record, body []byte) (*Record, error) {
-	r := &Record{File: b.seg.name, Offset: b.s.end}
-	if b.g != nil {
-		r.Group = b.g.id
-	}
-	u := func(at int) uint64 { return binary.LittleEndian.Uint64(body[at:]) }
-	switch kind {
-	case recordState:
-		g, _ := decodeState(body)
-		r.Kind, r.Group, r.HardState, r.At = RecordState, g.id, g.hard, g.last
-	case recordClose:
-		r.Kind = RecordClose
-	case recordGroup:
-		r.Kind = RecordGroup
-	case recordHardState:
-		r.Kind, r.HardState = RecordHardState, b.g.hard
-	case recordTruncate:
-		r.Kind, r.At.Index = RecordTruncate, raft.Index(u(0))
-	case recordReset:
-		r.Kind, r.At = RecordReset, raft.LogID{Term: raft.Term(u(0)), Index: raft.Index(u(8))}
-	default:
-		e, _, err := raft.DecodeFrame(record)
-		if err != nil {
-			return nil, fmt.Errorf("log store: %w", err)
-		}
-		r.Kind, r.Entry = RecordEntry, e
-	}
-	return r, nil
-}
-
-// report passes a record on to the visitor of [Scan].
-func (b *replayed) report(kind byte, record, body []byte) error {
-	if b.s.visit == nil {
-		return nil
-	}
-	r, err := b.describe(kind, record, body)
-	if err != nil {
-		return err
-	}
-	return b.s.visit(r)
 }

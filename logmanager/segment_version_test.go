@@ -1,6 +1,7 @@
 package logmanager_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"strings"
 	"testing"
@@ -26,14 +27,27 @@ func requireOtherFormat(t *testing.T, files vfs.FS, name, advice string) {
 }
 
 func TestRecordsOfALaterRelease(t *testing.T) {
-	for _, kind := range []raft.EntryKind{15, 100} { // as an entry, and as another record
-		files := vfs.NewMem(source(1))
-		s := openMem(t, files)
+	// An entry, the first record that only the log of a Host has, and one that no log has.
+	for _, kind := range []byte{15, 22, 100} {
+		files, o := vfs.NewMem(source(1)), options()
+		o.Salt = 0 // FixBatches knows of none
+		s, err := logmanager.OpenSegments(files, "log", o)
+		require.NoError(t, err)
 		put(t, s, 1, "one", "g")
-		e, _ := raft.MakeEntry(nil, 2, 2, kind, nil)
-		require.NoError(t, s.Write([]logmanager.Write{{Group: "g", Entries: []raft.Entry{e}}}))
+		put(t, s, 2, "two", "g")
 		put(t, s, 3, strings.Repeat("x", 2000), "g")
 		require.NoError(t, s.Close())
+
+		f, err := files.Open("log/log-00000001.seg")
+		require.NoError(t, err)
+		batches := make([]byte, 1024)
+		_, err = f.ReadAt(batches, 512)
+		require.NoError(t, err)
+		two := entry(2, 2, "two")
+		batches[bytes.Index(batches, two.AppendFrame(nil))+8] = kind
+		logmanager.FixBatches(batches, 3)
+		_, err = f.WriteAt(batches, 512)
+		require.NoError(t, err)
 		requireOtherFormat(t, files, "log-00000001.seg", "run the newer program")
 	}
 }

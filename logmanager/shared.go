@@ -21,8 +21,8 @@ type Shared struct {
 
 	// mu guards what readers see, which is durable. It is never held during I/O.
 	mu       sync.RWMutex
-	visible  map[raft.GroupID]groupLog
-	readable []*segment // oldest first
+	visible  map[raft.GroupID]*sharedGroup // readers look only at sharedGroup.durable
+	readable []*segment                    // oldest first
 	notes    map[raft.GroupID]string
 
 	// The fields below belong to the goroutine that writes.
@@ -33,9 +33,14 @@ type Shared struct {
 	lastNumber uint32
 	tombstones tombstones
 	dirty      []*sharedGroup // to be published
+	barriers   barriers
 	move       move
 	plan       plan
 	admitted   map[raft.GroupID]outcome // only during Admit
+
+	// oldestNeeded is the position of the oldest segment that a group needed when all were last asked.
+	// They need not be asked again until such a group shrinks.
+	oldestNeeded int
 }
 
 var (
@@ -46,17 +51,17 @@ var (
 // sharedGroup is a group as the writer knows it: with everything in the stream, durable or not.
 type sharedGroup struct {
 	groupLog
-	id    raft.GroupID
-	slot  int  // in Shared.groups
-	dirty bool // it is in Shared.dirty
+	durable groupLog // as last published; guarded by Shared.mu
+
+	id      raft.GroupID
+	slot    int  // in Shared.groups
+	dirty   bool // it is in Shared.dirty
+	removed bool
 
 	skipping   bool   // replay has missed a batch, and ignores records until one has the whole state
 	damagedIn  uint64 // the segment with damage that no opening has recorded yet; 0: none
 	unreadable bool   // a move has found damage, and no entry was removed since
 }
-
-// maxSharedSegment keeps offsets within 32 bits.
-const maxSharedSegment = 1 << 30
 
 // OpenShared is [OpenSegments] for a shared log. Each of the two refuses the other's directory with
 // [raft.ErrFormat].
@@ -64,23 +69,33 @@ const maxSharedSegment = 1 << 30
 // Damage that concerns one group is no error here. Load and Read return [raft.ErrCorrupt] for that
 // group, until it is removed.
 func OpenShared(files FS, dir string, o SegmentOptions) (*Shared, error) {
-	if size := max(o.FirstSegmentBytes, o.MaxSegmentBytes); size > maxSharedSegment {
-		return nil, fmt.Errorf("log store: segments of %d bytes are too large, the limit is %d",
-			size, maxSharedSegment)
-	}
-	s := &Shared{
-		visible: map[raft.GroupID]groupLog{}, notes: map[raft.GroupID]string{},
-		byID: map[raft.GroupID]*sharedGroup{}, byNumber: map[uint32]*sharedGroup{},
-		tombstones: tombstones{notes: map[raft.GroupID]string{}},
-		admitted:   map[raft.GroupID]outcome{},
-	}
-	if err := s.init(files, dir, o, sharedVersion, s); err != nil {
+	s := &Shared{}
+	if err := s.load(files, dir, o, &hostDialect); err != nil {
 		return nil, err
 	}
 	s.opening, s.mayRetire = segmentHead+s.openingBytes(), true
 	s.plan.horizon = s.last().number
-	s.publish()
 	return s, nil
+}
+
+// load makes a zero Shared the log in dir.
+func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error {
+	if size := max(o.FirstSegmentBytes, o.MaxSegmentBytes); size > d.maxSegmentBytes {
+		return fmt.Errorf("log store: segments of %d bytes are too large, the limit is %d",
+			size, d.maxSegmentBytes)
+	}
+	*s = Shared{
+		visible: map[raft.GroupID]*sharedGroup{}, notes: map[raft.GroupID]string{},
+		byID: map[raft.GroupID]*sharedGroup{}, byNumber: map[uint32]*sharedGroup{},
+		tombstones:   tombstones{notes: map[raft.GroupID]string{}},
+		admitted:     map[raft.GroupID]outcome{},
+		oldestNeeded: math.MaxInt,
+	}
+	if err := s.init(files, dir, o, d, s); err != nil {
+		return err
+	}
+	s.publish()
+	return nil
 }
 
 // Prepare is like [Segments.Prepare].
@@ -120,7 +135,10 @@ func (s *Shared) Load(id raft.GroupID) (Stored, error) {
 func (s *Shared) view(id raft.GroupID) (groupLog, []*segment) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.visible[id], s.readable
+	if g := s.visible[id]; g != nil {
+		return g.durable, s.readable
+	}
+	return groupLog{}, s.readable
 }
 
 // Groups returns the groups in the store, sorted: damaged ones too, but not removed ones.
@@ -150,8 +168,8 @@ func (s *Shared) Usage() Usage {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	u := Usage{Groups: len(s.visible), Segments: len(s.readable), Bytes: totalSize(s.readable)}
-	for _, l := range s.visible { // order: a sum
-		u.LiveBytes += l.bytes()
+	for _, g := range s.visible { // order: a sum
+		u.LiveBytes += g.durable.bytes()
 	}
 	return u
 }
@@ -176,12 +194,13 @@ func (s *Shared) publish() {
 	defer s.mu.Unlock()
 	s.readable = s.segments
 	for _, g := range s.dirty {
-		g.dirty = false
-		if s.byID[g.id] == g {
-			s.visible[g.id] = g.groupLog
-		} else {
+		switch {
+		case g.removed:
 			delete(s.visible, g.id) // a successor with the same id comes later in the list
+		case g.durable.number == 0:
+			s.visible[g.id] = g
 		}
+		g.durable, g.dirty = g.groupLog, false
 	}
 	clear(s.dirty)
 	s.dirty = s.dirty[:0]

@@ -17,9 +17,9 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 		w := &batch[i]
 		o, ok := s.admitted[w.Group]
 		if !ok {
-			o = s.outcomeOf(w.Group)
+			o = outcomeOf(w.Group, s.byID[w.Group])
 		}
-		err := o.apply(w)
+		err := o.apply(w, s.dialect)
 		s.admitted[w.Group] = o
 		if err != nil {
 			refuse(w, err)
@@ -48,20 +48,20 @@ type outcome struct {
 	err        error // why the group takes no more writes
 }
 
-func (s *Shared) outcomeOf(id raft.GroupID) outcome {
-	g := s.byID[id]
+// outcomeOf returns the outcome of no writes. A new group is nil.
+func outcomeOf(id raft.GroupID, g *sharedGroup) outcome {
 	if g == nil {
 		return outcome{err: id.Validate()}
 	}
 	return outcome{g.hard.Term, g.base, g.last, slices.Clip(g.runs), g.damage}
 }
 
-func (o *outcome) apply(w *Write) error {
+func (o *outcome) apply(w *Write, d *dialect) error {
 	if w.empty() {
 		return nil
 	}
 	if o.err == nil {
-		if what := o.advance(w); what != "" {
+		if what := o.advance(w, d.maxEntries); what != "" {
 			o.err = fmt.Errorf("log store: refused a write of group %s, which is a bug: %s", w.Group, what)
 		}
 	}
@@ -69,7 +69,7 @@ func (o *outcome) apply(w *Write) error {
 }
 
 // advance returns what is wrong with a write, or "".
-func (o *outcome) advance(w *Write) string {
+func (o *outcome) advance(w *Write, maxEntries raft.Index) string {
 	if hs := w.HardState; hs != nil {
 		if hs.Term < o.term || len(hs.Vote) > raft.MaxIDBytes {
 			return fmt.Sprintf("vote for %q in term %d, after term %d", hs.Vote, hs.Term, o.term)
@@ -97,7 +97,10 @@ func (o *outcome) advance(w *Write) string {
 		if e.Kind < raft.EntryCommand || e.Kind > raft.EntrySession || len(e.Data) > raft.MaxFrameData {
 			return fmt.Sprintf("entry %v has kind %d and %d bytes", e.ID(), e.Kind, len(e.Data))
 		}
-		o.runs, o.last = o.runs.extend(e.Index, e.Term), e.ID()
+		if i == 0 || e.Term != o.last.Term {
+			o.runs = o.runs.extend(e.Index, e.Term)
+		}
+		o.last = e.ID()
 	}
 	if o.last.Index-o.base.Index > maxEntries {
 		return fmt.Sprintf("more than %d entries without a compaction", maxEntries)
@@ -110,6 +113,8 @@ func (o *outcome) advance(w *Write) string {
 }
 
 func (o *outcome) idAt(i raft.Index) raft.LogID {
-	l := groupLog{state: state{base: o.base}, runs: o.runs}
-	return l.idAt(i)
+	if i == o.base.Index {
+		return o.base
+	}
+	return raft.LogID{Term: o.runs.termAt(i), Index: i}
 }

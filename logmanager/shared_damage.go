@@ -1,17 +1,25 @@
 package logmanager
 
 import (
+	"errors"
 	"fmt"
+	"path"
+	"slices"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A batch's head names its group, and has a checksum of its own. So a damaged payload costs one
-// group its log up to there. Replay skips that group until an opening or a move has its whole
-// state. If the missing entries turn out to be compacted, moved or covered by a snapshot, nothing
-// is lost.
+// A batch's head names its group, and has a checksum of its own. So in a dialect that isolates
+// damage, a damaged payload costs one group its log up to there. Replay skips that group until an
+// opening or a move has its whole state. If the missing entries turn out to be compacted, moved or
+// covered by a snapshot, nothing is lost.
+//
+// In the other dialect, the log can only do without whole segments at its front: see replayCovered.
 
 func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
+	if !s.dialect.isolatesDamage {
+		return false
+	}
 	g := s.byNumber[h.group]
 	if g == nil {
 		g = s.declared(h.group, payload)
@@ -56,4 +64,53 @@ func (s *Shared) settleDamage() error {
 		}
 	}
 	return nil
+}
+
+// replayCovered is called after the replay has failed in the segment at a position. If that was
+// damage, it begins with a later segment, provided that snapshots cover everything before that one.
+// Otherwise it returns the failure.
+func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (ending, error) {
+	if s.covered == nil || !errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable) {
+		return ending{}, failure
+	}
+	for first := max(at, 1); first < len(numbers); {
+		s.undoReplay()
+		last, failedAt, err := s.replayFrom(numbers[first:])
+		if errors.Is(err, raft.ErrFormat) {
+			return last, err
+		}
+		if err != nil {
+			first += max(failedAt, 1)
+			continue
+		}
+		if !s.allCovered() {
+			break
+		}
+		s.log.Warn("log store: ignored damage to entries that a snapshot covers; check the disk",
+			"error", failure, "first", s.segments[0].name)
+		for _, number := range numbers[:first] {
+			name := path.Join(s.dir, segmentName(number)+segmentSuffix)
+			s.retired.add([]*segment{{number: number, name: name, closed: true}})
+		}
+		return last, nil
+	}
+	return ending{}, failure
+}
+
+// undoReplay goes back to an empty store.
+func (s *Shared) undoReplay() {
+	for _, seg := range s.segments {
+		_ = s.retired.closeLive(seg) // nothing was written
+	}
+	s.segments, s.end, s.sequence, s.clean = nil, 0, 0, false
+	s.groups, s.dirty, s.barriers, s.lastNumber = nil, nil, nil, 0
+	clear(s.byID)
+	clear(s.byNumber)
+}
+
+// allCovered reports whether snapshots cover all entries before the first segment.
+func (s *Shared) allCovered() bool {
+	return !slices.ContainsFunc(s.groups, func(g *sharedGroup) bool {
+		return s.covered(g.id) < g.base.Index
+	})
 }

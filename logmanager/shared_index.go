@@ -1,41 +1,41 @@
 package logmanager
 
 import (
-	"math"
 	"slices"
 	"sort"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
-// groupLog is what a shared log knows of one group. A copy that was made between two batches does
-// not change: no element of its slices is written again.
+// groupLog is what the log knows of one group. A copy does not change: no element of its slices is
+// written again.
 type groupLog struct {
 	state
 	runs           runs
 	configurations []raft.Entry
-	extents        []extent
-	extentBytes    int64 // their sum
 	damage         error // why the log is lost; nil: it is sound
+
+	extents     []extent
+	extentBytes int64  // of the frames in them
+	added       uint32 // counts those bytes too, but ignores compactions, and wraps around
+	joins       uint64 // what begins up to this position in the stream joins the last extent
 }
-
-// extent is a row of frames in one batch. It has the entries from first up to the next extent, and
-// maybe truncated ones after them. With many groups there is nearly one for each entry, so it keeps
-// only the low halves of the index and of the segment's number.
-type extent struct{ first, segment, at, bytes uint32 }
-
-// maxEntries is how many entries of a group those halves can tell apart, with a margin.
-const maxEntries = math.MaxInt32
-
-// in returns the position of the extent's segment.
-func (x extent) in(segments []*segment) int { return int(x.segment - uint32(segments[0].number)) }
 
 // firstOf returns the first entry of extent n; after the last extent, the next entry of the log.
 func (l *groupLog) firstOf(n int) raft.Index {
 	if n >= len(l.extents) {
 		return l.last.Index + 1
 	}
-	return l.last.Index - raft.Index(uint32(l.last.Index)-l.extents[n].first)
+	return l.last.Index - raft.Index(distance(l.extents[n].first.value(), uint64(l.last.Index)))
+}
+
+// bytesOf returns the size of the frames in extent n.
+func (l *groupLog) bytesOf(n int) int64 {
+	after := l.added
+	if n+1 < len(l.extents) {
+		after = l.extents[n+1].before
+	}
+	return int64(after - l.extents[n].before)
 }
 
 // extentOf returns the position of the extent that has an existing entry.
@@ -58,7 +58,7 @@ func (l *groupLog) bytes() int64 {
 	}
 	first := l.firstOf(0)
 	compacted, all := int64(l.base.Index+1-first), int64(l.firstOf(1)-first)
-	return l.extentBytes - int64(l.extents[0].bytes)*compacted/all
+	return l.extentBytes - l.bytesOf(0)*compacted/all
 }
 
 func (l *groupLog) sizes() []SizeMark {
@@ -66,8 +66,8 @@ func (l *groupLog) sizes() []SizeMark {
 		return nil
 	}
 	marks, total := []SizeMark{{l.base.Index, 0}}, l.bytes()-l.extentBytes
-	for n, x := range l.extents {
-		total += int64(x.bytes)
+	for n := range l.extents {
+		total += l.bytesOf(n)
 		if total-marks[len(marks)-1].Total >= sizeStep || n == len(l.extents)-1 {
 			marks = append(marks, SizeMark{l.firstOf(n+1) - 1, total})
 		}
@@ -75,17 +75,31 @@ func (l *groupLog) sizes() []SizeMark {
 	return marks
 }
 
-// extend adds the entry that follows the last one. Its frame is at an offset of seg.
-func (l *groupLog) extend(e *raft.Entry, seg *segment, at int64) {
-	x := extent{uint32(e.Index), uint32(seg.number), uint32(at), uint32(e.FrameBytes())}
-	if n := len(l.extents) - 1; n >= 0 && l.extents[n].segment == x.segment &&
-		l.extents[n].at+l.extents[n].bytes == x.at {
-		l.extents[n].bytes += x.bytes
-	} else {
-		l.extents = append(l.extents, x)
+// place is where an entry's frame is stored.
+type place struct {
+	segment      *segment
+	batch, frame int64 // offsets
+}
+
+// extend adds the entry that follows the last one. See dialect for spanBytes.
+func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
+	size, start := e.FrameBytes(), p.segment.start
+	at := start + uint64(p.frame)
+	if spanBytes > 0 {
+		at = start + uint64(p.batch)
 	}
-	l.extentBytes += int64(x.bytes)
-	l.runs, l.last = l.runs.extend(e.Index, e.Term), e.ID()
+	if at > l.joins {
+		l.extents = append(l.extents, extent{lowBits(uint64(e.Index)), lowBits(at), l.added})
+		l.joins = min(at+uint64(spanBytes), start+uint64(p.segment.size))
+	}
+	if spanBytes == 0 {
+		l.joins = at + uint64(size)
+	}
+	l.extentBytes, l.added = l.extentBytes+int64(size), l.added+uint32(size)
+	if e.Term != l.last.Term || len(l.runs) == 0 {
+		l.runs = l.runs.extend(e.Index, e.Term)
+	}
+	l.last = e.ID()
 	if e.Kind == raft.EntryConfiguration {
 		if own, _, err := raft.DecodeFrame(e.AppendFrame(nil)); err == nil { // always
 			l.configurations = append(l.configurations, own)
@@ -96,7 +110,8 @@ func (l *groupLog) extend(e *raft.Entry, seg *segment, at int64) {
 // reset removes all entries; the next one follows id.
 func (l *groupLog) reset(id raft.LogID) {
 	l.base, l.last = id, id
-	l.runs, l.configurations, l.extents, l.extentBytes = nil, nil, nil, 0
+	l.runs, l.configurations, l.extents = nil, nil, nil
+	l.extentBytes, l.joins = 0, 0
 }
 
 // cut removes the entries after last. During a replay that may be before the base, if the segments
@@ -107,9 +122,10 @@ func (l *groupLog) cut(last raft.LogID) {
 		return
 	}
 	n := l.extentOf(last.Index) + 1
-	l.extentBytes -= sumBytes(l.extents[n:])
+	removed := l.sumBytes(n, len(l.extents))
+	l.extentBytes, l.added, l.joins = l.extentBytes-removed, l.added-uint32(removed), 0
 	l.extents, l.runs = slices.Clip(l.extents[:n]), slices.Clip(l.runs.truncate(last.Index+1))
-	l.configurations = cutFrom(l.configurations, func(e raft.Entry) bool {
+	l.configurations = slices.DeleteFunc(slices.Clone(l.configurations), func(e raft.Entry) bool {
 		return e.Index > last.Index
 	})
 	l.last = last
@@ -122,7 +138,7 @@ func (l *groupLog) compact(to raft.Index) {
 		return
 	}
 	n := l.extentOf(to + 1)
-	l.extentBytes -= sumBytes(l.extents[:n])
+	l.extentBytes -= l.sumBytes(0, n)
 	if l.extents = l.extents[n:]; 8*n >= len(l.extents) {
 		l.extents = slices.Clone(l.extents) // frees enough to be worth the copy
 	}
@@ -133,9 +149,10 @@ func (l *groupLog) compact(to raft.Index) {
 	})
 }
 
-func sumBytes(extents []extent) (n int64) {
-	for _, x := range extents {
-		n += int64(x.bytes)
+// sumBytes returns the size of the frames in the extents from one position up to another.
+func (l *groupLog) sumBytes(from, to int) (sum int64) {
+	for n := from; n < to; n++ {
+		sum += l.bytesOf(n)
 	}
-	return n
+	return sum
 }

@@ -25,7 +25,7 @@ func (s *Shared) Read(
 				lo, l.base.Index+1, raft.ErrCompacted)
 		}
 		r := reader{maxBytes: maxBytes, next: lo, hi: min(hi, l.last.Index), entries: dst}
-		if lo < r.hi {
+		if lo < r.hi && s.dialect.spanBytes == 0 { // a sparse index has nothing scattered
 			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
 		}
 		err := s.collect(&r, &l, segments)
@@ -45,17 +45,20 @@ const prefetchExtents = 4096
 // prefetch starts to read the entries from lo to hi that were written past the page cache. They may
 // be scattered, and the disk is much faster with all requests at once.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	var number, covered uint32 // the last request ends there
+	var last *segment // the last request ends there
+	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
-		x := l.extents[n]
-		left.bytes, left.extents = left.bytes-int(x.bytes), left.extents-1
-		seg := segments[x.in(segments)]
-		if !seg.uncached.Load() || x.segment == number && x.at < covered ||
-			s.retired.acquire(s.files, seg) != nil {
+		left.bytes, left.extents = left.bytes-int(l.bytesOf(n)), left.extents-1
+		x := &l.extents[n]
+		if last != nil && x.offset(last) < covered {
 			continue
 		}
-		number, covered = x.segment, l.reach(n, hi)
-		vfs.Prefetch(seg.file, int64(x.at), int64(covered-x.at))
+		seg := segments[x.in(segments)]
+		if !seg.uncached.Load() || s.retired.acquire(s.files, seg) != nil {
+			continue
+		}
+		last, covered = seg, l.reach(seg, n, hi)
+		vfs.Prefetch(seg.file, x.offset(seg), covered-x.offset(seg))
 		if s.retired.release(seg) {
 			s.preparer.notify()
 		}
@@ -71,7 +74,12 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 			return fmt.Errorf("log store: read entry %d: %w", r.next, err)
 		}
 		r.over(seg)
-		err := r.extents(l, n)
+		var err error
+		if s.dialect.spanBytes > 0 {
+			err = r.span(l, n)
+		} else {
+			err = r.extents(l, n)
+		}
 		if s.retired.release(seg) {
 			s.preparer.notify()
 		}
@@ -82,35 +90,41 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	return nil
 }
 
-// extents collects entries from extent n on, as long as they are in the same segment.
+// span collects entries from extent n of a sparse index.
+func (r *reader) span(l *groupLog, n int) error {
+	r.least = windowBytes
+	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
+}
+
+// extents collects entries from extent n of a dense index on, as long as they are in one segment.
 func (r *reader) extents(l *groupLog, n int) error {
-	number, covered := l.extents[n].segment, uint32(0)
-	for ; r.next <= r.hi && !r.full && l.extents[n].segment == number; n++ {
-		x, to := l.extents[n], min(r.hi, l.firstOf(n+1)-1)
-		if x.at >= covered {
-			covered = l.reach(n, r.hi)
-			r.least = int(covered - x.at)
+	var covered int64
+	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {
+		at, to := l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1)
+		if at >= covered {
+			covered = l.reach(r.segment, n, r.hi)
+			r.least = int(covered - at)
 		}
-		if err := r.batch(int64(x.at), int64(x.at+x.bytes), to); err != nil {
+		if err := r.batch(at, at+l.bytesOf(n), to); err != nil {
 			return err
 		}
 		if r.next <= to && !r.full {
-			return corrupt(r.segment.name, int64(x.at), fmt.Sprintf("entry %d is missing", r.next))
+			return corrupt(r.segment.name, at, fmt.Sprintf("entry %d is missing", r.next))
 		}
 	}
 	return nil
 }
 
-// reach returns where one read should end that begins with extent n, for entries up to hi.
-func (l *groupLog) reach(n int, hi raft.Index) uint32 {
-	first := l.extents[n]
-	end := first.at + first.bytes
-	for n++; l.firstOf(n) <= hi && end-first.at < windowBytes; n++ {
-		x := l.extents[n]
-		if x.segment != first.segment || x.at-end > gapBytes {
+// reach returns where in seg one read should end that begins with extent n, for entries up to hi.
+func (l *groupLog) reach(seg *segment, n int, hi raft.Index) int64 {
+	first := l.extents[n].offset(seg)
+	end := first + l.bytesOf(n)
+	for n++; l.firstOf(n) <= hi && end-first < windowBytes; n++ {
+		at := l.extents[n].offset(seg)
+		if at >= seg.size || at-end > gapBytes {
 			break
 		}
-		end = x.at + x.bytes
+		end = at + l.bytesOf(n)
 	}
 	return end
 }

@@ -114,7 +114,7 @@ func (s *Shared) survey() (live int64, holders []*sharedGroup) {
 			continue
 		}
 		live += g.bytes() + moveOverhead
-		if s.needs(g) == 0 {
+		if g.extents[0].isIn(s.segments[0]) {
 			holders = append(holders, g)
 		}
 	}
@@ -138,12 +138,15 @@ func (s *Shared) retireFront() {
 	for i := 0; i < len(s.groups) && n > 0; i++ {
 		n = min(n, s.needs(s.groups[i]))
 	}
+	s.oldestNeeded = n
 	for n > 0 && !s.segments[n].opened {
 		n-- // the log must begin with an opening
 	}
-	if n == 0 {
+	front := s.segments[0].number
+	if n = int(s.barriers.before(front+uint64(n)) - front); n == 0 {
 		return
 	}
+	s.oldestNeeded, s.barriers = s.oldestNeeded-n, s.barriers.from(s.segments[n].number)
 	superfluous := s.segments[:n]
 	s.segments, s.plan.valid = slices.Clone(s.segments[n:]), false
 	s.publish()

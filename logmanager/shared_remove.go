@@ -51,6 +51,7 @@ func (s *Shared) remove(id raft.GroupID, note string) {
 	}
 	s.noteShrinking(g)
 	g.reset(raft.LogID{})
+	g.removed = true
 	n := len(s.groups) - 1
 	last := s.groups[n]
 	s.groups[g.slot], last.slot = last, g.slot

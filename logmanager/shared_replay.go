@@ -10,7 +10,10 @@ import (
 )
 
 func (s *Shared) replayAll(numbers []uint64) (ending, error) {
-	last, _, err := s.replayFrom(numbers)
+	last, at, err := s.replayFrom(numbers)
+	if err != nil && !s.dialect.isolatesDamage {
+		last, err = s.replayCovered(numbers, at, err)
+	}
 	if err != nil {
 		return last, err
 	}
@@ -18,7 +21,7 @@ func (s *Shared) replayAll(numbers []uint64) (ending, error) {
 	return last, s.settleDamage()
 }
 
-// sharedBatch is a batch of a shared log that is being replayed.
+// sharedBatch is a batch that is being replayed.
 type sharedBatch struct {
 	*Shared
 	number  uint32
@@ -26,6 +29,7 @@ type sharedBatch struct {
 	at      int64        // offset of the record
 	opens   bool         // the batch is the first of its segment
 	listed  int          // groups in that opening
+	extends bool         // the batch had an entry before
 	copying bool         // entries belong to Shared.move
 	seen    Record       // what the record has done; no Kind: nothing for Scan
 }
@@ -76,7 +80,7 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 	body, ok := recordBody(rest[:n])
 	switch {
 	case !ok:
-	case kind > recordLost:
+	case kind > b.dialect.lastKind:
 		return 0, format.Unknown("the kind of a record", kind)
 	case b.number == 0:
 		ok = b.ofStore(kind, body)
@@ -111,7 +115,8 @@ func (s *Shared) declared(number uint32, payload []byte) *sharedGroup {
 }
 
 func (s *Shared) addIfNew(number uint32, id raft.GroupID) *sharedGroup {
-	if number == 0 || id.Validate() != nil || s.byNumber[number] != nil || s.byID[id] != nil {
+	if number == 0 || id.Validate() != nil || s.byNumber[number] != nil || s.byID[id] != nil ||
+		s.dialect.groupsInOrder && number != s.lastNumber+1 {
 		return nil
 	}
 	return s.addGroup(number, id)
@@ -130,13 +135,13 @@ func (b *sharedBatch) ofStore(kind byte, body []byte) bool {
 		b.seen.Kind, b.seen.Group = RecordRemove, id
 		return ok
 	case kind == recordState && b.opens:
-		said, ok := decodeState(body)
+		id, said, ok := decodeState(body)
 		if !ok {
 			return false
 		}
-		g := b.listedGroup(said.number, said.id)
+		g := b.listedGroup(said.number, id)
 		b.seen.Kind, b.seen.HardState, b.seen.At = RecordState, said.hard, said.last
-		return g != nil && g.resume(&said.state) && g.rebase(said.base)
+		return g != nil && g.resume(&said) && b.takeCompaction(g, said.base)
 	case kind == recordLost && b.opens:
 		number, id, _ := decodeGroup(body)
 		g := b.listedGroup(number, id)
@@ -161,10 +166,22 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 		}
 		return g
 	}
-	if g := b.byNumber[number]; g != nil && g.id == id {
-		return g
+	g := b.byNumber[number]
+	if g == nil || g.id != id || b.dialect.groupsInOrder && number != uint32(b.listed) {
+		return nil
 	}
-	return nil
+	return g
+}
+
+// takeCompaction takes the base that an opening records, and reports whether it fits the log.
+func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
+	switch {
+	case b.dialect.compactsAtOpening:
+		return g.rebase(base)
+	case base.Index < g.base.Index:
+		return b.frontRemoved()
+	}
+	return g.idAt(base.Index) == base
 }
 
 // resume reports whether a recorded state is the group's. If records were missed it takes the state
@@ -209,25 +226,41 @@ func (b *sharedBatch) ofGroup(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	case !isID || id.Term > g.hard.Term:
+	case b.extends && b.dialect.cutsByIndex: // see reserveRemoval
 		return false
-	case kind == recordReset && id.Index > 0:
-		g.reset(id)
-		g.heal()
-		b.seen.Kind, b.seen.At = RecordReset, id
-	case kind == recordCut && id.Index < g.last.Index &&
-		(id.Index < g.base.Index || g.idAt(id.Index) == id):
-		g.cut(id)
-		b.seen.Kind, b.seen.At.Index = RecordTruncate, id.Index+1
+	case kind == recordReset:
+		return isID && b.reset(id)
 	default:
-		return false
+		return b.cut(kind, body)
 	}
 	return true
 }
 
+func (b *sharedBatch) reset(id raft.LogID) bool {
+	g := b.g
+	if id.Index == 0 || id.Term > g.hard.Term || b.dialect.cutsByIndex && id.Index < g.base.Index {
+		return false
+	}
+	b.addBarrier(g, id.Index)
+	g.reset(id)
+	g.heal()
+	b.seen.Kind, b.seen.At = RecordReset, id
+	return true
+}
+
+func (b *sharedBatch) cut(kind byte, body []byte) bool {
+	last, ok := b.dialect.decodeCut(kind, body, &b.g.groupLog)
+	if ok {
+		b.addBarrier(b.g, last.Index)
+		b.g.cut(last)
+		b.seen.Kind, b.seen.At.Index = RecordTruncate, last.Index+1
+	}
+	return ok
+}
+
 func (b *sharedBatch) closeMove(body []byte) bool {
-	said, ok := decodeState(body)
-	if !ok || said.id != b.g.id || said.last != b.move.copy.last || !b.g.resume(&said.state) {
+	id, said, ok := decodeState(body)
+	if !ok || id != b.g.id || said.last != b.move.copy.last || !b.g.resume(&said) {
 		return false
 	}
 	b.finishMove()
@@ -256,6 +289,7 @@ func (b *sharedBatch) entry(frame []byte) error {
 	if e.Index != l.last.Index+1 || e.Term < l.last.Term {
 		return fmt.Errorf("entry %v follows entry %v", e.ID(), l.last)
 	}
-	l.extend(&e, b.last(), b.at)
+	l.extend(&e, place{b.last(), b.end, b.at}, b.dialect.spanBytes)
+	b.extends = true
 	return nil
 }

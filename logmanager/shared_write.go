@@ -1,6 +1,9 @@
 package logmanager
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/raft"
+)
 
 // Write appends the writes to the stream, with one sync for all of them; see [Store]. A write that
 // [Shared.Admit] would refuse is an error, after which the store has failed.
@@ -14,15 +17,22 @@ func (s *Shared) add(w *Write) error {
 	if w.empty() {
 		return nil
 	}
+	g := s.byID[w.Group]
 	if s.done.part == 0 {
-		o := s.outcomeOf(w.Group)
-		if err := o.apply(w); err != nil {
+		o := outcomeOf(w.Group, g)
+		if err := o.apply(w, s.dialect); err != nil {
+			invariant.Check(!s.dialect.assertsWrites, "a write fits its log: "+err.Error())
 			return err
 		}
 	}
-	g, err := s.group(w.Group)
-	if err != nil {
-		return err
+	if g == nil {
+		var err error
+		if g, err = s.declare(w.Group); err != nil {
+			return err
+		}
+	}
+	if w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 {
+		s.done.part = truncateAdded // as in nearly every write
 	}
 	for ; s.done.part < truncateAdded; s.done.part++ {
 		if err := s.addPart(g, w, s.done.part+1); err != nil {
@@ -40,11 +50,8 @@ func (s *Shared) add(w *Write) error {
 	return nil
 }
 
-// group returns a group. If it is new, it is declared first.
-func (s *Shared) group(id raft.GroupID) (*sharedGroup, error) {
-	if g := s.byID[id]; g != nil {
-		return g, nil
-	}
+// declare adds a new group.
+func (s *Shared) declare(id raft.GroupID) (*sharedGroup, error) {
 	number := s.lastNumber + 1
 	for number == 0 || s.byNumber[number] != nil { // the numbers have wrapped around
 		number++
@@ -76,26 +83,41 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 		}
 		s.buf, g.hard = appendHardState(s.buf, *w.HardState), *w.HardState
 	case p == resetAdded && w.Reset != (raft.LogID{}):
-		if err := s.reserveRecord(g, idRecordBytes); err != nil {
+		if err := s.reserveRemoval(g, idRecordBytes, w.Reset.Index); err != nil {
 			return err
 		}
 		s.buf = appendReset(s.buf, w.Reset)
 		s.noteShrinking(g)
 		g.reset(w.Reset)
 	case p == truncateAdded && w.Truncate != 0 && w.Truncate <= g.last.Index:
-		if err := s.reserveRecord(g, idRecordBytes); err != nil {
+		last := g.idAt(w.Truncate - 1)
+		if err := s.reserveRemoval(g, s.dialect.cutBytes(), last.Index); err != nil {
 			return err
 		}
-		last := g.idAt(w.Truncate - 1)
-		s.buf = appendID(s.buf, recordCut, last)
-		s.noteShrinking(g)
+		s.buf = s.dialect.appendCut(s.buf, last)
+		if !s.dialect.cutsByIndex { // such a cut frees no segment, see barrier
+			s.noteShrinking(g)
+		}
 		g.cut(last)
 	}
 	return nil
 }
 
+// reserveRemoval is reserveRecord for a cut or a reset, after which g ends at index last.
+func (s *Shared) reserveRemoval(g *sharedGroup, n int, last raft.Index) error {
+	if s.dialect.cutsByIndex {
+		s.endBatch() // so a reader that begins at the head of a batch finds no removed entries in it
+	}
+	if err := s.reserveRecord(g, n); err != nil {
+		return err
+	}
+	s.addBarrier(g, last)
+	return nil
+}
+
 func (s *Shared) addFrame(l *groupLog, e *raft.Entry) {
-	l.extend(e, s.last(), s.end+int64(len(s.buf)))
+	p := place{s.last(), s.end + int64(s.head), s.end + int64(len(s.buf))}
+	l.extend(e, p, s.dialect.spanBytes)
 	s.buf = e.AppendFrame(s.buf)
 }
 
@@ -125,7 +147,7 @@ func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}
 	}
-	s.mayRetire = s.mayRetire || s.needs(g) == 0
+	s.mayRetire = s.mayRetire || s.needs(g) <= s.oldestNeeded
 	s.plan.valid, g.unreadable = false, false
 	s.touch(g)
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// stream is a sequence of batches in segment files: what [Segments] and [Shared] have in common. It
-// makes batches durable and finds their end after a crash. Their meaning is up to its content.
+// stream is a sequence of batches in segment files. It makes batches durable and finds their end
+// after a crash. Their meaning is up to its content.
 type stream struct {
 	content  content
-	version  uint32
+	dialect  *dialect
 	log      *slog.Logger
 	files    vfs.FS
 	dir      string
@@ -50,7 +50,7 @@ type stream struct {
 	back uint32 // completed batches in buf
 }
 
-// content is the groups in a stream, and the records of one version of the format.
+// content is what a stream asks of the groups in it, see [Shared].
 type content interface {
 	// add encodes a write into the buffer, from where stream.done says.
 	add(w *Write) error
@@ -71,12 +71,12 @@ type content interface {
 }
 
 // init locks dir, and recovers the stream in it.
-func (s *stream) init(files FS, dir string, o SegmentOptions, version uint32, c content) error {
+func (s *stream) init(files FS, dir string, o SegmentOptions, d *dialect, c content) error {
 	err := o.complete()
 	if err != nil {
 		return err
 	}
-	s.content, s.version, s.files, s.dir, s.head = c, version, files, dir, -1
+	s.content, s.dialect, s.files, s.dir, s.head = c, d, files, dir, -1
 	s.log, s.who, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
 	if err := files.MkdirAll(dir); err != nil {
 		return storageError("create "+dir, err)
@@ -88,7 +88,7 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, version uint32, c 
 		return errors.Join(storageError("open "+dir, err), s.lock.Close())
 	}
 	s.spares.init(segmentMaker{
-		files: files, dir: dir, names: s.names, who: s.who, salt: o.Salt, version: version,
+		files: files, dir: dir, names: s.names, who: s.who, salt: o.Salt, version: d.version,
 		first: o.FirstSegmentBytes, most: o.MaxSegmentBytes,
 		next: 1, size: o.FirstSegmentBytes,
 	})
@@ -98,14 +98,13 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, version uint32, c 
 	return nil
 }
 
-// openSegments is how many segments of a shared log stay open. An older one is open while it is
-// being read.
-const openSegments = 32
-
 // push makes seg the last segment.
 func (s *stream) push(seg *segment) {
+	if len(s.segments) > 0 {
+		seg.start = s.last().start + uint64(s.last().size)
+	}
 	s.segments = append(s.segments, seg)
-	if n := len(s.segments) - 1 - openSegments; n >= 0 && s.version == sharedVersion {
+	if n := len(s.segments) - 1 - s.dialect.openSegments; n >= 0 {
 		s.retired.park(s.segments[n])
 	}
 }

@@ -53,11 +53,11 @@ var mutants = []mutant{
 		{"(v.votedFor != \"\" || v.leader != \"\")", "v.leader != \"\""}}},
 	{"the log is written without a sync", "logmanager/segment_write.go", [][2]string{
 		{"if err := seg.file.SyncData(); err != nil {", "if err := error(nil); err != nil {"}}},
-	{"truncations are not written to the log", "logmanager/segment_write.go", [][2]string{
-		{"s.buf = appendTruncate(s.buf, from)\n\ts.open.records++", ""}}},
-	{"reads miss the entries after a new segment", "logmanager/segment_write.go", [][2]string{
-		{"\tif !g.dirty {\n\t\tg.dirty = true",
-			"\tif !g.dirty && s.end > segmentHead {\n\t\tg.dirty = true"}}},
+	{"truncations are not written to the log", "logmanager/shared_write.go", [][2]string{
+		{"s.buf = s.dialect.appendCut(s.buf, last)", "s.open.records--"}}},
+	{"reads miss the entries after a new segment", "logmanager/shared_write.go", [][2]string{
+		{"\ts.open.records++\n\ts.touch(g)",
+			"\ts.open.records++\n\tif s.end > segmentHead {\n\t\ts.touch(g)\n\t}"}}},
 	{"lost entries are not sent again", "replicator/progress.go", [][2]string{
 		{"if received >= p.Next-1 || now-p.movedAt < p.patience {", "if true {"}}},
 	{"a snapshot has the configuration of an earlier one", "internal/apply/applier.go", [][2]string{
@@ -82,8 +82,8 @@ var mutants = []mutant{
 	{"a snapshot is acknowledged before the log is reset on disk", "internal/core/snapshot.go",
 		[][2]string{
 			{"if match <= c.durableInTerm() {\n\t\tc.send(to, reply)", "if true {\n\t\tc.send(to, reply)"}}},
-	{"resets are not written to the log", "logmanager/segment_write.go", [][2]string{
-		{"s.buf = appendReset(s.buf, id)\n\ts.open.records++", ""}}},
+	{"resets are not written to the log", "logmanager/shared_write.go", [][2]string{
+		{"s.buf = appendReset(s.buf, w.Reset)", "s.open.records--"}}},
 	{"a snapshot is taken while a backup is staged", "internal/apply/snapshot.go", [][2]string{
 		{"case a.staging.backup != nil:", "case false:"}}},
 	{"a repeated chunk of a backup is staged twice", "internal/apply/restore.go", [][2]string{

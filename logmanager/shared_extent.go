@@ -1,0 +1,48 @@
+package logmanager
+
+import (
+	"encoding/binary"
+	"sort"
+)
+
+// extent says where to find a group's entries from first up to the next extent. They are in one
+// segment, and truncated ones may follow them.
+//
+// In a dense index an extent is a row of frames in one batch, so a reader touches nothing of other
+// groups. In a sparse one it begins at the head of a batch, and the reader goes from head to head.
+// See dialect.spanBytes.
+//
+// With many groups there is nearly one for each entry, so it keeps only the low bits of its
+// numbers. They are enough for a log of 256 TiB.
+type extent struct {
+	first  low48  // the index of an entry
+	at     low48  // a position in the stream, see segment.start
+	before uint32 // groupLog.added, without this extent
+}
+
+// offset returns where the extent begins in seg. That is beyond its size if it is in another one.
+func (x *extent) offset(seg *segment) int64 { return int64(distance(seg.start, x.at.value())) }
+
+func (x *extent) isIn(seg *segment) bool { return x.offset(seg) < seg.size }
+
+// in returns the position of the extent's segment.
+func (x *extent) in(segments []*segment) int {
+	at := segments[0].start + uint64(x.offset(segments[0]))
+	return sort.Search(len(segments), func(n int) bool { return segments[n].start > at }) - 1
+}
+
+// low48 is the low 48 bits of a number.
+type low48 [6]byte
+
+func lowBits(n uint64) (l low48) {
+	binary.LittleEndian.PutUint32(l[:], uint32(n))
+	binary.LittleEndian.PutUint16(l[4:], uint16(n>>32))
+	return l
+}
+
+func (l *low48) value() uint64 {
+	return uint64(binary.LittleEndian.Uint32(l[:])) | uint64(binary.LittleEndian.Uint16(l[4:]))<<32
+}
+
+// distance returns to - from, even if only the low 48 bits of one of them are known.
+func distance(from, to uint64) uint64 { return (to - from) & (1<<48 - 1) }
