@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -37,6 +38,20 @@ type fileSet struct {
 	config  *tls.Config
 	skipped []error // one for each block that can't be read
 	passed  bool    // it was checked for the present members
+}
+
+// WatchCertificate returns a tls.Config.GetCertificate for another server of the process, which
+// clients reach at host. It follows the files by the rules of [WithTLSFiles]. Errors and log lines
+// begin with name.
+func WatchCertificate(
+	name string, log *slog.Logger, host, certificate, key, authorities string,
+) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+	o := &Options{name: name, Logger: log}
+	WithTLSFiles(certificate, key, authorities)(o)
+	o.files.host = host
+	return func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &o.files.current().Certificates[0], nil
+	}, errors.Join(o.errs...)
 }
 
 // register adds a member that peers reach at addr, and logs if they will refuse it. f may be nil.

@@ -19,6 +19,7 @@ var mayPanic = allowance{
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 
+	"service/reply.go:Error":            "a mistake in the program, found when it starts",
 	"typed/app.go:New":                  "a mistake in the program, found when it starts",
 	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
 	"typed/command.go:CommandOf.Encode": "it says so; Do returns the error",

@@ -53,3 +53,12 @@ func TestTCPTransportDependencies(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceDependencies(t *testing.T) {
+	const format = "{{with .Module}}{{.Path}}{{end}}"
+	for _, m := range strings.Fields(goCommand(t, "list", "-deps", "-f", format, "./service")) {
+		if m != module && !slices.Contains(nodeModules, m) {
+			t.Errorf("service depends on %s, which package node does not", m)
+		}
+	}
+}

@@ -92,6 +92,11 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
 	},
 	"typed/internal/pack": nil,
+	"service": {
+		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
+		"internal/address", "internal/mesh", // to read certificates as the transport does
+		"transport", // only in tests
+	},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {
 		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",

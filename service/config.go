@@ -1,0 +1,174 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/transport/tcptransport"
+)
+
+const (
+	defaultAddr = "127.0.0.1:7000"
+	defaultHTTP = "127.0.0.1:8080"
+)
+
+// Config describes one process of a service. [Flags] fills it from the command line and the
+// environment. The program may change it after that, before it calls [Run].
+type Config struct {
+	// Name names the service, such as "queue". It is required. It is the default of Node.Cluster, and
+	// in capitals the prefix of the environment variables.
+	Name string
+
+	// Addr is the host:port at which other members reach this one. Default 127.0.0.1:7000.
+	Addr string
+	// Listen is the host:port on which this member listens for them. Default: Addr.
+	Listen string
+	// HTTP is the host:port for clients, probes and operators. Default 127.0.0.1:8080.
+	HTTP string
+
+	// TLS is a directory with tls.crt, tls.key and ca.crt, as "raftctl cert member" writes it. Members
+	// then use mutual TLS, and the HTTP port serves HTTPS with the same certificate. Clients need no
+	// certificate. To renew it, replace the files.
+	TLS string
+	// PlainRaft lets members talk beyond loopback without TLS. Whoever reaches the port can then read
+	// and change all data.
+	PlainRaft bool
+	// PlainHTTP serves HTTP instead of HTTPS, also beyond loopback and with TLS. Use it behind a proxy
+	// that terminates TLS, on a network that you trust with the Password.
+	PlainHTTP bool
+
+	// Password guards the routes below /raft/, except the probes. Requests send it as a bearer token,
+	// or by HTTP Basic authentication with any user name. It does not guard the program's own routes.
+	// It is required unless all addresses are on loopback, or Authorize is set.
+	Password string
+	// Authorize decides on those requests instead of Password, see [admin.WithAuthorize].
+	Authorize func(*http.Request) error
+
+	// RequestTimeout limits a request to the program's own routes, through its context. So a request
+	// ends with an error when the group has no quorum. With 0 there is no limit; [Flags] sets 10s.
+	RequestTimeout time.Duration
+	// Drain is for how long a process that was told to stop fails its readiness probe and still
+	// serves. Make it longer than your load balancer needs to notice.
+	Drain time.Duration
+
+	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
+	// the label [admin.URLLabel] unless they are set. The default Logger is [slog.Default].
+	Node node.Options
+	// Autopilot is used if it has seeds. The default of Node.Bootstrap is then [node.BootstrapNever]:
+	// the machines wait until an operator runs "raftctl bootstrap".
+	Autopilot autopilot.Options
+
+	holdVersion *uint32 // the highest Node.Version; nil: no limit
+	environment error   // what Flags could not read
+}
+
+// ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. The options
+// follow those that c stands for. The caller closes the transport after its members have stopped.
+//
+// It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set.
+func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transport, error) {
+	if err := errors.Join(c.check(), c.checkRaft()); err != nil {
+		return nil, err
+	}
+	own := []tcptransport.Option{
+		tcptransport.WithCluster(c.cluster()), tcptransport.WithLogger(c.log()),
+	}
+	if c.Listen != "" {
+		own = append(own, tcptransport.WithAdvertise(c.addr()))
+	}
+	if c.TLS != "" {
+		own = append(own, tcptransport.WithTLSFiles(c.tlsFiles()))
+	}
+	return tcptransport.Listen(cmp.Or(c.Listen, c.addr()), append(own, opts...)...)
+}
+
+func (c *Config) addr() string      { return cmp.Or(c.Addr, defaultAddr) }
+func (c *Config) httpAddr() string  { return cmp.Or(c.HTTP, defaultHTTP) }
+func (c *Config) cluster() string   { return cmp.Or(c.Node.Cluster, c.Name) }
+func (c *Config) log() *slog.Logger { return cmp.Or(c.Node.Logger, slog.Default()) }
+
+func (c *Config) hasSeeds() bool { return len(c.Autopilot.Seeds) > 0 || c.Autopilot.SeedName != "" }
+
+func (c *Config) tlsFiles() (certificate, key, authorities string) {
+	in := func(name string) string { return filepath.Join(c.TLS, name) }
+	return in("tls.crt"), in("tls.key"), in("ca.crt")
+}
+
+// check returns what is wrong for every part.
+func (c *Config) check() error {
+	errs := []error{c.environment}
+	if c.Name == "" {
+		errs = append(errs, errors.New("service: Config.Name is required"))
+	}
+	if c.RequestTimeout < 0 || c.Drain < 0 {
+		errs = append(errs, errors.New("service: --request-timeout and --drain must not be negative"))
+	}
+	return errors.Join(errs...)
+}
+
+// checkRaft returns why the transport between members may not start.
+func (c *Config) checkRaft() error {
+	host, _, err := net.SplitHostPort(c.addr())
+	if err != nil || isUnspecified(host) {
+		return fmt.Errorf("service: --addr is %q, need the host:port that other members dial; "+
+			"to listen on all interfaces, add --listen", c.addr())
+	}
+	addrs := append([]string{c.addr(), c.Listen, c.Autopilot.SeedName}, c.Autopilot.Seeds...)
+	for _, p := range slices.Concat(c.Node.Peers, c.Node.Learners) {
+		addrs = append(addrs, p.Addr)
+	}
+	if far := beyondLoopback(addrs...); far != "" && c.TLS == "" && !c.PlainRaft {
+		return fmt.Errorf("service: %s is beyond loopback, and without TLS whoever reaches a member can "+
+			"read and change all data: use --tls with a directory from \"raftctl cert member\", or "+
+			"--plain-raft on a network that only members reach", far)
+	}
+	return nil
+}
+
+// checkHTTP returns why the HTTP server may not start.
+func (c *Config) checkHTTP() error {
+	if _, _, err := net.SplitHostPort(c.httpAddr()); err != nil {
+		return fmt.Errorf("service: --http is %q, need host:port", c.HTTP)
+	}
+	var errs []error
+	if far := beyondLoopback(c.HTTP); far != "" && c.TLS == "" && !c.PlainHTTP {
+		errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and requests and the password "+
+			"would travel in plain text: use --tls, or --plain-http on a network that you trust", far))
+	}
+	// A machine that is reached from elsewhere in any way may have a proxy before its HTTP port.
+	addrs := []string{c.HTTP, c.Addr, c.Listen}
+	if u, err := url.Parse(c.Node.Labels[admin.URLLabel]); err == nil && u.Host != "" {
+		addrs = append(addrs, net.JoinHostPort(u.Hostname(), u.Port()))
+	}
+	if far := beyondLoopback(addrs...); far != "" && c.Password == "" && c.Authorize == nil {
+		errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and the routes below /raft/ "+
+			"can read and replace all data: put a password for them into the environment variable %s",
+			far, c.variable("password")))
+	}
+	return errors.Join(errs...)
+}
+
+// beyondLoopback returns the first host:port that other machines may reach, or "".
+func beyondLoopback(addrs ...string) string {
+	for _, addr := range addrs {
+		if host, _, _ := net.SplitHostPort(addr); addr != "" && !address.IsLoopback(host) {
+			return addr
+		}
+	}
+	return ""
+}
+
+// isUnspecified reports whether a host stands for all interfaces.
+func isUnspecified(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }

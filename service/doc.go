@@ -1,0 +1,30 @@
+// Package service turns a replicated state machine into a server that is ready for production. You
+// write the state and its HTTP routes. The package adds flags and environment variables, mutual TLS
+// between members, the autopilot, probes, the web page, the routes for raftctl, and graceful
+// shutdown.
+//
+//	config := service.Flags(flag.CommandLine, service.Config{Name: "queue"})
+//	flag.Parse()
+//	err := service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
+//		mux.HandleFunc("POST /jobs", func(w http.ResponseWriter, r *http.Request) {
+//			key := typed.Key(r.Header.Get("Idempotency-Key"))
+//			job, err := enqueue.Do(r.Context(), n, r.FormValue("payload"), key)
+//			service.Reply(w, job, err)
+//		})
+//	})
+//
+// Without flags that is a group of one on loopback. docs/TUTORIAL.md takes it to three machines,
+// and [Flags] lists the settings.
+//
+// # Safe defaults
+//
+// Beyond loopback a process refuses to start without TLS, unless it is asked for plain text, and
+// without a password for the admin routes. It never bootstraps a group there by itself. The
+// program's own routes are open to whoever reaches the port: authenticate their clients yourself.
+//
+// # Parts
+//
+// [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
+// can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
+// [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
+package service

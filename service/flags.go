@@ -1,0 +1,144 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/autopilot"
+)
+
+// Flags adds the flags of a service to a set, and returns the Config that parsing the set fills.
+// The fields of defaults that are set replace the defaults below. Its Name is required.
+//
+//	--id                the name of this member, for ever; required with seeds, otherwise n1
+//	--dir               the directory for its data; required with seeds, otherwise data/CLUSTER
+//	--cluster           the name of the cluster, as in the certificates; default: Name
+//	--addr              where other members reach this one; default 127.0.0.1:7000
+//	--listen            where it listens for them; default: --addr
+//	--http              where it serves clients, probes and operators; default 127.0.0.1:8080
+//	--tls               the directory with tls.crt, tls.key and ca.crt
+//	--plain-raft        let members talk beyond loopback without TLS
+//	--plain-http        serve HTTP instead of HTTPS, also beyond loopback
+//	--seeds             the --addr of the first machines, with commas; without seeds, a group of one
+//	--seed-name         instead of --seeds, a name:port that resolves to all machines
+//	--voters            how many members vote; default 3
+//	--dead-after        when a silent member is replaced; default 10m, and 0 is never
+//	--label             key=value about this member, such as zone=a; may be repeated
+//	--election-timeout  default 1s
+//	--verify            the time between comparisons of the members' states; default never
+//	--hold-version      keeps the group at an older version of the commands, for a rollback
+//	--request-timeout   default 10s, and 0 is none
+//	--drain             for how long readiness fails before a graceful shutdown; default 0
+//
+// Each flag may also be given by an environment variable that begins with the Name: for the service
+// "queue", --dead-after is QUEUE_DEAD_AFTER. The command line wins, and an empty variable counts as
+// unset. The password has no flag, because other users can see command lines: it is QUEUE_PASSWORD.
+// If a variable can't be read, [Run] and the methods of Config fail.
+//
+// By default the autopilot admits every machine that the transport lets in.
+func Flags(set *flag.FlagSet, defaults Config) *Config {
+	c := &defaults
+	c.Node.Labels = maps.Clone(c.Node.Labels)
+	c.Password = cmp.Or(os.Getenv(c.variable("password")), c.Password)
+	c.Autopilot.Expect = cmp.Or(c.Autopilot.Expect, 3)
+	if c.Autopilot.Admit == nil {
+		c.Autopilot.Admit = autopilot.AdmitAll
+	}
+	var own flag.FlagSet
+	c.defineProcess(&own)
+	c.defineGroup(&own)
+	own.VisitAll(func(f *flag.Flag) {
+		set.Var(f.Value, f.Name, f.Usage)
+		name := c.variable(f.Name)
+		if value := os.Getenv(name); value != "" {
+			if err := f.Value.Set(value); err != nil {
+				c.environment = errors.Join(c.environment,
+					fmt.Errorf("service: %s=%q is no value for --%s: %w", name, value, f.Name, err))
+			}
+		}
+	})
+	return c
+}
+
+func (c *Config) defineProcess(f *flag.FlagSet) {
+	n := &c.Node
+	f.StringVar((*string)(&n.ID), "id", string(n.ID), "`name` of this member, for ever")
+	f.StringVar(&n.Dir, "dir", n.Dir, "`directory` for its log and snapshots")
+	f.StringVar(&n.Cluster, "cluster", c.cluster(), "`name` of the cluster, as in the certificates")
+	f.StringVar(&c.Addr, "addr", c.Addr, "`host:port` at which other members reach this one")
+	f.StringVar(&c.Listen, "listen", c.Listen, "`host:port` to listen on for them (default --addr)")
+	f.StringVar(&c.HTTP, "http", c.httpAddr(), "`host:port` for clients, probes and operators; "+
+		"the password for /raft/ is $"+c.variable("password"))
+	f.StringVar(&c.TLS, "tls", c.TLS, "`directory` with tls.crt, tls.key and ca.crt")
+	f.BoolVar(&c.PlainRaft, "plain-raft", c.PlainRaft, "let members talk beyond loopback without TLS")
+	f.BoolVar(&c.PlainHTTP, "plain-http", c.PlainHTTP,
+		"serve HTTP instead of HTTPS, also beyond loopback")
+	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
+	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
+		"`time` after which a client's request fails; 0: never")
+	f.DurationVar(&c.Drain, "drain", c.Drain,
+		"`time` for which the readiness probe fails before a graceful shutdown")
+}
+
+func (c *Config) defineGroup(f *flag.FlagSet) {
+	n, a := &c.Node, &c.Autopilot
+	f.Func("seeds", "`host:port,...` at which to look for the group: --addr of the first machines",
+		c.setSeeds)
+	f.StringVar(&a.SeedName, "seed-name", a.SeedName,
+		"instead of --seeds: a `name:port` that resolves to all machines")
+	f.IntVar(&a.Voters, "voters", cmp.Or(a.Voters, 3), "`number` of voters; the others are learners")
+	f.DurationVar(&a.DeadAfter, "dead-after", cmp.Or(a.DeadAfter, 10*time.Minute),
+		"`time` after which a silent member is replaced; 0: never")
+	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
+		"`time` after which followers give up a silent leader")
+	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
+		"`time` between comparisons of the members' states")
+	f.Func("hold-version", "keep the group at this older `version` of the commands, so that the "+
+		"program can still be rolled back", c.setHoldVersion)
+}
+
+func (c *Config) setLabel(text string) error {
+	key, value, ok := strings.Cut(text, "=")
+	if !ok {
+		return errors.New("need key=value")
+	}
+	if c.Node.Labels == nil {
+		c.Node.Labels = map[string]string{}
+	}
+	c.Node.Labels[key] = value
+	return nil
+}
+
+var separator = regexp.MustCompile(`\s*,\s*|\s+`)
+
+// setSeeds keeps an empty item, which the autopilot refuses: it is what an unset variable leaves of
+// a seed.
+func (c *Config) setSeeds(list string) error {
+	list = strings.TrimSuffix(strings.TrimSpace(strings.TrimPrefix(list, "\ufeff")), ",")
+	c.Autopilot.Seeds = separator.Split(strings.TrimSpace(list), -1)
+	return nil
+}
+
+func (c *Config) setHoldVersion(text string) error {
+	v, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return errors.New("need a number")
+	}
+	c.holdVersion = new(uint32(v))
+	return nil
+}
+
+var notInVariable = regexp.MustCompile(`[^A-Z0-9]`)
+
+// variable returns the name of the environment variable for a flag.
+func (c *Config) variable(flagName string) string {
+	return notInVariable.ReplaceAllString(strings.ToUpper(c.Name+"_"+flagName), "_")
+}

@@ -1,0 +1,133 @@
+package service
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Reply writes the result of a command or a query: the value as JSON if err is nil, and otherwise
+// the error with an HTTP status.
+//
+//	any  the status of an [Error]
+//	409  the command or query has itself returned the error, or a session has expired
+//	413  the request or the command is too large
+//	422  the idempotency key was used for another request
+//	501  the command needs a version that not all members run yet
+//	503  nothing was changed, and the request may be repeated on any member
+//	504  the write may have happened: repeat it only with the same idempotency key
+//	507  the disk is full, and nothing was changed
+//	500  any other error
+//
+// The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
+// "changed" is "no", "yes" or "maybe", and "next" says what to do. The program's own errors have
+// only "error". The text of err is sent as it is, and may name members and their addresses.
+func Reply[T any](w http.ResponseWriter, value T, err error) {
+	if err == nil {
+		if err = write(w, http.StatusOK, value); err != nil {
+			err = fmt.Errorf("service: the result can't be written as JSON: %w", err)
+		}
+	}
+	if err != nil {
+		fail(w, err)
+	}
+}
+
+// Error returns an error that [Reply] answers with a status from 400 to 599, also if it is wrapped.
+// It panics for any other status. If a command or a query returns the error, declare it with
+// [typed.Errors], so that it keeps its status on every member:
+//
+//	var ErrEmpty = service.Error(http.StatusNotFound, "the queue is empty")
+func Error(status int, text string) error {
+	if status < 400 || status > 599 {
+		panic(fmt.Sprintf("service: %d is not the HTTP status of an error", status))
+	}
+	return &statusError{status, text}
+}
+
+type statusError struct {
+	status int
+	text   string
+}
+
+// Error implements error.
+func (e *statusError) Error() string { return e.text }
+
+// failure is the response to a request that has failed.
+type failure struct {
+	Error   string `json:"error"`
+	Changed string `json:"changed,omitempty"`
+	Next    string `json:"next,omitempty"`
+}
+
+// refusals are the reasons for which a command was not applied, and would not be on a second try.
+var refusals = []struct {
+	cause  error
+	status int
+	next   string
+}{
+	{typed.ErrKeyReused, http.StatusUnprocessableEntity, "use a new key for a new request"},
+	{raft.ErrTooLarge, http.StatusRequestEntityTooLarge, "make the request smaller"},
+	{raft.ErrVersion, http.StatusNotImplemented, "repeat the request when all members are upgraded"},
+	{raft.ErrDiskFull, http.StatusInsufficientStorage, "repeat the request when there is room"},
+}
+
+func fail(w http.ResponseWriter, err error) {
+	status, changed, next := classify(err)
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	_ = write(w, status, failure{err.Error(), changed, next}) // strings can always be encoded
+}
+
+// classify returns the status for an error, whether anything was changed, and what to do.
+func classify(err error) (status int, changed, next string) {
+	own, isOwn := errors.AsType[*statusError](err)
+	_, isRaft := errors.AsType[*raft.Error](err)
+	_, isLong := errors.AsType[*http.MaxBytesError](err)
+	outcome := raft.OutcomeOf(err)
+	if errors.Is(err, errStarting) {
+		outcome = raft.NotAppended
+	}
+	changed = map[raft.Outcome]string{
+		raft.NotAppended: "no", raft.Unknown: "maybe", raft.Committed: "yes",
+	}[outcome]
+	switch {
+	case isOwn:
+		return own.status, "", ""
+	case errors.Is(err, typed.ErrRefused):
+		return http.StatusConflict, "", ""
+	case isLong:
+		return http.StatusRequestEntityTooLarge, "no", "make the request smaller"
+	case errors.Is(err, raft.ErrSessionExpired):
+		return http.StatusConflict, changed, "begin another session"
+	case outcome == raft.NotAppended:
+		for _, r := range refusals {
+			if errors.Is(err, r.cause) {
+				return r.status, changed, r.next
+			}
+		}
+		return http.StatusServiceUnavailable, changed, "repeat the request, on any member"
+	case isRaft || raft.IsTimeout(err):
+		return http.StatusGatewayTimeout, changed,
+			"repeat the request only with the same idempotency key, or if it may be applied twice"
+	}
+	return http.StatusInternalServerError, changed, ""
+}
+
+// write writes nothing if it returns an error.
+func write[T any](w http.ResponseWriter, status int, body T) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store") // a cache would make a linearizable read stale
+	w.WriteHeader(status)
+	_, _ = w.Write(append(text, '\n')) // an error means that the client has gone
+	return nil
+}

@@ -1,0 +1,259 @@
+package service
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/mesh"
+)
+
+const (
+	adminPath = "/raft"
+
+	headerTime = 10 * time.Second
+	idleTime   = 11 * time.Minute // longer than load balancers keep a connection, so they close it
+	finishTime = 5 * time.Second  // for open requests in a shutdown, beyond Config.RequestTimeout
+	stopTime   = 10 * time.Second // to hand leadership over, and to close the stores
+)
+
+var (
+	errStarting = errors.New("the member does not run yet")
+	errDraining = errors.New("the process is shutting down")
+)
+
+// Backend is what a [Server] serves, such as a *node.Node or a *node.Host.
+type Backend interface {
+	// Done is closed when the backend has stopped or failed.
+	Done() <-chan struct{}
+	// Err returns why it has failed, or nil.
+	Err() error
+	// Stop hands leadership over, and ends the backend.
+	Stop(context.Context) error
+}
+
+// Server is the HTTP side of a process: the probes and the admin routes below /raft/, and the
+// program's routes beside them. [Run] has one. A program with its own main calls
+// [Config.ListenHTTP] first, then starts its member or Host, and then calls [Server.HandleAdmin]
+// and [Server.Serve].
+type Server struct {
+	config   Config
+	url      url.URL // of the admin routes
+	http     *http.Server
+	listener net.Listener
+
+	admin, routes atomic.Pointer[http.Handler] // nil until they are set
+	draining      atomic.Bool
+
+	ended chan struct{} // closed when the server accepts no more connections
+	cause error         // why; set before that
+}
+
+// ListenHTTP opens the HTTP port, and answers probes from that moment on: /raft/healthz with 200,
+// and /raft/readyz, like every other route, with 503. [Server.Serve] or [Server.Close] ends it.
+//
+// Beyond loopback it refuses to start without a password, or without TLS unless PlainHTTP is set.
+func (c *Config) ListenHTTP() (_ *Server, err error) {
+	if err := errors.Join(c.check(), c.checkHTTP()); err != nil {
+		return nil, err
+	}
+	s := &Server{config: *c, ended: make(chan struct{})}
+	s.url = url.URL{Scheme: "http", Path: adminPath}
+	s.http = &http.Server{
+		Handler:           s.handler(),
+		ReadHeaderTimeout: headerTime, ReadTimeout: c.RequestTimeout, IdleTimeout: idleTime,
+		ErrorLog: slog.NewLogLogger(c.log().Handler(), slog.LevelInfo),
+	}
+	serve := s.http.Serve
+	if c.TLS != "" && !c.PlainHTTP {
+		certificate, key, authorities := c.tlsFiles()
+		current, err := mesh.WatchCertificate("service", c.log(), c.httpHost(),
+			certificate, key, authorities)
+		if err != nil {
+			return nil, err
+		}
+		s.url.Scheme, s.http.TLSConfig = "https", &tls.Config{GetCertificate: current}
+		serve = func(l net.Listener) error { return s.http.ServeTLS(l, "", "") }
+	}
+	if s.listener, err = net.Listen("tcp", c.httpAddr()); err != nil {
+		return nil, fmt.Errorf("service: --http: %w", err)
+	}
+	_, port, _ := net.SplitHostPort(s.listener.Addr().String())
+	s.url.Host = net.JoinHostPort(c.httpHost(), port)
+	go func() {
+		defer close(s.ended)
+		s.cause = serve(s.listener)
+	}()
+	return s, nil
+}
+
+// httpHost returns the host at which clients reach the HTTP port.
+func (c *Config) httpHost() string {
+	host, _, _ := net.SplitHostPort(c.httpAddr())
+	if isUnspecified(host) {
+		host, _, _ = net.SplitHostPort(c.addr())
+	}
+	return host
+}
+
+// AdminURL returns the URL of the admin routes, such as https://10.0.0.1:8080/raft. It is the
+// address for raftctl, and the value for the label [admin.URLLabel].
+func (s *Server) AdminURL() string { return s.url.String() }
+
+// HandleAdmin serves the handler that f returns below /raft/. The options that f must pass on ask
+// for the password, and make /raft/readyz fail unless the program's routes are being served:
+//
+//	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
+func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
+	opts := []admin.Option{admin.WithReady(s.ready)}
+	switch c := &s.config; {
+	case c.Authorize != nil:
+		opts = append(opts, admin.WithAuthorize(c.Authorize))
+	case c.Password != "":
+		opts = append(opts, admin.WithAuthorize(c.checkPassword))
+	default: // on loopback
+		opts = append(opts, admin.WithAuthorize(c.checkLocal), admin.WithHosts())
+	}
+	s.admin.Store(new(http.StripPrefix(adminPath, f(opts...))))
+}
+
+func (c *Config) checkPassword(r *http.Request) error {
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		_, given, _ = r.BasicAuth()
+	}
+	got, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(c.Password)) // of equal length
+	if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
+		return admin.ErrPassword
+	}
+	return nil
+}
+
+// checkLocal refuses requests that come from another machine, also if a proxy on this one says so.
+func (c *Config) checkLocal(r *http.Request) error {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	local := address.IsLoopback(host)
+	for _, name := range []string{"Forwarded", "Via", "X-Forwarded-For", "X-Real-Ip"} {
+		local = local && r.Header.Get(name) == ""
+	}
+	if !local {
+		return fmt.Errorf("requests through a proxy need a password: start the service with one in %s",
+			c.variable("password"))
+	}
+	return nil
+}
+
+func (s *Server) ready() error {
+	switch {
+	case s.routes.Load() == nil:
+		return errStarting
+	case s.draining.Load():
+		return errDraining
+	}
+	return nil
+}
+
+func (s *Server) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc(adminPath+"/", s.serveAdmin)
+	mux.HandleFunc("/", s.serveRoutes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.draining.Load() { // a client that keeps its connection would stay until the end
+			w.Header().Set("Connection", "close")
+		}
+		mux.ServeHTTP(w, r)
+	})
+}
+
+func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
+	switch h := s.admin.Load(); {
+	case h != nil:
+		(*h).ServeHTTP(w, r)
+	case r.URL.Path == adminPath+"/healthz":
+		Reply(w, map[string]bool{"ok": true}, nil)
+	default:
+		fail(w, errStarting)
+	}
+}
+
+func (s *Server) serveRoutes(w http.ResponseWriter, r *http.Request) {
+	h := s.routes.Load()
+	if h == nil {
+		fail(w, errStarting)
+		return
+	}
+	if limit := s.config.RequestTimeout; limit > 0 {
+		ctx, cancel := context.WithTimeout(r.Context(), limit)
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	(*h).ServeHTTP(w, r)
+}
+
+// Serve serves the program's routes until ctx ends, and then shuts down gracefully, in the order
+// in which no request fails:
+//
+//  1. For the time of [Config].Drain, /raft/readyz fails and each response closes its connection.
+//  2. The server accepts no more requests, and finishes the open ones. It cuts off those that take
+//     five seconds longer than [Config].RequestTimeout.
+//  3. The backend hands leadership over, and stops.
+//
+// If the backend or the listener fails first, Serve skips the first step, and returns the cause.
+// After a graceful shutdown it returns nil. Call it once.
+func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) (err error) {
+	s.routes.Store(&routes)
+	if err = s.await(ctx, b); err == nil {
+		s.config.log().Info("service: shutting down", "drain", s.config.Drain)
+		s.draining.Store(true)
+		drain, cancel := context.WithTimeout(context.Background(), s.config.Drain)
+		defer cancel()
+		err = s.await(drain, b)
+	}
+
+	finish, cancel := context.WithTimeout(context.Background(), s.config.RequestTimeout+finishTime)
+	defer cancel()
+	if late := s.http.Shutdown(finish); late != nil {
+		s.config.log().Warn("service: requests that are still open are cut off", "error", late)
+	}
+	_ = s.Close() // Shutdown has closed the listener
+	return errors.Join(err, stop(b.Stop))
+}
+
+// await returns nil when ctx ends, or else why serving can't go on.
+func (s *Server) await(ctx context.Context, b Backend) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-b.Done():
+		return b.Err()
+	case <-s.ended:
+		return fmt.Errorf("service: the HTTP server has ended: %w", s.cause)
+	}
+}
+
+func stop(f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	defer cancel()
+	return f(ctx)
+}
+
+// Close closes the port and all connections at once. It may be called more than once, and after
+// [Server.Serve].
+func (s *Server) Close() error {
+	err := s.http.Close()
+	<-s.ended
+	_ = s.listener.Close() // ServeTLS leaves it open if it fails before it serves
+	return err
+}
