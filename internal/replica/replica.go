@@ -18,8 +18,8 @@ import (
 
 // Replica is a member that runs in real time. Its methods may be called concurrently.
 type Replica struct {
-	// Every turn or command uses the first two groups of fields. Among thousands of replicas each cache
-	// line is a miss, so they stay together.
+	// Every turn or command uses the first two groups of fields. Among thousands of replicas each
+	// cache line is a miss, so they stay together.
 	host        *Host
 	links       *beat.Links // nil: there is no beat
 	epoch       time.Time   // what now counts from
