@@ -14,7 +14,7 @@ type Applied struct {
 	applied atomic.Uint64
 	// wanted is the lowest index that a caller waits for, or nobodyWaits.
 	//
-	// Invariant: Add stores wanted and then loads applied; advance stores applied and then loads
+	// Invariant: Add stores wanted and then loads applied; Advance stores applied and then loads
 	// wanted. So at least one of the two sees the other, and no caller is forgotten.
 	wanted atomic.Uint64
 
@@ -34,8 +34,8 @@ func (a *Applied) start(i raft.Index) {
 // Load returns the index.
 func (a *Applied) Load() raft.Index { return raft.Index(a.applied.Load()) }
 
-// advance raises the index. Only the applying goroutine calls it.
-func (a *Applied) advance(i raft.Index) {
+// Advance raises the index. Only the applying goroutine calls it.
+func (a *Applied) Advance(i raft.Index) {
 	a.applied.Store(uint64(i))
 	if a.wanted.Load() <= uint64(i) {
 		a.mu.Lock()

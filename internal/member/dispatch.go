@@ -12,10 +12,8 @@ import (
 // Dispatch takes the core's next output into o, and has the host carry it out. It reports false if
 // there was none, which ends the turn.
 func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
-	if !m.core.Take(o) {
-		m.updateTenure(o) // it depends on more than the core
-		m.discardInstalled()
-		m.finishResets()
+	if m.outlook.Drained || !m.take(o) {
+		m.endTurn(o)
 		return false
 	}
 	m.Readable.Publish(&o.Readable) // these two first: a message may let another member lead
@@ -48,6 +46,19 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 	}
 	m.finishAdmin(now, o)
 	return true
+}
+
+func (m *Member[C]) take(o *core.Output) (found bool) {
+	found, m.outlook = m.core.TakeAndLook(o)
+	return found
+}
+
+func (m *Member[C]) endTurn(last *core.Output) {
+	m.updateTenure(last) // it depends on more than the core
+	m.discardInstalled()
+	m.finishResets()
+	m.Awaits.set(m.outlook)
+	m.outlook = core.Outlook{}
 }
 
 // changeSituation follows the core to another role, term or leader.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,6 +15,7 @@ import (
 // still in the inputs, never in both.
 func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
 	c := m.core
+	m.outlook = core.Outlook{}
 	c.SetWallClock(now, wall)
 	c.ReadLinks(now)
 	if in.Written > 0 {

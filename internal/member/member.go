@@ -12,6 +12,7 @@ import (
 // Member is one member of one group: the core, and all callers that wait for it. A host gives it a
 // turn when something has happened, and at its [Member.Deadline]:
 //
+//	m.Awaits.All()
 //	err := m.Feed(now, wall, &inputs, levels)
 //	m.Tick(now)
 //	for m.Dispatch(now, &output) {
@@ -19,9 +20,10 @@ import (
 //
 // It keeps neither inputs nor output, so one goroutine can run many members, with one output.
 type Member[C Proposer] struct {
-	// These two are for readers in any goroutine. All else belongs to the one that gives the turns.
+	// These are for readers in any goroutine. All else belongs to the one that gives the turns.
 	Readable Readable
 	Applied  Applied
+	Awaits   Awaits
 
 	id    raft.PeerID
 	host  Host
@@ -35,9 +37,10 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	levels   Levels     // as the core knows them
-	applied  raft.Index // likewise
-	applying apply.Work // what the applier is to be given next
+	outlook  core.Outlook // of this turn's last Take; zero: there was none since the last input
+	levels   Levels       // as the core knows them
+	applied  raft.Index   // likewise
+	applying apply.Work   // what the applier is to be given next
 
 	minApplyBytes, maxApplyBytes int // see TrimCache
 
@@ -75,7 +78,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	m.commands.StartAt(m.applied)
 	m.Readable.Start(c.ClockTolerance())
 	m.Applied.start(m.applied)
-	o.Applier.Progress = m.Applied.advance
+	o.Applier.Progress = m.Applied.Advance
 	return m, nil
 }
 
@@ -104,6 +107,7 @@ func (m *Member[C]) Tick(now time.Duration) bool {
 	due := now >= m.core.NextDeadline()
 	if due {
 		m.core.Tick(now)
+		m.outlook = core.Outlook{}
 	}
 	return due
 }

@@ -57,7 +57,7 @@ func TestAppliedIndex(t *testing.T) {
 	abandoned.gone = true
 	require.NoError(t, a.Add(&abandoned.Read))
 	require.Len(t, a.waiting, 2)
-	a.advance(7)
+	a.Advance(7)
 	require.Len(t, near.ready, 1)
 	require.Empty(t, far.ready)
 	cause := errors.New("cause")
@@ -84,7 +84,7 @@ func TestAppliedIndexForgetsNobody(t *testing.T) {
 		})
 	}
 	for i := range raft.Index(last) {
-		a.advance(i + 1)
+		a.Advance(i + 1)
 	}
 	readers.Wait()
 }

@@ -35,7 +35,7 @@ func (m *member) applyNext() {
 			return // applying has stopped the member
 		}
 		m.applying, m.levels.AppliedTime = false, a.Time()
-		m.arrived()
+		m.arrivedIf(m.machine.Awaits.Applied())
 		m.snapshots.Applied()
 		m.applyNext()
 	})

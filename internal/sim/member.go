@@ -90,7 +90,7 @@ func (m *member) storageEnv() storage.Env {
 		Fire: func(class swarm.Class, drawn bool) bool {
 			return c.fire(class, m.Index, drawn)
 		},
-		News: &m.in.Storage, Levels: &m.levels, Arrived: m.arrived, Call: m.call,
+		News: &m.in.Storage, Levels: &m.levels, Arrived: m.arrived, Written: m.written, Call: m.call,
 		FetchFailed: m.fetchFailed,
 		Powerless:   m.crashIfPoweredOff, Fails: m.fails, Abandon: m.abandon,
 		MayDamage: func() bool { return c.mayDamage(m) }, UserMachine: m.userMachine,

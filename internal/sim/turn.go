@@ -37,6 +37,18 @@ func (m *member) arrived() {
 	}
 }
 
+// written is arrived for a write that has become durable.
+func (m *member) written() { m.arrivedIf(m.machine.Awaits.Written()) }
+
+// arrivedIf is arrived for news that may wait for the member's next turn.
+func (m *member) arrivedIf(awaited bool) {
+	if awaited {
+		m.arrived()
+		return
+	}
+	m.inputs++
+}
+
 // input lets f add to the inputs when all that has gathered is fed, and feeds the member at once.
 // So what f has seen of the member still holds.
 func (m *member) input(f func()) {
@@ -61,6 +73,7 @@ func (m *member) fetchFailed(f decide.Fetched) {
 }
 
 func (m *member) feed() {
+	m.machine.Awaits.All()
 	wall := m.wallClock()
 	m.disturbed = false
 	m.ShortOfRoom = m.ShortOfRoom || m.levels.Room != decide.UnlimitedRoom
@@ -88,10 +101,23 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 	for ; m.machine.Dispatch(now, out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
+	if m.c.Seed%2 == 0 { // the others run as it ships, where no further Take can hide a defect
+		m.checkDrained(now, out)
+	}
 	if outputs == 0 {
 		m.observe(out) // the status may have changed all the same
 	}
 	m.beginTenure()
+}
+
+// checkDrained takes once more from a member that has ended its turn.
+func (m *member) checkDrained(now time.Duration, out *core.Output) {
+	deadline := m.machine.Deadline()
+	if deadline <= now {
+		return // the next turn follows at once
+	}
+	m.c.check(!m.machine.Dispatch(now, out) && m.machine.Deadline() >= deadline, "I33 convergence",
+		"m%d has ended its turn with work left", m.Index)
 }
 
 // observe lets the checkers look at the last step of the member.

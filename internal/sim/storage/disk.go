@@ -249,8 +249,13 @@ func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 		d.snapshots.audit()
 		d.snapshots.reclaim()
 	}
-	env.News.Written, env.Levels.Room = last, d.store.Room()
-	env.Arrived()
+	env.News.Written = last
+	if room := d.store.Room(); room != env.Levels.Room {
+		env.Levels.Room = room
+		env.Arrived()
+	} else {
+		env.Written()
+	}
 	d.start()
 }
 

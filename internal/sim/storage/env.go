@@ -32,6 +32,7 @@ type Env struct {
 	News        *member.Storage        // for the member's next turn
 	Levels      *member.Levels         // likewise
 	Arrived     func()                 // follows each change of these two
+	Written     func()                 // instead, if only News.Written has changed
 	FetchFailed func(f member.Fetched) // may stop the member
 	Call        func(f func())         // runs f now, or when the member is no longer paused
 

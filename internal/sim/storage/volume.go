@@ -219,7 +219,7 @@ func (d *Disk) written(w *logmanager.Write) {
 	env.Note("written", w.Seq, uint64(env.Durable.Last()))
 	if d.store != nil {
 		env.News.Written = w.Seq
-		env.Arrived()
+		env.Written()
 	}
 }
 
