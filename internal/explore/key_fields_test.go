@@ -31,7 +31,7 @@ var omissions = []omission{
 		"logmanager.Tail.sizes",
 	}},
 	{why: "it is about the time of entries, which no check looks at", fields: []string{
-		"raft.Entry.Time", "raft.Entry.sum", "core.Core.groupClock",
+		"raft.Entry.Time", "raft.Entry.sum", "core.Core.groupClock", "core.Core.driftedAt",
 	}},
 	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
 		"core.Core.fresh", "core.leadership.inquiry", "replicator.Progress.Clock",
@@ -119,6 +119,9 @@ func fieldEncoder(name string, t reflect.Type) encoder {
 
 func valueEncoder(name string, t reflect.Type) encoder {
 	switch {
+	case name == "explore.machine.member": // the rest of it is about callers, and no step has any
+		encode := encoderOf(coreField.Type)
+		return func(k *keyWriter, v reflect.Value) { encode(k, coreOf(v)) }
 	case slices.Contains(writeNumbers, name):
 		return func(k *keyWriter, v reflect.Value) { k.number(v.Uint() - min(v.Uint(), k.of.written)) }
 	case slices.Contains(rounds, name):

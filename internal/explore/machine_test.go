@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// This is the only file that calls the core.
+// This is the only file that calls the member.
 
 const group = "g"
 
@@ -21,7 +23,7 @@ const group = "g"
 type machine struct {
 	id      raft.PeerID
 	options *options
-	core    *core.Core
+	member  *membertest.Member
 	now     time.Duration
 	waits   int // how often the time of all members has moved on
 
@@ -56,7 +58,7 @@ type options struct {
 func (m *machine) start() {
 	*m = machine{id: m.id, options: m.options, now: m.now, waits: m.waits, disk: m.disk}
 	m.applied = m.disk.newest.Last
-	m.core = must(core.New(core.Options{
+	m.member = must(membertest.Start(core.Options{
 		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, Sender: 1,
 		Peers: m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
@@ -76,20 +78,27 @@ func (d fixedDraw) Uint64() uint64 { return uint64(d) }
 
 // drawFrom replaces the core's source of randomness, for which it has no option.
 func (m *machine) drawFrom(source rand.Source) {
-	field := reflect.ValueOf(m.core).Elem().FieldByName("rand")
+	field := coreOf(reflect.ValueOf(m.member)).Elem().FieldByName("rand")
 	writable(field).Set(reflect.ValueOf(rand.New(source)))
 }
 
-// carryOut does what the core asks for, until it asks for nothing.
+// coreOf returns the pointer to the core, given one to a [membertest.Member].
+func coreOf(m reflect.Value) reflect.Value {
+	return m.Elem().FieldByIndex(coreField.Index)
+}
+
+var coreField, _ = reflect.TypeFor[membertest.Member]().FieldByName("core")
+
+// carryOut does what the member asks for, until it asks for nothing.
 func (m *machine) carryOut() {
-	for o := (core.Output{}); m.core.Take(&o); {
+	for o := (core.Output{}); m.member.Take(m.now, &o); {
 		m.situation, m.leaseEnd = o.Situation, o.Readable.LeaseEnd
 		m.post(o.Messages)
 		if o.Write.Seq != 0 {
 			m.writes = append(m.writes, o.Write)
 		}
 		for _, f := range o.Fetches {
-			m.core.Fetched(m.now, f.Peer, m.disk.between(f.Lo, f.Hi))
+			m.member.Fetched(m.now, f, m.disk.between(f.Lo, f.Hi))
 		}
 		if n := len(o.Apply); n > 0 {
 			m.apply(o.Apply[n-1].ID())
@@ -99,7 +108,7 @@ func (m *machine) carryOut() {
 		}
 		if o.Install != nil && o.Install.From != "" {
 			m.disk.publish(o.Install.Meta)
-			m.core.Installed(m.now, o.Install.Meta, true)
+			m.member.Installed(m.now, o.Install.Meta, true)
 		}
 		if o.Save {
 			m.save()
@@ -125,7 +134,7 @@ func (m *machine) carryOut() {
 func (m *machine) post(messages []raft.Message) {
 	var requests []raft.Message
 	for _, msg := range messages {
-		if addr, _ := m.core.Destination(&msg); addr != peer(msg.To).Addr {
+		if addr, _ := m.member.Destination(&msg); addr != peer(msg.To).Addr {
 			continue
 		}
 		m.sent = append(m.sent, msg)
@@ -140,14 +149,14 @@ func (m *machine) post(messages []raft.Message) {
 
 func (m *machine) apply(last raft.LogID) {
 	m.applied = last
-	m.core.Applied(m.now, last.Index)
+	m.member.AppliedUpTo(last.Index)
 }
 
 func (m *machine) completeWrite() {
 	w := m.writes[0]
 	m.writes, m.written = m.writes[1:], w.Seq
 	m.disk.write(w)
-	m.core.Written(m.now, w.Seq)
+	m.member.Written(w.Seq)
 }
 
 // log returns the disk as it is once all writes are finished.
@@ -167,43 +176,43 @@ func (m *machine) save() {
 	}
 	s.Last = m.applied
 	m.disk.publish(s)
-	m.core.Saved(m.now, s)
+	m.member.Saved(m.now, s)
 }
 
-func (m *machine) status() core.Status     { return m.core.Status() }
+func (m *machine) status() core.Status     { return m.member.Status() }
 func (m *machine) leads() bool             { return m.situation.Role == core.Leader }
-func (m *machine) deadline() time.Duration { return m.core.NextDeadline() }
+func (m *machine) deadline() time.Duration { return m.member.Deadline() }
 
 // The inputs. Each is followed by carryOut.
 
-func (m *machine) tick()                    { m.core.Tick(m.now) }
-func (m *machine) receive(msg raft.Message) { m.core.Receive(m.now, msg) }
-func (m *machine) read()                    { m.core.Read(m.now, 1) }
-func (m *machine) transfer(to raft.PeerID)  { m.core.Transfer(m.now, 1, to) }
-func (m *machine) loseStream()              { m.core.StreamBroken(m.now, m.situation.Leader) }
+func (m *machine) tick()                    { m.member.Tick(m.now) }
+func (m *machine) receive(msg raft.Message) { m.member.Receive(m.now, msg) }
+func (m *machine) read()                    { m.member.Read(m.now) }
+func (m *machine) transfer(to raft.PeerID)  { m.member.Transfer(m.now, to) }
+func (m *machine) loseStream()              { m.member.StreamBroken(m.now, m.situation.Leader) }
 
 func (m *machine) propose() {
-	m.core.Propose(m.now, []core.Proposal{{ID: 1, Data: []byte("x")}})
+	m.member.Propose(m.now, core.Proposal{Data: []byte("x")})
 }
 
 func (m *machine) change(edits []message.Edit) {
 	m.changing = true
-	m.core.Change(m.now, core.Change{ID: 1, Edits: edits})
+	m.member.Change(m.now, 0, edits...)
 }
 
 func (m *machine) setHeartbeat(interval time.Duration) {
-	t := m.core.Timeouts()
+	t := m.member.Timeouts()
 	t.Heartbeat = interval
-	m.core.SetTimeouts(m.now, t)
+	m.member.Tune(m.now, member.Tuning{Timeouts: t})
 }
 
 // keepLeading lets an election timeout pass at a leader, which does not check its quorum for
 // another one. A leader puts that check off whenever its timeout is lowered.
 func (m *machine) keepLeading() {
 	m.now += electionTimeout
-	usual := m.core.Timeouts()
+	usual := m.member.Timeouts()
 	longer := usual
 	longer.Election++
-	m.core.SetTimeouts(m.now, longer)
-	m.core.SetTimeouts(m.now, usual)
+	m.member.Tune(m.now, member.Tuning{Timeouts: longer})
+	m.member.Tune(m.now, member.Tuning{Timeouts: usual})
 }

@@ -29,6 +29,9 @@ func (m *Member[C]) SeesWrongClock() bool { return m.core.SeesWrongClock() }
 // Asleep is [core.Core.Asleep].
 func (m *Member[C]) Asleep() bool { return m.core.Asleep() }
 
+// Timeouts returns those in force.
+func (m *Member[C]) Timeouts() core.Timeouts { return m.core.Timeouts() }
+
 // Address returns where a peer is reached.
 func (m *Member[C]) Address(id raft.PeerID) (addr string, known bool) { return m.core.Address(id) }
 

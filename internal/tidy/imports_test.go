@@ -37,7 +37,6 @@ var mayImport = map[string][]string{
 	"internal/format":          {"raft"},
 	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},
-	"internal/explore":         {"raft", "internal/core", "ballotbox", "logmanager", "replicator"},
 	"internal/beat":            {"raft"},
 	"internal/core": {
 		"raft", "internal/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
@@ -55,6 +54,14 @@ var mayImport = map[string][]string{
 	"internal/member": {
 		"internal/health", "internal/invariant",
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
+	},
+	"internal/member/membertest": {
+		"raft", "internal/core", "internal/member", "internal/apply", "internal/invariant",
+		"internal/shard", "logmanager", "snapshot",
+	},
+	"internal/explore": {
+		"raft", "internal/core", "internal/member", "internal/member/membertest", "ballotbox",
+		"logmanager", "replicator",
 	},
 	"internal/datadir": {
 		"internal/address", "internal/notice",
@@ -131,6 +138,7 @@ var mayImport = map[string][]string{
 	"internal/sim/mistakes": {
 		"internal/discovery", "internal/policy", "internal/health",
 		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
+		"internal/member/membertest",
 	},
 	"internal/sim/storage": {
 		"internal/shard",

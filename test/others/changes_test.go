@@ -121,9 +121,8 @@ func (a *assembly) change(t *testing.T, edits []message.Edit) bool {
 		if leader == nil {
 			continue
 		}
-		leader.asked++
 		leader.result = core.Changed{}
-		leader.core.Change(a.now, core.Change{ID: leader.asked, Edits: edits})
+		leader.member.Change(a.now, 0, edits...)
 		leader.carryOut(a.now)
 		for leader.result.ID == 0 && !a.configuration().Joint() {
 			require.Less(t, a.now-begin, 100*electionTimeout, "the change is not made")
@@ -145,7 +144,7 @@ func (a *assembly) leaveJoint(t *testing.T) {
 	for begin := a.now; a.founded; a.pass() {
 		require.Less(t, a.now-begin, 100*electionTimeout, "the change is not finished")
 		if leader := a.leader(); leader != nil {
-			s, conf := leader.core.Status(), a.configuration()
+			s, conf := leader.member.Status(), a.configuration()
 			if !conf.Joint() && conf.Index <= s.Committed && s.Changing == nil {
 				return
 			}
@@ -200,7 +199,7 @@ func (a *assembly) configuration() *raft.Configuration {
 		if m.member == nil {
 			continue
 		}
-		if c := m.member.(*ours).core.Status().Configuration; c.Index > newest.Index {
+		if c := m.member.(*ours).member.Status().Configuration; c.Index > newest.Index {
 			newest = &c
 		}
 	}

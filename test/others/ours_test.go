@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -14,10 +15,9 @@ import (
 type ours struct {
 	id     raft.PeerID
 	host   host
-	core   *core.Core
+	member *membertest.Member
 	disk   stored
 	writes []logmanager.Write // in flight
-	asked  uint64             // proposals, transfers and changes so far
 	result core.Changed       // of the last change
 	out    core.Output
 }
@@ -35,7 +35,7 @@ func startOurs(now time.Duration, id raft.PeerID, seed uint64, disk stored, h ho
 		}
 		s.Last = e.ID()
 	}
-	c, err := core.New(core.Options{
+	c, err := membertest.Start(core.Options{
 		Group: "g", ID: id, Addr: string(id) + ":1",
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Seed: seed, Sender: seed<<8 | number(id),
@@ -46,39 +46,37 @@ func startOurs(now time.Duration, id raft.PeerID, seed uint64, disk stored, h ho
 		panic(fmt.Sprintf("member %s does not start: %v", id, err))
 	}
 	disk.log = slices.Clip(disk.log) // others may share it
-	return &ours{id: id, host: h, core: c, disk: disk}
+	return &ours{id: id, host: h, member: c, disk: disk}
 }
 
 func (m *ours) tick(now time.Duration) {
-	m.core.Tick(now)
+	m.member.Tick(now)
 	m.carryOut(now)
 }
 
 func (m *ours) receive(now time.Duration, msg any) {
-	m.core.Receive(now, msg.(raft.Message))
+	m.member.Receive(now, msg.(raft.Message))
 	m.carryOut(now)
 }
 
 func (m *ours) propose(now time.Duration, command []byte) {
-	m.asked++
-	m.core.Propose(now, []core.Proposal{{ID: m.asked, Data: command, NoForward: true}})
+	m.member.Propose(now, core.Proposal{Data: command, NoForward: true})
 	m.carryOut(now)
 }
 
 func (m *ours) transfer(now time.Duration, to raft.PeerID) {
-	m.asked++
-	m.core.Transfer(now, m.asked, to)
+	m.member.Transfer(now, to)
 	m.carryOut(now)
 }
 
 func (m *ours) lostConnection(now time.Duration, to raft.PeerID) {
-	m.core.StreamBroken(now, to)
+	m.member.StreamBroken(now, to)
 	m.carryOut(now)
 }
 
-// carryOut does what the core asks for, except that writes wait for sync.
+// carryOut does what the member asks for, except that writes wait for sync.
 func (m *ours) carryOut(now time.Duration) {
-	for m.core.Take(&m.out) {
+	for m.member.Take(now, &m.out) {
 		o := &m.out
 		if o.Write.Seq != 0 {
 			m.writes = append(m.writes, o.Write)
@@ -90,11 +88,11 @@ func (m *ours) carryOut(now time.Duration) {
 			m.result = r
 		}
 		for _, f := range o.Fetches {
-			m.core.Fetched(now, f.Peer, slices.Clone(m.disk.log[f.Lo-1:f.Hi]))
+			m.member.Fetched(now, f, slices.Clone(m.disk.log[f.Lo-1:f.Hi]))
 		}
 		for _, e := range o.Apply {
 			m.host.apply(m.id, e)
-			m.core.Applied(now, e.Index)
+			m.member.AppliedUpTo(e.Index)
 		}
 		if o.Save || o.Install != nil || o.Restore != nil {
 			panic("a snapshot is wanted, though no log was ever compacted")
@@ -106,7 +104,7 @@ func (m *ours) sync(now time.Duration) {
 	for len(m.writes) > 0 {
 		seq := m.writes[len(m.writes)-1].Seq
 		m.write(len(m.writes))
-		m.core.Written(now, seq)
+		m.member.Written(seq)
 		m.carryOut(now)
 	}
 }
@@ -135,6 +133,6 @@ func (m *ours) leads() (raft.Term, bool) {
 }
 
 func (m *ours) status() status {
-	s := m.core.Status()
+	s := m.member.Status()
 	return status{s.Role.String(), s.Term, s.Vote, s.Leader, s.Last, s.Committed}
 }

@@ -35,7 +35,7 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 	var b strings.Builder
 	fmt.Fprintf(&b, format, args...)
 	for _, m := range w.running() {
-		s := m.core.Status()
+		s := m.member.Status()
 		fmt.Fprintf(&b, "\n    m%d at %s: %+v, last %v, life %x, %v, mismatched %v, refused %v", m.index,
 			m.Addr, s.Situation, s.Last, m.life(), s.Configuration, s.MismatchedPeers, s.Refused)
 	}
@@ -76,7 +76,7 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 // take it for another group.
 func (w *world) checkUnited(m *machine) {
 	if w.united {
-		refused := m.core.Status().MismatchedPeers
+		refused := m.member.Status().MismatchedPeers
 		w.check(len(refused) == 0, knowsOwn, "m%d takes %v for another group", m.index, refused)
 	}
 }
@@ -97,7 +97,7 @@ func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	var command uint64
 	w.await(goesOn, "every voter counts, and applies commands", func() bool {
 		l := w.awaitLeader(life)
-		conf = l.core.Status().Configuration
+		conf = l.member.Status().Configuration
 		whole := !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
 			m := w.machine(p.ID)
 			return conf.Incarnation(p.ID) != m.disk.hard.Incarnation ||
@@ -146,7 +146,7 @@ func (w *world) recover(before *raft.Configuration) bool {
 
 // unexplained reports whether a voter has its data, and no word on why nobody leads.
 func (m *machine) unexplained() bool {
-	s := m.core.Status()
+	s := m.member.Status()
 	return s.Configuration.Founded() && s.Role != core.Learner &&
 		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
@@ -154,7 +154,7 @@ func (m *machine) unexplained() bool {
 // rebuildOthers empties the members of a life that report another one, and takes away the machines
 // that are no members.
 func (w *world) rebuildOthers(life uint64) {
-	conf := w.awaitLeader(life).core.Status().Configuration
+	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
 			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner // else they never meet
@@ -165,7 +165,7 @@ func (w *world) rebuildOthers(life uint64) {
 			continue
 		}
 		w.await(namesCause, "a member follows, or stops, and both sides say why", func() bool {
-			s, l := m.core.Status(), w.awaitLeader(life).core.Status()
+			s, l := m.member.Status(), w.awaitLeader(life).member.Status()
 			return s.Configuration.Life == life || s.Role != core.Leader && len(s.MismatchedPeers) > 0 &&
 				slices.Contains(l.MismatchedPeers, m.ID)
 		})

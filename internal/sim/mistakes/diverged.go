@@ -82,21 +82,21 @@ func stopAll(machines []*machine) {
 func (w *world) makeLead(m *machine) {
 	w.await(goesOn, "the leadership is transferred", func() bool {
 		l := w.awaitLeader(0)
-		l.input(func(now time.Duration) { l.core.Transfer(now, 1, m.ID) })
+		l.input(func(now time.Duration) { l.member.Transfer(now, m.ID) })
 		return l == m
 	})
 }
 
 // compareUntil asks for comparisons until a new one has the wanted result.
 func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
-	after := w.awaitLeader(0).core.Status().Last.Index
+	after := w.awaitLeader(0).member.Status().Last.Index
 	w.await(compared, what, func() bool {
 		l := w.awaitLeader(0)
 		v := &l.state.Configuration.Verification
 		if v.Index > after && ok(v) {
 			return true
 		}
-		l.input(func(now time.Duration) { l.core.VerifyAfter(now, l.state.Last.Index) })
+		l.input(func(now time.Duration) { l.member.VerifyAfter(now, l.state.Last.Index) })
 		return false
 	})
 }

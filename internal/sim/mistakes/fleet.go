@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/discovery"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/policy"
@@ -136,8 +135,7 @@ func (f *fleet) removeMember(conf *raft.Configuration) {
 	f.removed = m
 	f.await(takesShape, "the operator's removal is committed", func() bool {
 		l := f.awaitLeader(0)
-		f.serial++
-		l.input(func(now time.Duration) { l.core.Change(now, core.Change{ID: f.serial, Edits: remove}) })
+		l.input(func(now time.Duration) { l.member.Change(now, 0, remove...) })
 		_, member := l.state.Configuration.Peer(m.ID)
 		return !member
 	})
@@ -169,7 +167,7 @@ func (f *fleet) found() {
 		f.pass(12 * election)
 	}
 	f.stormy = true
-	unsettled := func(m *machine) bool { return m.core == nil }
+	unsettled := func(m *machine) bool { return m.member == nil }
 	split := f.draw.Chance(0.6)
 	for i := 0; i < 3 && slices.ContainsFunc(f.machines, unsettled); i++ {
 		if split {

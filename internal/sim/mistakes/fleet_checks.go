@@ -57,7 +57,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		return
 	}
 	works := func(p raft.Peer) bool {
-		addr, _ := l.core.Address(p.ID)
+		addr, _ := l.member.Address(p.ID)
 		return f.reach(l, addr) == f.machine(p.ID)
 	}
 	for _, p := range s.Move {
@@ -78,7 +78,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 // before it counts as dead.
 func (f *fleet) checkRelieved(gone *machine) {
 	f.pass(f.policy.DeadAfter)
-	conf := f.awaitLeader(0).core.Status().Configuration
+	conf := f.awaitLeader(0).member.Status().Configuration
 	f.check(!conf.IsVoter(gone.ID), takesShape, "m%d is gone, and still has its vote", gone.index)
 }
 

@@ -69,11 +69,11 @@ func (f *fleet) greet(stranger *discovery.Agent, seeds []string) {
 
 // command has the stranger claim to lead a machine, as if its group had a member with the same id.
 func (f *fleet) command(m *machine) {
-	if m.core == nil {
+	if m.member == nil {
 		return
 	}
 	m.input(func(now time.Duration) {
-		m.core.Receive(now, raft.Message{
+		m.member.Receive(now, raft.Message{
 			Group: "g", From: strangerPeer.ID, To: m.ID, Term: m.situation.Term + 1,
 			Body:     &message.Heartbeat{Round: 1, Addr: strangerPeer.Addr, Origin: strangerOrigin},
 			Envelope: envelope.Envelope{Understands: envelope.Revision1, Revision: envelope.Revision1},

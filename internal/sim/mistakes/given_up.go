@@ -55,28 +55,28 @@ func RunGivenUp(env Env) map[string]int {
 	}
 	// To add a member again must not cost its data, which checkErased sees to.
 	kept := lost[0]
-	last := kept.core.Status().Last
+	last := kept.member.Status().Last
 	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
 	w.pass(3 * election)
-	s := kept.core.Status()
+	s := kept.member.Status()
 	w.check(s.GivenUp && s.Last == last, givesUp, "m%d follows the recovered group", kept.index)
 	return w.counts
 }
 
-func leads(m *machine) bool { return m.core != nil && m.situation.Leader == m.ID }
+func leads(m *machine) bool { return m.member != nil && m.situation.Leader == m.ID }
 
 // recoverOn resets the peers on the survivor with the longest log.
 func (w *world) recoverOn(survivors []*machine) {
 	var voters []raft.Peer
 	chosen := survivors[0]
 	for _, m := range survivors {
-		if voters = append(voters, m.Peer); chosen.core.Status().Last.Less(m.core.Status().Last) {
+		if voters = append(voters, m.Peer); chosen.member.Status().Last.Less(m.member.Status().Last) {
 			chosen = m
 		}
 	}
 	w.forked = survivors
 	chosen.input(func(now time.Duration) {
-		err := chosen.core.ResetPeers(now, voters)
+		err := chosen.member.ResetPeers(now, voters)
 		w.check(err == nil, goesOn, "m%d refuses the reset: %v", chosen.index, err)
 	})
 	w.awaitCommitAmong(survivors)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -31,7 +32,7 @@ type machine struct {
 	pilot    *pilot                        // nil while it is down, or if there is an operator
 	answered map[raft.PeerID]time.Duration // when each peer last answered its heartbeat
 
-	core      *core.Core // nil while it is down
+	member    *membertest.Member // nil while it is down
 	out       core.Output
 	situation core.Situation
 	timer     time.Duration
@@ -40,20 +41,20 @@ type machine struct {
 	digested  raft.Index
 }
 
-func (m *machine) life() uint64 { return m.core.Status().Configuration.Life }
+func (m *machine) life() uint64 { return m.member.Status().Configuration.Life }
 
 // start starts the member, unless it runs or is gone.
 func (m *machine) start() {
 	switch {
-	case m.core != nil || m.pilot != nil || m.gone:
+	case m.member != nil || m.pilot != nil || m.gone:
 	case m.w.fleet != nil:
 		m.w.fleet.boot(m)
 	default:
-		m.startCore(m.w.peers)
+		m.startMember(m.w.peers)
 	}
 }
 
-func (m *machine) startCore(peers []raft.Peer) {
+func (m *machine) startMember(peers []raft.Peer) {
 	w, stored := m.w, m.disk.stored()
 	var given, first raft.Configuration
 	if len(peers) > 0 {
@@ -69,7 +70,7 @@ func (m *machine) startCore(peers []raft.Peer) {
 	if m.keepsLog {
 		trailing = plenty
 	}
-	c, err := core.New(core.Options{
+	c, err := membertest.Start(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
 		Origin:          m.disk.record.Origin,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
@@ -81,14 +82,14 @@ func (m *machine) startCore(peers []raft.Peer) {
 	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
 	w.check(err == nil, goesOn, "m%d does not start: %v", m.index, err)
 	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
-	m.core, m.state, m.timer = c, m.disk.snapshot, -1
+	m.member, m.state, m.timer = c, m.disk.snapshot, -1
 	m.digested = 0
 	m.digest()
 	m.input(c.Tick)
 }
 
 // stop cuts the power: writes in flight are lost.
-func (m *machine) stop() { m.core, m.pilot, m.situation = nil, nil, core.Situation{} }
+func (m *machine) stop() { m.member, m.pilot, m.situation = nil, nil, core.Situation{} }
 
 func (m *machine) restart() {
 	m.stop()
@@ -112,32 +113,32 @@ func (m *machine) write() uint64 {
 	m.w.serial++
 	p := core.Proposal{ID: m.w.serial, Data: binary.BigEndian.AppendUint64(nil, m.w.serial)}
 	p = m.w.versioned(p)
-	m.input(func(now time.Duration) { m.core.Propose(now, []core.Proposal{p}) })
+	m.input(func(now time.Duration) { m.member.Propose(now, p) })
 	return p.ID
 }
 
-// later gives the core an input after d, unless the member has stopped by then.
+// later gives the member an input after d, unless the member has stopped by then.
 func (m *machine) later(d time.Duration, f func(now time.Duration)) {
-	c := m.core
+	c := m.member
 	m.w.After(d, func() {
-		if m.core == c {
+		if m.member == c {
 			m.input(f)
 		}
 	})
 }
 
-// input gives the core an input, and carries out what follows.
+// input gives the member an input, and carries out what follows.
 func (m *machine) input(f func(now time.Duration)) {
 	now := m.w.Now()
-	for f(now); m.core.Take(&m.out); {
+	for f(now); m.member.Take(now, &m.out); {
 		m.carryOut(now, &m.out)
 	}
-	if at := max(m.core.NextDeadline(), now); m.timer < 0 || at < m.timer {
+	if at := max(m.member.Deadline(), now); m.timer < 0 || at < m.timer {
 		m.timer = at
 		m.later(at-now, func(now time.Duration) {
 			if m.timer == at {
 				m.timer = -1
-				m.core.Tick(now)
+				m.member.Tick(now)
 			}
 		})
 	}
@@ -153,9 +154,9 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 		m.w.Note(m.index, "role "+o.Situation.Role.String(), uint64(o.Situation.Term))
 	}
 	if write := o.Write; write.Seq != 0 {
-		m.later(time.Millisecond, func(now time.Duration) {
+		m.later(time.Millisecond, func(time.Duration) {
 			m.w.checkErased(m, m.disk.write(&write))
-			m.core.Written(now, write.Seq)
+			m.member.Written(write.Seq)
 		})
 	}
 	for i := range o.Messages {
@@ -169,14 +170,14 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 		m.digest()
 	}
 	if len(o.Apply) > 0 || o.Restore != nil {
-		m.core.Applied(now, m.state.Last.Index)
+		m.member.AppliedUpTo(m.state.Last.Index)
 	}
 	due := m.w.snapshots && m.state.Last.Index > m.disk.snapshot.Last.Index+30
 	if due || o.Save {
 		m.save(now)
 	}
 	for _, f := range o.Fetches {
-		m.core.Fetched(now, f.Peer, m.disk.read(f.Lo, f.Hi))
+		m.member.Fetched(now, f, m.disk.read(f.Lo, f.Hi))
 	}
 	if o.Install != nil && o.Install.From != "" {
 		m.install(*o.Install)
@@ -204,7 +205,7 @@ func (m *machine) apply(e *raft.Entry) {
 // save takes a snapshot.
 func (m *machine) save(now time.Duration) {
 	m.disk.snapshot = m.cut()
-	m.core.Saved(now, m.state.SnapshotMeta)
+	m.member.Saved(now, m.state.SnapshotMeta)
 }
 
 // cut returns a snapshot of the state.
@@ -216,12 +217,12 @@ func (m *machine) install(i core.Install) {
 	m.later(heartbeat/10, func(now time.Duration) {
 		from := m.w.reach(m, i.Addr)
 		ok := from != nil && from.disk.snapshot.Last == i.Meta.Last &&
-			i.Meta.Last.Index > m.state.Last.Index && m.core.Status().Installing.Last == i.Meta.Last
+			i.Meta.Last.Index > m.state.Last.Index && m.member.Status().Installing.Last == i.Meta.Last
 		if ok {
 			lost := m.disk.snapshot.commands
 			m.disk.snapshot = from.disk.snapshot
 			m.w.checkErased(m, lost)
 		}
-		m.core.Installed(now, i.Meta, ok)
+		m.member.Installed(now, i.Meta, ok)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -156,7 +155,7 @@ func (w *world) renumber(conf *raft.Configuration) {
 func (w *world) change(edits ...message.Edit) bool {
 	l := w.awaitLeader(0)
 	l.changed = nil
-	l.input(func(now time.Duration) { l.core.Change(now, core.Change{ID: 1, Edits: edits}) })
+	l.input(func(now time.Duration) { l.member.Change(now, 0, edits...) })
 	w.await(goesOn, "a change is answered", func() bool { return l.changed != nil })
 	return l.changed.Err == nil
 }

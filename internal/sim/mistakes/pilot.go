@@ -52,18 +52,18 @@ func (p *pilot) after(d time.Duration, f func()) {
 }
 
 func (m *machine) look() policy.Look {
-	s, seen := m.core.Status(), m.core.Observations()
-	v := health.Judge(&health.Facts{ID: m.ID, ElectionTimeout: election, Status: &s, Seen: &seen})
+	facts := m.member.Facts()
+	s, v := facts.Status, health.Judge(&facts)
 	return policy.Look{
 		ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v, Moved: s.Relocated,
 	}
 }
 
 func (p *pilot) observe() {
-	s := p.core.Status()
+	s := p.member.Status()
 	m := discovery.Member{Configuration: s.Configuration, Commit: s.Committed, Removed: s.Removed}
 	m.Leader.ID = s.Leader
-	m.Leader.Addr, _ = p.core.Address(s.Leader)
+	m.Leader.Addr, _ = p.member.Address(s.Leader)
 	for _, f := range p.look().Verdict.Problems {
 		if f.Kind == health.Silent {
 			m.Silent = append(m.Silent, f.Member)
@@ -74,10 +74,10 @@ func (p *pilot) observe() {
 
 func (p *pilot) round() {
 	p.agent.Order(p.w.Now() < p.orderedUntil)
-	if peers, ok := p.agent.Settled(); ok && p.core == nil {
-		p.startCore(peers)
+	if peers, ok := p.agent.Settled(); ok && p.member == nil {
+		p.startMember(peers)
 	}
-	if p.core != nil {
+	if p.member != nil {
 		p.observe()
 	}
 	card, to := p.agent.Begin(p.fleet.resolve(p.machine))
@@ -122,10 +122,10 @@ func (p *pilot) carry(addr string, c discovery.Card, arrive func(*pilot, discove
 
 func (p *pilot) steer() {
 	p.after(pause, p.steer)
-	if p.core == nil {
+	if p.member == nil {
 		return
 	}
-	p.input(func(now time.Duration) { p.core.SetHints(now, p.agent.Hints()) })
+	p.input(func(now time.Duration) { p.member.SetHints(now, p.agent.Hints()) })
 	look := p.look()
 	g, ok := p.watch.See(&look)
 	if !ok {
@@ -139,19 +139,16 @@ func (p *pilot) steer() {
 		return
 	}
 	p.w.Note(p.index, "AUTOPILOT: "+s.String())
-	p.w.serial++
-	change := core.Change{ID: p.w.serial, IfIndex: look.Configuration.Index}
-	change.Edits = slices.DeleteFunc([]message.Edit{
+	edits := slices.DeleteFunc([]message.Edit{
 		{Kind: message.EditAddLearner, Peers: s.Add}, {Kind: message.EditAddr, Peers: s.Move},
 		{Kind: message.EditPromote, Peers: s.Promote}, {Kind: message.EditDemote, Peers: s.Demote},
 		{Kind: message.EditRemove, Peers: s.Remove},
 	}, func(e message.Edit) bool { return len(e.Peers) == 0 })
-	p.fleet.checkStep(p.machine, &look.Configuration, s, change.Edits)
-	_ = p.agent.NoteDead(s.Remove, change.IfIndex)
-	p.input(func(now time.Duration) { p.core.Change(now, change) })
-	p.later(5*election, func(now time.Duration) {
-		p.core.AbandonChange(now, change.ID, raft.ErrCatchUp)
-	})
+	p.fleet.checkStep(p.machine, &look.Configuration, s, edits)
+	_ = p.agent.NoteDead(s.Remove, look.Configuration.Index)
+	var id uint64
+	p.input(func(now time.Duration) { id = p.member.Change(now, look.Configuration.Index, edits...) })
+	p.later(5*election, func(now time.Duration) { p.member.Withdraw(now, id, raft.ErrCatchUp) })
 	p.watch.Tried(s)
 	p.agent.Dismiss(s.Peers())
 }

@@ -137,7 +137,7 @@ func (w *world) tamper(conf *raft.Configuration) {
 	verify := func(what string, ok func(*raft.Verification) bool) {
 		w.await(compared, what, func() bool {
 			if m := all[w.draw.Pick(len(all))]; !scheduled {
-				m.input(func(now time.Duration) { m.core.VerifyAfter(now, m.state.Last.Index) })
+				m.input(func(now time.Duration) { m.member.VerifyAfter(now, m.state.Last.Index) })
 			}
 			w.storm(2)
 			w.calm()
@@ -150,11 +150,11 @@ func (w *world) tamper(conf *raft.Configuration) {
 	w.await(compared, "the odd member stops leading", func() bool { return w.awaitLeader(0) != odd })
 
 	odd.stop()
-	after := w.awaitLeader(0).core.Status().Last.Index
+	after := w.awaitLeader(0).member.Status().Last.Index
 	l := w.awaitLeader(0)
 	w.await(compared, "the others are compared while it is down", func() bool {
 		l = w.awaitLeader(0)
-		l.input(func(now time.Duration) { l.core.VerifyAfter(now, after) })
+		l.input(func(now time.Duration) { l.member.VerifyAfter(now, after) })
 		return l.state.Configuration.Verification.Index > after
 	})
 	w.check(named(&l.state.Configuration.Verification), compared, "m%d is cleared unseen", odd.index)
@@ -213,7 +213,7 @@ func (m *machine) digest() {
 	}
 	m.later(m.w.draw.Between(time.Millisecond, election), func(now time.Duration) {
 		if m.digested == d.Index {
-			m.core.Digested(now, d)
+			m.member.Digested(now, d)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func (w *world) resetNeedlessly(conf *raft.Configuration) {
 	stale.start()
 	if len(conf.Voters) > 1 {
 		stale.input(func(now time.Duration) {
-			err := stale.core.ResetPeers(now, conf.Voters)
+			err := stale.member.ResetPeers(now, conf.Voters)
 			w.check(err == nil, goesOn, "m%d refuses the reset: %v", stale.index, err)
 		})
 	}

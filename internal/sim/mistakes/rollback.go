@@ -38,7 +38,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	}
 	w.await(goesOn, "the leadership is transferred", func() bool {
 		l := w.awaitLeader(0)
-		l.input(func(now time.Duration) { l.core.Transfer(now, 1, keeper.ID) })
+		l.input(func(now time.Duration) { l.member.Transfer(now, keeper.ID) })
 		return l == keeper
 	})
 	w.united = true

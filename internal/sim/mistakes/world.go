@@ -65,7 +65,7 @@ func Run(env Env) map[string]int {
 	w := newWorld(env)
 	w.found()
 	for range episodes {
-		before := w.awaitLeader(0).core.Status().Configuration
+		before := w.awaitLeader(0).member.Status().Configuration
 		m := mistakes[w.draw.Pick(len(mistakes))]
 		w.count(m.name)
 		m.commit(w, &before)
@@ -134,7 +134,7 @@ func (w *world) machine(id raft.PeerID) *machine {
 
 // running returns the machines that are up.
 func (w *world) running() []*machine {
-	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.core == nil })
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.member == nil })
 }
 
 // shuffled returns the machines of these peers in a random order.
@@ -159,7 +159,7 @@ func (w *world) leader(life uint64) (best *machine) {
 // reach returns the running machine at an address, if another one can reach it.
 func (w *world) reach(from *machine, addr string) *machine {
 	for _, to := range w.machines {
-		if to.Addr == addr && to.core != nil && w.connected(from, to) {
+		if to.Addr == addr && to.member != nil && w.connected(from, to) {
 			return to
 		}
 	}
@@ -184,7 +184,7 @@ func (w *world) travel(arrive func()) {
 
 func (w *world) send(from *machine, msg *raft.Message) {
 	w.checkOffered(from, msg)
-	addr, _ := from.core.Destination(msg)
+	addr, _ := from.member.Destination(msg)
 	data := transport.Encode(nil, msg)
 	w.travel(func() {
 		if to := w.reach(from, addr); to != nil {
@@ -193,7 +193,7 @@ func (w *world) send(from *machine, msg *raft.Message) {
 			if _, ok := decoded.Body.(*message.HeartbeatReply); ok {
 				to.answered[from.ID] = w.Now()
 			}
-			to.input(func(now time.Duration) { to.core.Receive(now, decoded) })
+			to.input(func(now time.Duration) { to.member.Receive(now, decoded) })
 			w.checkUnited(to)
 		}
 	})

@@ -1,0 +1,214 @@
+// Package membertest runs a [member.Member] for simulations with plain disks and state machines.
+// They give it one input at a time, and carry out its outputs themselves:
+//
+//	m.Receive(now, msg)
+//	for m.Take(now, &o) {
+//		// Write, send and apply; report each with a further input.
+//	}
+package membertest
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Member is a member with its inputs. It refers to nothing else, so a deep copy is a member, too.
+type Member struct {
+	*member.Member[*command]
+
+	in       inputs
+	levels   member.Levels
+	requests uint64 // changes and transfers so far
+
+	applied bool          // the member has yet to learn of progress of the state machine
+	turning bool          // it has had an input since the end of its last turn
+	endedAt time.Duration // of that turn
+}
+
+type inputs = member.Inputs[*command]
+
+// Start starts a member whose state is that of the snapshot.
+func Start(
+	o core.Options, now time.Duration, log logmanager.Stored, snapshot raft.SnapshotMeta,
+) (*Member, error) {
+	m, err := member.New[*command](now, member.Options{
+		Core: o, Log: log, State: member.Recovered{Snapshot: snapshot, Damaged: o.Damaged},
+		Applier: apply.New(nil, snapshot.Last.Index), Host: nobody{},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Member{Member: m, levels: member.Levels{Room: member.UnlimitedRoom}, turning: true}, nil
+}
+
+// feed gives the member all inputs. Its wall clock shows the monotonic time, which the core takes
+// for a clock that was never set.
+func (m *Member) feed(now time.Duration) {
+	m.Awaits.All()
+	m.applied, m.turning = false, true
+	err := m.Feed(now, time.Unix(0, int64(now)), &m.in, m.levels)
+	invariant.Check(err == nil, "a plain disk can be read")
+}
+
+// Take fills o with the next output, and reports whether there is one. It also checks what a
+// member claims at the end of a turn: that no work is left, and that the news which it does not
+// await changes nothing.
+func (m *Member) Take(now time.Duration, o *core.Output) bool {
+	if m.turning {
+		if m.Dispatch(now, o) {
+			return true
+		}
+		m.turning, m.endedAt = false, now
+		if deadline := m.Deadline(); deadline > now {
+			m.expectNothing(now, deadline, o, "a turn ends when no work is left")
+		}
+	}
+	written := m.in.Written != 0
+	if !written && !m.applied {
+		return false
+	}
+	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
+	deadline := m.Deadline()
+	m.feed(now)
+	if awaited || now > m.endedAt || now >= deadline { // time may have brought other work
+		return m.Take(now, o)
+	}
+	m.expectNothing(now, deadline, o, "news that is not awaited changes nothing")
+	m.turning = false
+	return false
+}
+
+func (m *Member) expectNothing(now, deadline time.Duration, o *core.Output, claim string) {
+	invariant.Check(!m.Dispatch(now, o) && m.Deadline() >= deadline, claim)
+}
+
+// Destination returns the address for a message of an output.
+func (m *Member) Destination(msg *raft.Message) (addr string, known bool) {
+	return shard.Destination(msg, m)
+}
+
+// Written reports that the writes up to seq are durable.
+func (m *Member) Written(seq uint64) { m.in.Written = seq }
+
+// AppliedUpTo reports the progress of the state machine.
+func (m *Member) AppliedUpTo(i raft.Index) {
+	m.Applied.Advance(i)
+	m.applied = true
+}
+
+// Tick acts on the timeouts that are due.
+func (m *Member) Tick(now time.Duration) {
+	m.feed(now)
+	m.Member.Tick(now)
+}
+
+// Receive delivers a message.
+func (m *Member) Receive(now time.Duration, msg raft.Message) {
+	m.in.Messages = append(m.in.Messages, msg)
+	m.feed(now)
+}
+
+// StreamBroken reports that the connection from a peer has ended.
+func (m *Member) StreamBroken(now time.Duration, from raft.PeerID) {
+	m.in.AddStreamEvent(member.StreamBroken, from)
+	m.feed(now)
+}
+
+// Propose proposes a command. The member replaces its id.
+func (m *Member) Propose(now time.Duration, p core.Proposal) {
+	m.in.Commands = append(m.in.Commands, &command{proposal: p})
+	m.feed(now)
+}
+
+// Read asks for a linearizable read.
+func (m *Member) Read(now time.Duration) {
+	m.in.Reads = append(m.in.Reads, &member.Read{Caller: nobody{}})
+	m.feed(now)
+}
+
+// Fetched answers a fetch.
+func (m *Member) Fetched(now time.Duration, f core.Fetch, entries []raft.Entry) {
+	m.in.Fetched = append(m.in.Fetched, member.Fetched{Fetch: f, Entries: entries})
+	m.feed(now)
+}
+
+// Saved reports a snapshot of the member's own state.
+func (m *Member) Saved(now time.Duration, meta raft.SnapshotMeta) {
+	m.in.AddSaved(meta)
+	m.feed(now)
+}
+
+// Installed reports that another member's snapshot was received, or is not available.
+func (m *Member) Installed(now time.Duration, meta raft.SnapshotMeta, available bool) {
+	end := member.InstallEnd{Meta: meta}
+	if available {
+		end.Reader = installed{meta: meta}
+	}
+	m.in.Installed = append(m.in.Installed, end)
+	m.feed(now)
+}
+
+// Change asks for a change of the membership, and returns its id in [core.Output].Changes.
+func (m *Member) Change(now time.Duration, ifIndex raft.Index, edits ...message.Edit) (id uint64) {
+	return m.ask(now, member.AdminRequest{Op: member.OpChangePeers, Edits: edits, IfIndex: ifIndex})
+}
+
+// Transfer asks for a transfer of leadership.
+func (m *Member) Transfer(now time.Duration, to raft.PeerID) {
+	m.ask(now, member.AdminRequest{Op: member.OpTransfer, To: to})
+}
+
+func (m *Member) ask(now time.Duration, r member.AdminRequest) (id uint64) {
+	m.requests++
+	r.ID = m.requests
+	m.in.Admin = append(m.in.Admin, member.AdminInput{Request: r, Caller: nobody{}})
+	m.feed(now)
+	return r.ID
+}
+
+// Withdraw gives up a change.
+func (m *Member) Withdraw(now time.Duration, id uint64, cause error) {
+	r := member.AdminRequest{ID: id}
+	m.in.Admin = append(m.in.Admin, member.AdminInput{Request: r, Withdrawn: cause})
+	m.feed(now)
+}
+
+// ResetPeers is [core.Core.ResetPeers].
+func (m *Member) ResetPeers(now time.Duration, voters []raft.Peer) (refusal error) {
+	done := func(_ raft.Outcome, err error) { refusal = err }
+	m.in.Resets = append(m.in.Resets, member.Reset{Voters: voters, Done: done})
+	m.feed(now)
+	return refusal
+}
+
+// Tune changes the timeouts, and what is kept of the log.
+func (m *Member) Tune(now time.Duration, t member.Tuning) {
+	m.in.Tune = &t
+	m.feed(now)
+}
+
+// SetHints is [core.Core.SetHints].
+func (m *Member) SetHints(now time.Duration, hints []raft.Peer) {
+	m.in.Hints = &hints
+	m.feed(now)
+}
+
+// VerifyAfter is [core.Core.VerifyAfter].
+func (m *Member) VerifyAfter(now time.Duration, i raft.Index) {
+	m.levels.Verifying.After = i
+	m.feed(now)
+}
+
+// Digested is [core.Core.Digested].
+func (m *Member) Digested(now time.Duration, d message.Digest) {
+	m.levels.Verifying.Digest = d
+	m.feed(now)
+}

@@ -1,0 +1,50 @@
+package membertest
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// nobody is the member's host, and the caller of all its calls. It has nothing to do, because the
+// simulation finds the same in the outputs.
+type nobody struct{}
+
+func (nobody) Write(logmanager.Write)           {}
+func (nobody) Send([]raft.Message)              {}
+func (nobody) Fetch(core.Fetch)                 {}
+func (nobody) Apply(time.Duration, *apply.Work) {}
+func (nobody) Install(core.Install)             {}
+func (nobody) Restored(snapshot.Reader)         {}
+func (nobody) Discard(snapshot.Reader)          {}
+func (nobody) Offer()                           {}
+func (nobody) MakeRoom()                        {}
+func (nobody) MadeRoom(time.Duration)           {}
+func (nobody) SetTenure(member.Tenure)          {}
+
+func (nobody) Ready(error)                    {}
+func (nobody) Abandoned() bool                { return true }
+func (nobody) AdminReplied(member.AdminReply) {}
+func (nobody) Applied(raft.LogID, any, error) {}
+func (nobody) Refused(raft.Outcome, error)    {}
+
+// command is a command whose outcome nobody waits for.
+type command struct {
+	nobody
+	proposal core.Proposal
+}
+
+func (c *command) Proposal(time.Duration) (core.Proposal, bool) { return c.proposal, true }
+
+// installed is a snapshot that nobody reads.
+type installed struct {
+	snapshot.Reader
+	meta raft.SnapshotMeta
+}
+
+func (s installed) Meta() raft.SnapshotMeta { return s.meta }
