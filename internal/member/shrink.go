@@ -3,8 +3,8 @@ package member
 import "slices"
 
 // TrimCache drops the entries from memory that nobody needs any longer, and asks the host whether
-// it can afford the bytes of the others. If not, the member keeps only what it can't read again, and
-// gives the applier little at a time. A host that shares memory calls it at the end of a turn.
+// it can afford the bytes of the others. If not, the member keeps only what it can't read again,
+// and gives the applier little at a time. A host that shares memory calls it at the end of a turn.
 func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	if affords(m.core.EvictUnneeded()) {
 		m.core.SetMaxApplyBytes(m.maxApplyBytes)

@@ -134,7 +134,8 @@ func (w *world) machine(id raft.PeerID) *machine {
 
 // running returns the machines that are up.
 func (w *world) running() []*machine {
-	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.member == nil })
+	down := func(m *machine) bool { return m.member == nil }
+	return slices.DeleteFunc(slices.Clone(w.machines), down)
 }
 
 // shuffled returns the machines of these peers in a random order.
