@@ -30,14 +30,6 @@ func (c *Core) Address(id raft.PeerID) (string, bool) {
 	return given.Addr, ok
 }
 
-// Destination returns the address for a message of an [Output].
-func (c *Core) Destination(m *raft.Message) (string, bool) {
-	if m.Envelope.Via != "" {
-		return m.Envelope.Via, true
-	}
-	return c.Address(m.To)
-}
-
 // sendAt sends a message to an address that need not be the one that is known for the peer.
 func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	at := len(c.out.Messages)

@@ -127,7 +127,10 @@ func (c *cluster) breakFrom(id raft.PeerID) {
 // reaches reports whether the sender of a message knows where its receiver is.
 func (c *cluster) reaches(msg *raft.Message) bool {
 	from, to := c.member(msg.From), c.member(msg.To)
-	addr, known := from.Destination(msg)
+	addr, known := msg.Envelope.Via, true
+	if addr == "" {
+		addr, known = from.Address(msg.To)
+	}
 	return known && to != nil && addr == to.addr
 }
 

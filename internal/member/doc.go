@@ -5,7 +5,9 @@
 // reach the leader.
 //
 // None has goroutines, clocks, I/O or randomness of its own. A host passes in events and the time,
-// does what the machine wants, and reports the outcome. There are two hosts: package node runs the
-// machines in real time, package internal/sim in virtual time. So the simulator tests the code that
-// ships.
+// does what the machine wants, and reports the outcome. There are two hosts: package replica runs
+// the machines in real time, package sim in virtual time. So the simulator tests the code that
+// ships. Smaller simulations run a member through package membertest.
+//
+// No other package makes a core or calls one.
 package member

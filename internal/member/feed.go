@@ -102,7 +102,14 @@ func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
 		for ; next < e.after; next++ {
 			m.core.Receive(now, in.Messages[next])
 		}
-		e.input(m.core, now, e.peer)
+		switch e.input {
+		case StreamBroken:
+			m.core.StreamBroken(now, e.peer)
+		case StreamReset:
+			m.core.StreamReset(now, e.peer)
+		case Delivering:
+			m.core.Delivering(now, e.peer)
+		}
 	}
 	for ; next < len(in.Messages); next++ {
 		m.core.Receive(now, in.Messages[next])
@@ -143,7 +150,7 @@ func (m *Member[C]) feedAdmin(now time.Duration, in *Inputs[C]) {
 		if m.hooks.AdminAccepted != nil {
 			t = m.hooks.AdminAccepted(t)
 		}
-		t.Do(now, m.core)
+		t.do(now, m.core)
 		if m.hooks.AdminStarted != nil {
 			m.hooks.AdminStarted(now, t)
 		}

@@ -108,13 +108,13 @@ type StreamEvent struct {
 }
 
 // StreamInput is a kind of [StreamEvent].
-type StreamInput func(*core.Core, time.Duration, raft.PeerID)
+type StreamInput uint8
 
 // The kinds are explained at the methods of [core.Core] with the same names.
-var (
-	StreamBroken StreamInput = (*core.Core).StreamBroken
-	StreamReset  StreamInput = (*core.Core).StreamReset
-	Delivering   StreamInput = (*core.Core).Delivering
+const (
+	StreamBroken StreamInput = iota
+	StreamReset
+	Delivering
 )
 
 // AddStreamEvent notes an event after the messages that came before it.

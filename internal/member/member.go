@@ -82,16 +82,6 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	return m, nil
 }
 
-// Core returns the protocol. Only the member may take its output.
-func (m *Member[C]) Core() *core.Core { return m.core }
-
-// SetTimeouts changes the timeouts, between Feed and Tick.
-func (m *Member[C]) SetTimeouts(now time.Duration, t core.Timeouts) {
-	m.core.SetTimeouts(now, t)
-	m.admin.unit = adminUnit(t.Election)
-	m.Readable.Start(m.core.ClockTolerance())
-}
-
 // Deadline returns when the member needs a turn even if nothing happens.
 func (m *Member[C]) Deadline() time.Duration {
 	next := m.core.NextDeadline()

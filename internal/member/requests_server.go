@@ -53,8 +53,8 @@ type AdminTask struct {
 	Withdrawn error // why the change is withdrawn; nil: it begins
 }
 
-// Do passes the task to the core.
-func (t *AdminTask) Do(now time.Duration, c *core.Core) {
+// do passes the task to the core.
+func (t *AdminTask) do(now time.Duration, c *core.Core) {
 	switch {
 	case t.Withdrawn != nil:
 		c.AbandonChange(now, t.Number, t.Withdrawn)
