@@ -147,15 +147,19 @@ func TestScenarioHostsHearAnOldHeartbeat(t *testing.T) {
 				s.elapse(5 * s.election)
 			}
 			require.NotNil(t, old)
-			s.loses = func(msg *raft.Message) bool { return msg.From == m.ID && msg.Group != beat.Group }
-			m.remove(s.election / 100)
-			for range 4 {
-				s.elapse(s.election / 100)
-				g.links[l.Index*len(g.members)+m.Index].deliver(old)
+			for range 8 { // half the time it is given its first peers, and so knows the address
+				s.loses = func(msg *raft.Message) bool {
+					return msg.From == m.ID && msg.Group != beat.Group
+				}
+				m.remove(s.election / 100)
+				for range 4 {
+					s.elapse(s.election / 100)
+					g.links[l.Index*len(g.members)+m.Index].deliver(old)
+				}
+				require.Equal(t, l.ID, m.Status.Leader)
+				s.loses = nil
+				s.settle()
 			}
-			require.Equal(t, l.ID, m.Status.Leader)
-			s.loses = nil
-			s.settle()
 		})
 	}
 }
