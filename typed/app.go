@@ -38,8 +38,8 @@ type method struct {
 	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
 	// error is that of the decoding.
 	run func(state any, e raft.Entry, arg []byte) ([]byte, error)
-	// describeArg and describeResult return encoded values as text.
-	describeArg, describeResult func([]byte) string
+	// anyArg and anyResult decode values for the messages of tests.
+	anyArg, anyResult func([]byte) any
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -131,7 +131,7 @@ func newMethod[S, A, R any](
 	check("in the argument, ", err)
 	results, err := newCoder[R](app.codec, false)
 	check("in the result, ", err)
-	m := &method{name: name, describeArg: args.describe, describeResult: results.describe}
+	m := &method{name: name, anyArg: args.decodeAny, anyResult: results.decodeAny}
 	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
 		var arg A
 		if err := args.decode(encoded, &arg); err != nil {

@@ -2,8 +2,6 @@ package typed
 
 import (
 	"bytes"
-	"encoding/json"
-	"fmt"
 	"reflect"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -52,14 +50,11 @@ func (c coder[T]) decodeResult(b []byte, v *T) error {
 	return c.decode(b, v)
 }
 
-// describe returns an encoded value as text, for people.
-func (c coder[T]) describe(b []byte) string {
+// decodeAny returns the value, or else the bytes.
+func (c coder[T]) decodeAny(b []byte) any {
 	var v T
 	if c.decode(b, &v) != nil {
-		return fmt.Sprintf("%q", b)
+		return b
 	}
-	if text, err := json.Marshal(&v); err == nil { // follows pointers, unlike fmt
-		return string(text)
-	}
-	return fmt.Sprintf("%+v", v)
+	return v
 }

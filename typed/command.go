@@ -110,8 +110,8 @@ func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R,
 		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrKeyReused) {
 			return result, err
 		}
-		if raft.OutcomeOf(err) == raft.Committed {
-			earlier = raft.Committed
+		if o := raft.OutcomeOf(err); o != raft.NotAppended && earlier != raft.Committed {
+			earlier = o
 		}
 		// A member that is busy may soon have room. A full table of keys is an answer.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {

@@ -1,37 +1,40 @@
 package typed
 
-import "fmt"
+import "errors"
 
 // These methods are for package rafttest, which finds them by their names.
 
 // TypedVersion returns [App.Version].
 func (m *machine[S]) TypedVersion() uint32 { return m.app.Version() }
 
-// DescribeCommand returns a command as text, such as claim("ann"), or "" if it is unknown.
-func (m *machine[S]) DescribeCommand(cmd []byte) string {
+// TypedState returns the *S.
+func (m *machine[S]) TypedState() any { return m.state }
+
+// TypedCommand returns what a command says. The name is empty if it is unknown, and the key nil if
+// there is none.
+func (m *machine[S]) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
-		return ""
+		return "", nil, nil
 	}
-	text := fmt.Sprintf("%s(%s)", c.name, command.describeArg(c.arg))
 	if c.keyed {
-		text += fmt.Sprintf(" with key %x", c.key[:3])
+		key = c.key[:]
 	}
-	return text
+	return command.name, command.anyArg(c.arg), key
 }
 
-// DescribeResult returns the result of a command as text, or "" if it is unknown.
-func (m *machine[S]) DescribeResult(cmd []byte, value any) string {
+// TypedResult returns the result or the error for what Apply has returned.
+func (m *machine[S]) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)
 	reply, _ := value.([]byte)
 	if command == nil || len(reply) == 0 {
-		return ""
+		return value
 	}
 	if reply[0] == replyResult {
-		return command.describeResult(reply[1:])
+		return command.anyResult(reply[1:])
 	}
 	_, err := decodeReply(applying, command, coder[struct{}]{}, reply)
-	return fmt.Sprintf("error %q", err)
+	return errors.New(err.Error())
 }
 
 func (m *machine[S]) lookUp(cmd []byte) (envelope, *method) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -46,7 +47,7 @@ var (
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	n, stop := startBank()
+	n, stop := start(bank.NewMachine())
 	defer stop()
 
 	if _, err := pay.Do(ctx, n, Payment{"mint", "ann", 100}); err != nil {
@@ -65,16 +66,16 @@ func Example() {
 	// 30 <nil>
 }
 
-// startBank starts a group of one member.
-func startBank() (n *node.Node, stop func()) {
-	dir, err := os.MkdirTemp("", "bank")
+// start starts a group of one member.
+func start(machine fsm.StateMachine) (n *node.Node, stop func()) {
+	dir, err := os.MkdirTemp("", "example")
 	if err != nil {
 		log.Fatal(err)
 	}
 	network := transport.NewNetwork(1).Transport("n1:1")
 	n, err = node.Start(node.Options{
 		ID: "n1", Dir: dir, Transport: network, Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}},
-		StateMachine: bank.NewMachine(), Version: bank.Version(),
+		StateMachine: machine, // and Version: app.Version(), once a command has typed.Since
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -89,7 +90,7 @@ func startBank() (n *node.Node, stop func()) {
 
 func ExampleKey() {
 	ctx := context.Background()
-	n, stop := startBank()
+	n, stop := start(bank.NewMachine())
 	defer stop()
 
 	for range 3 { // a client that gets no answer, and retries
@@ -108,7 +109,7 @@ func ExampleKey() {
 
 func ExampleQueryOf_Watch() {
 	ctx := context.Background()
-	n, stop := startBank()
+	n, stop := start(bank.NewMachine())
 	defer stop()
 
 	for amount, err := range balance.Watch(ctx, n, "ann") {

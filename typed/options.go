@@ -85,7 +85,8 @@ func Since(version uint32) Option {
 // Beyond resultBytes the oldest results are dropped, and their keys stay. A retry then gets an
 // error with the outcome raft.Committed.
 //
-// The limits travel with each command, so members agree while a release changes them.
+// The limits travel with each command, so members agree while a release changes them. A new value
+// of keep also holds for the keys that the group has already.
 func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 	return Option{"KeyLimits", []usage{forNew}, func(o *options) error {
 		if keep < 0 || keep > 0 && keep < time.Millisecond || keys < 0 || resultBytes < 0 {
