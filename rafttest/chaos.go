@@ -23,10 +23,14 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 	if d == 0 {
 		d = time.Minute
 	}
-	if g.command == nil && len(g.applied) == 0 {
+	repeated := g.applied
+	if len(repeated) == 0 {
+		repeated = g.journal.commands()
+	}
+	if g.command == nil && len(repeated) == 0 {
 		g.t.Fatal("rafttest: Chaos has no commands: call Apply before, or use rafttest.WithCommands")
 	}
-	c := &chaos{Group: g, rng: g.begin(seed)}
+	c := &chaos{Group: g, rng: g.begin(seed), repeated: repeated}
 	// A long run has longer breaks, so that it does not take much longer than a short one.
 	pause := max(50*time.Millisecond, d/5000)
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -45,8 +49,9 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 
 type chaos struct {
 	*Group
-	rng     *rand.Rand
-	pending sync.WaitGroup // commands and requests
+	rng      *rand.Rand
+	repeated [][]byte       // the commands, unless the test makes them
+	pending  sync.WaitGroup // commands and requests
 }
 
 // load submits a few commands to any member.
@@ -64,7 +69,7 @@ func (c *chaos) next() []byte {
 	if c.command != nil {
 		return c.command(c.rng)
 	}
-	return c.applied[c.rng.IntN(len(c.applied))]
+	return c.repeated[c.rng.IntN(len(c.repeated))]
 }
 
 func (c *chaos) any() *member { return c.members[c.rng.IntN(len(c.members))] }

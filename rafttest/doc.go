@@ -15,7 +15,13 @@
 // [Group.SameState], which [Group.Chaos] ends with, finds the usual mistakes of state machines, and
 // says what to do about each: a result or a snapshot that depends on the clock, on random numbers
 // or on the order of a map, a field that is missing in the snapshot, a Restore that keeps old
-// state.
+// state, a digest that differs between equal states.
+//
+// An application of package typed is tested as it is, and messages show its commands and results:
+//
+//	g := rafttest.New(t, 3, app.NewMachine)
+//	job, err := enqueue.Do(ctx, g.Node("n1"), "payload")
+//	g.Chaos(0, time.Minute)
 //
 // [Simulate] runs the state machine in the simulator of the library, with many seeds and more kinds
 // of faults, and checks its results with a model.

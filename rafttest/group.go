@@ -31,16 +31,18 @@ type Group struct {
 	journal journal
 	applied [][]byte // the commands given to Apply
 	replay  string   // how to repeat the last Chaos
+	checked int      // how many events SameState has checked
 	empty   string   // the state of a new machine
 }
 
 // settings are what a test says about the state machine and the members.
 type settings struct {
-	machine func() fsm.StateMachine
-	options func(*node.Options)                // nil: no changes
-	command func(*rand.Rand) []byte            // for Chaos; nil: those that were applied
-	state   func(machine fsm.StateMachine) any // what must be equal; nil: the snapshots
-	model   func() Model                       // nil: none
+	machine  func() fsm.StateMachine
+	options  func(*node.Options)                // nil: no changes
+	command  func(*rand.Rand) []byte            // for Chaos; nil: those that were applied
+	state    func(machine fsm.StateMachine) any // what must be equal; nil: the snapshots
+	model    func() Model                       // nil: none
+	sessions bool                               // see WithSessions
 }
 
 // Option changes how a group is tested.
@@ -53,7 +55,7 @@ func WithOptions(f func(o *node.Options)) Option { return func(s *settings) { s.
 
 // WithCommands makes the commands that [Group.Chaos] and [Simulate] apply. They must depend only on
 // r. By default Chaos repeats, in random order, the commands that the test has given to
-// [Group.Apply].
+// [Group.Apply], or else all that the group has applied.
 //
 // Let them name few things, such as three keys and two clients. Commands that refer to something by
 // a random number mostly miss it, and then they test little. To see what no command has reached,
@@ -89,9 +91,10 @@ func WithModel(f func() Model) Option { return func(s *settings) { s.model = f }
 // at a time, and crypto/rand gives the same numbers in each run, so that failures can be repeated.
 // Parallel tests do without that.
 //
-// The function makes an empty state machine. Each member gets a new one whenever it starts, and
-// [Group.SameState] makes more. If they have a method Close, it is called when they are no longer
-// used.
+// The function makes an empty state machine; for package typed it is App.NewMachine. Each member
+// gets a new one whenever it starts, and [Group.SameState] makes more. If they have a method Close,
+// it is called when they are no longer used. Members use all their optional interfaces but
+// [fsm.Durable], which only SameState checks.
 func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Option) *Group {
 	t.Helper()
 	if !inBubble(t) {
@@ -101,6 +104,7 @@ func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Opt
 	}
 	repeatable(t, 1)
 	g := &Group{t: t, settings: settings{machine: machine}, network: transport.NewNetwork(1)}
+	g.journal.sessions = map[raft.LogID]bool{}
 	for _, o := range opts {
 		o(&g.settings)
 	}
@@ -172,6 +176,7 @@ func (g *Group) Leader() raft.PeerID {
 func (g *Group) Apply(cmd []byte) any {
 	g.t.Helper()
 	g.applied = append(g.applied, slices.Clone(cmd))
+	shown := func() string { return commandText(g.members[0].observer.machine, cmd) }
 	for range 10 {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		lead := g.Leader()
@@ -181,10 +186,10 @@ func (g *Group) Apply(cmd []byte) any {
 			return r.Value
 		}
 		if raft.OutcomeOf(err) != raft.NotAppended || ctx.Err() != nil {
-			g.fail("%s can't apply %s: %v%s", lead, short(cmd), err, g.describe())
+			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
 	}
-	g.fail("no leader stays long enough to apply %s%s", short(cmd), g.describe())
+	g.fail("no leader stays long enough to apply %s%s", shown(), g.describe())
 	return nil
 }
 
@@ -257,6 +262,9 @@ func (g *Group) stop() {
 		if !m.reboot() {
 			g.t.Errorf("rafttest: %s does not stop, so the bubble can't end:%s", m.id, g.describe())
 		}
+	}
+	if !g.t.Failed() {
+		g.checkSessions()
 	}
 	if left := leftBehind(); left != "" {
 		// No error, because a cleanup from before New may still stop them. If not, the log is shown.

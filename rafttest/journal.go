@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -15,8 +17,9 @@ import (
 type journal struct {
 	mu       sync.Mutex
 	events   map[raft.Index]event
-	mismatch string // the first difference between members, in words; empty: none
-	backup   bool   // a backup was restored, so that the state does not follow from the events
+	mismatch string              // the first difference between members, in words; empty: none
+	sessions map[raft.LogID]bool // the entries of sessions that any member has written
+	backup   bool                // a backup was restored, so that the state does not follow from the events
 }
 
 // event is a command, or a configuration.
@@ -26,11 +29,12 @@ type event struct {
 	by            raft.PeerID // the first member that applied it
 	result        string      // what it returned, see text
 	restored      bool        // a member has restored a snapshot that ends with it
+	inSession     bool        // it is a command of a session
 }
 
 // applied notes the result of a command, and compares it with that of other members.
-func (j *journal) applied(id raft.PeerID, e raft.Entry, result any) {
-	got := text(result)
+func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, result any) {
+	got := resultText(m, e.Data, result)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	first, known := j.events[e.Index]
@@ -46,12 +50,12 @@ func (j *journal) applied(id raft.PeerID, e raft.Entry, result any) {
 			"ResetPeers, that is a bug of the library, please report it",
 			e.Index, short(first.Data), first.by, short(e.Data), id)
 	default:
-		j.mismatch = first.compare(id, got)
+		j.mismatch = first.compare(id, m, got)
 	}
 }
 
 // compare says how another result of the event differs, or returns "".
-func (e *event) compare(id raft.PeerID, got string) string {
+func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
 	if e.result == got {
 		return ""
 	}
@@ -60,7 +64,32 @@ func (e *event) compare(id raft.PeerID, got string) string {
 		again = " when it was applied again after a restart"
 	}
 	return fmt.Sprintf("the result of entry %d (%s) was %s on %s, and %s on %s%s", e.Index,
-		short(e.Data), brief(e.result), e.by, brief(got), id, again)
+		commandText(m, e.Data), brief(e.result), e.by, brief(got), id, again)
+}
+
+// written notes which entries belong to sessions. A state machine can't tell.
+func (j *journal) written(batch []logmanager.Write) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, w := range batch {
+		for i := range w.Entries {
+			if e := &w.Entries[i]; e.Kind == raft.EntrySession {
+				j.sessions[e.ID()] = true
+			}
+		}
+	}
+}
+
+// commands returns the data of all commands, in the order of the log.
+func (j *journal) commands() (all [][]byte) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, e := range j.log() {
+		if e.Kind == raft.EntryCommand {
+			all = append(all, e.Data)
+		}
+	}
+	return all
 }
 
 // replaced notes that a backup was restored.
@@ -94,7 +123,7 @@ func (j *journal) log() (all []event) {
 	for _, i := range slices.Sorted(maps.Keys(j.events)) {
 		e := j.events[i]
 		if e.Kind == raft.EntryCommand {
-			latest = e.Entry
+			latest, e.inSession = e.Entry, j.sessions[e.ID()]
 		}
 		e.Term, e.Time = latest.Term, latest.Time
 		all = append(all, e)

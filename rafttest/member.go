@@ -60,14 +60,16 @@ func (d disk) OpenRead(name string) (vfs.File, error) {
 	return f, err
 }
 
-// slowLog takes its time for each write.
+// slowLog takes its time for each write, and shows it to the journal.
 type slowLog struct {
 	*logmanager.Segments
-	delay *atomic.Int64
+	delay   *atomic.Int64
+	journal *journal
 }
 
 func (s *slowLog) Write(batch []logmanager.Write) error {
 	time.Sleep(time.Duration(s.delay.Load()))
+	s.journal.written(batch)
 	return s.Segments.Write(batch)
 }
 
@@ -79,7 +81,7 @@ func (m *member) start() error {
 	if err != nil {
 		return err
 	}
-	m.log = &slowLog{log, &m.delay}
+	m.log = &slowLog{log, &m.delay, &m.group.journal}
 	m.snapshots, err = snapshot.Open(m.disk, "snapshot", snapshot.Options{
 		Cluster: cluster, Group: group, Peer: m.id,
 	})
@@ -93,6 +95,7 @@ func (m *member) start() error {
 		ID: m.id, Group: group, Cluster: cluster, StateMachine: m.observer.wrapped(),
 		Transport: m.transport, Store: m.log, Snapshots: m.snapshots,
 		Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 20},
+		Version:  versionOf(m.observer.machine),
 	}
 	for _, p := range m.group.members {
 		o.Peers = append(o.Peers, raft.Peer{ID: p.id, Addr: p.addr()})

@@ -21,7 +21,8 @@ func (c *checker) firstMistake() string {
 	for i, check := range []func(*trial) string{
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
 		c.dependsOnClock, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving, c.losesState,
-		c.keepsState, c.losesIndex, c.dependsOnPast, c.contradictsModel,
+		c.keepsState, c.losesIndex, c.dependsOnPast, c.contradictsModel, c.digestsDiffer,
+		c.losesResults,
 	} {
 		if mistake := check(first); mistake != "" {
 			c.found = i
@@ -49,7 +50,8 @@ func (c *checker) changesEntries(first *trial) string {
 
 func (c *checker) changesResults(first *trial) string {
 	for i, was := range first.results {
-		if now := text(first.values[i]); now != was && c.log[i].Kind == raft.EntryCommand {
+		now := resultText(first.machine, c.log[i].Data, first.values[i])
+		if now != was && c.log[i].Kind == raft.EntryCommand {
 			return fmt.Sprintf("the result of %s has changed from %s to %s while later entries were "+
 				"applied\nWhoever gets the result reads it at the same time: let Apply return a copy of what "+
 				"it changes", c.event(i), brief(was), brief(now))
@@ -292,7 +294,7 @@ func (c *checker) clue(cut int, used bool) string {
 	if err := c.restore(got.machine, cut, c.saved[cut]); err != nil {
 		return ""
 	}
-	if field := changed(text(want.machine), text(got.machine)); field != "" {
+	if field := changed(text(fieldsOf(want.machine)), text(fieldsOf(got.machine))); field != "" {
 		return ". Look at " + field
 	}
 	return ""

@@ -33,25 +33,65 @@ func newObserver(m *member) *observer {
 		turn: make(chan struct{}, 1)}
 }
 
-// wrapped returns the observer with the optional methods that make a difference to the member.
+// wrapped returns the observer with the optional methods that make a difference to the member. It
+// is never an [fsm.Durable], because a member that restarts gets an empty state machine; see
+// [checker.losesIndex] for how those are tested.
 func (o *observer) wrapped() fsm.StateMachine {
 	batcher, batches := o.machine.(fsm.BatchApplier)
 	checker, checks := o.machine.(fsm.BackupChecker)
-	switch {
-	case batches && checks:
+	digester, digests := o.machine.(fsm.Digester)
+	b, c, d := batchObserver{o, batcher}, checkObserver{o, checker}, digestObserver{o, digester}
+	switch [3]bool{batches, checks, digests} {
+	case [3]bool{true, true, true}:
 		return struct {
-			*batchObserver
+			batchObserver
 			checkObserver
-		}{&batchObserver{o, batcher}, checkObserver{o, checker}}
-	case batches:
-		return &batchObserver{o, batcher}
-	case checks:
+			digestObserver
+		}{b, c, d}
+	case [3]bool{true, true, false}:
+		return struct {
+			batchObserver
+			checkObserver
+		}{b, c}
+	case [3]bool{true, false, true}:
+		return struct {
+			batchObserver
+			digestObserver
+		}{b, d}
+	case [3]bool{true, false, false}:
+		return b
+	case [3]bool{false, true, true}:
 		return struct {
 			*observer
 			checkObserver
-		}{o, checkObserver{o, checker}}
+			digestObserver
+		}{o, c, d}
+	case [3]bool{false, true, false}:
+		return struct {
+			*observer
+			checkObserver
+		}{o, c}
+	case [3]bool{false, false, true}:
+		return struct {
+			*observer
+			digestObserver
+		}{o, d}
 	}
 	return o
+}
+
+// Unwrap lets package typed find its state machine.
+func (o *observer) Unwrap() fsm.StateMachine { return o.machine }
+
+// digestObserver observes a state machine that has a digest.
+type digestObserver struct {
+	o        *observer
+	digester fsm.Digester
+}
+
+func (d digestObserver) Digest() (fsm.Saver, error) {
+	defer d.o.enter("Digest")()
+	return d.digester.Digest()
 }
 
 // checkObserver observes a state machine that checks backups.
@@ -80,7 +120,7 @@ func (o *observer) Apply(e raft.Entry) any {
 	given := e
 	given.Data = slices.Clone(e.Data) // it may be changed by mistake, which would damage the log
 	result := o.machine.Apply(given)
-	o.journal.applied(o.id, e, result)
+	o.journal.applied(o.id, o.machine, e, result)
 	return result
 }
 
@@ -127,7 +167,7 @@ type batchObserver struct {
 	batcher fsm.BatchApplier
 }
 
-func (o *batchObserver) ApplyBatch(b *fsm.Batch) error {
+func (o batchObserver) ApplyBatch(b *fsm.Batch) error {
 	defer o.enter("ApplyBatch of %d commands from entry %d", len(b.Entries), b.Entries[0].Index)()
 	var given fsm.Batch
 	given.Reset(copied(b.Entries))
@@ -136,7 +176,7 @@ func (o *batchObserver) ApplyBatch(b *fsm.Batch) error {
 	}
 	for i, e := range b.Entries {
 		b.SetResult(i, given.Result(i))
-		o.journal.applied(o.id, e, given.Result(i))
+		o.journal.applied(o.id, o.machine, e, given.Result(i))
 	}
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 //
 // It also applies the whole log to new state machines, in many ways: a second later, in other
 // batches, continued from snapshots at several places, with some commands once more at the end.
-// That finds mistakes before they do harm, and the reason if they have done some.
+// That finds mistakes before they do harm, and the reason if they have done some. The digests of
+// an [fsm.Digester] must be equal, too, and see [WithSessions] for results.
 func (g *Group) SameState() {
 	g.t.Helper()
 	members := g.settled()
@@ -26,8 +27,13 @@ func (g *Group) SameState() {
 		}
 		c.members = append(c.members, saved{m.id, s})
 	}
+	hinted := g.checked > 0
+	g.checked = c.past
 	if mistake := c.find(); mistake != "" {
 		g.fail("%s", mistake)
+	}
+	if c.hint != "" && !hinted {
+		g.t.Log("rafttest: " + c.hint)
 	}
 }
 

@@ -76,15 +76,16 @@ func (m *simulated) fail(format string, args ...any) {
 }
 
 func (m *simulated) Apply(e raft.Entry) any {
-	m.do(fmt.Sprintf("Apply of entry %d (%s)", e.Index, short(e.Data)), func() error {
+	command := commandText(m.machine, e.Data)
+	m.do(fmt.Sprintf("Apply of entry %d (%s)", e.Index, command), func() error {
 		next, isNew := m.next(m.at, event{Entry: e, by: m.id})
 		m.at = next // also if it panics
 		result, err := applyOne(m.machine, e)
-		switch got := text(result); {
+		switch got := resultText(m.machine, e.Data, result); {
 		case isNew:
 			next.result = got
 		case m.mismatch == "":
-			m.mismatch = next.compare(m.id, got)
+			m.mismatch = next.compare(m.id, m.machine, got)
 			if m.mismatch != "" { // either member may have inherited the cause from any earlier restore
 				m.mismatched = next
 				for _, at := range m.restores {
@@ -101,6 +102,9 @@ func (m *simulated) Apply(e raft.Entry) any {
 // that the state knows.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
+		if _, ok := m.machine.(typedMachine); ok { // the simulator's versions are not the application's
+			c.Version = versionOf(m.machine)
+		}
 		if c.Index > m.at.configured {
 			e := raft.Entry{Index: c.Index, Kind: raft.EntryConfiguration, Term: m.at.Term, Time: m.at.Time}
 			m.at, _ = m.next(m.at, event{Entry: e, configuration: c})

@@ -23,10 +23,12 @@ type checker struct {
 	members  []saved          // what the members have now
 	mismatch string           // see journal
 	backup   bool             // see journal
+	hint     string           // what would be a mistake in another program
 	found    int              // which check of firstMistake has found something
 
-	machines  []fsm.StateMachine // all that were created
-	at, calls atomic.Int64       // the event that is being applied, and how many were before
+	machines  []fsm.StateMachine               // all that were created
+	first     atomic.Pointer[fsm.StateMachine] // of them, for messages
+	at, calls atomic.Int64                     // the event that is being applied, and how many were before
 }
 
 // What checker.found says if it was none of the checks.
@@ -53,11 +55,16 @@ type trial struct {
 }
 
 // returns notes the result of an event.
-func (t *trial) returns(i int, value any) { t.results[i], t.values[i] = text(value), value }
+func (c *checker) returns(t *trial, i int, value any) {
+	t.results[i], t.values[i] = resultText(t.machine, c.log[i].Data, value), value
+}
 
 // find returns the first mistake, with what to do about it, or "". A state machine that panics or
 // hangs is one, too.
-func (c *checker) find() string {
+func (c *checker) find() string { return c.guard(c.firstMistake) }
+
+// guard runs a check that calls state machines.
+func (c *checker) guard(check func() string) string {
 	found := make(chan string, 1)
 	go func() {
 		returned := false
@@ -72,7 +79,7 @@ func (c *checker) find() string {
 					c.event(int(c.at.Load())))
 			}
 		}()
-		mistake := c.firstMistake()
+		mistake := check()
 		returned = true
 		found <- mistake
 	}()
@@ -95,18 +102,23 @@ func (c *checker) find() string {
 // event describes an event for messages.
 func (c *checker) event(i int) string {
 	e := c.log[i]
+	command := short(e.Data)
+	if first := c.first.Load(); first != nil {
+		command = commandText(*first, e.Data)
+	}
 	switch {
 	case e.Kind == raft.EntryConfiguration:
 		return fmt.Sprintf("entry %d (a configuration)", e.Index)
 	case i >= c.past:
-		return fmt.Sprintf("entry %d (%s, once more)", e.Index, short(e.Data))
+		return fmt.Sprintf("entry %d (%s, once more)", e.Index, command)
 	}
-	return fmt.Sprintf("entry %d (%s)", e.Index, short(e.Data))
+	return fmt.Sprintf("entry %d (%s)", e.Index, command)
 }
 
 func (c *checker) begin() *trial {
 	m := c.machine()
 	c.machines = append(c.machines, m)
+	c.first.CompareAndSwap(nil, &m)
 	return &trial{machine: m, begun: c.stateOf(m),
 		results: make([]string, len(c.log)), values: make([]any, len(c.log))}
 }
@@ -144,7 +156,7 @@ func (c *checker) apply(t *trial, from, to, size int) {
 		default:
 			e.Data = slices.Clone(e.Data)
 			t.given = append(t.given, e.Entry)
-			t.returns(i, t.machine.Apply(e.Entry))
+			c.returns(t, i, t.machine.Apply(e.Entry))
 		}
 	}
 }
@@ -159,11 +171,11 @@ func (c *checker) applyBatch(t *trial, batcher fsm.BatchApplier, from, to int) {
 	var b fsm.Batch
 	b.Reset(slices.Clone(entries))
 	if err := batcher.ApplyBatch(&b); err != nil {
-		t.returns(from, err)
+		c.returns(t, from, err)
 		return
 	}
 	for i := range entries {
-		t.returns(from+i, b.Result(i))
+		c.returns(t, from+i, b.Result(i))
 	}
 }
 

@@ -1,0 +1,62 @@
+package rafttest
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/fsm"
+)
+
+// digestsDiffer looks for equal states with different digests, which Node.Verify would report as
+// diverged.
+func (c *checker) digestsDiffer(first *trial) string {
+	if _, ok := first.machine.(fsm.Digester); !ok {
+		return ""
+	}
+	early, late, done := c.begin(), c.begin(), 0
+	cuts := c.cuts()
+	for i, cut := range cuts {
+		c.apply(early, done, cut, 1)
+		c.apply(late, done, cut, len(c.log))
+		restored := c.begin()
+		if err := c.restore(restored.machine, cut, c.saved[cut]); err != nil {
+			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
+		}
+		want := pinDigest(early.machine)()
+		twin, afterRestore := pinDigest(late.machine)(), pinDigest(restored.machine)()
+		pinned := pinDigest(late.machine)
+		done = append(cuts, len(c.log))[i+1]
+		c.apply(early, cut, done, 1)
+		c.apply(late, cut, done, len(c.log))
+		for _, other := range []struct {
+			digest       *content
+			what, advice string
+		}{
+			{twin, "differs between two state machines with the same log",
+				"Write maps in the order of their keys, and leave out all that is not replicated"},
+			{afterRestore, "is another one after a snapshot was restored",
+				"Write only what survives Snapshot and Restore, and let Restore drop none of that"},
+			{pinned(), "changes when later entries are applied",
+				"Its Saver writes while Apply continues: let Digest copy or encode all that Apply changes"},
+		} {
+			if want != nil && other.digest != nil && want.String() != other.digest.String() {
+				return fmt.Sprintf("the digest at %s %s: %s\nNode.Verify would say that sound members have "+
+					"diverged. %s", c.event(cut-1), other.what,
+					difference(want.String(), other.digest.String()), other.advice)
+			}
+		}
+	}
+	return ""
+}
+
+// pinDigest returns a function that writes the digest of this moment. That gives nil after an
+// error, which only leaves a member out of a comparison.
+func pinDigest(m fsm.StateMachine) func() *content {
+	s, err := m.(fsm.Digester).Digest()
+	return func() *content {
+		if err != nil || s == nil {
+			return nil
+		}
+		c, _ := write(s)
+		return c
+	}
+}

@@ -1,0 +1,210 @@
+package rafttest_test
+
+import (
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
+)
+
+// digested is a tally with a digest.
+type digested struct {
+	tally
+	applied int // since the start
+	digest  func(*digested) (fsm.Saver, error)
+}
+
+func (d *digested) Apply(e raft.Entry) any     { d.applied++; return d.tally.Apply(e) }
+func (d *digested) Digest() (fsm.Saver, error) { return d.digest(d) }
+
+func digesting(digest func(*digested) (fsm.Saver, error)) func() fsm.StateMachine {
+	return func() fsm.StateMachine { return &digested{tally: tally{map[string]int{}}, digest: digest} }
+}
+
+func TestRafttestKeepsTheDigester(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 3, digesting((*digested).Snapshot),
+			rafttest.WithOptions(func(o *node.Options) { o.VerifyInterval = time.Hour }))
+		apply(g, "ann bob")
+		v, err := g.Node(g.Leader()).Verify(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, v.Diverged)
+		g.SameState()
+	})
+}
+
+type (
+	batching struct{}
+	checking struct{}
+	summing  struct{}
+)
+
+func (batching) ApplyBatch(*fsm.Batch) error          { return nil }
+func (checking) CheckBackup(fsm.SnapshotReader) error { return nil }
+func (summing) Digest() (fsm.Saver, error)            { return fsm.Bytes(nil), nil }
+
+func TestMembersGetTheOptionalInterfaces(t *testing.T) {
+	optional := func(m fsm.StateMachine) (has [3]bool) {
+		_, has[0] = m.(fsm.BatchApplier)
+		_, has[1] = m.(fsm.BackupChecker)
+		_, has[2] = m.(fsm.Digester)
+		return has
+	}
+	type base = fsm.StateMachine
+	b := newTally()
+	for _, m := range []fsm.StateMachine{
+		b,
+		struct {
+			base
+			batching
+		}{base: b},
+		struct {
+			base
+			checking
+		}{base: b},
+		struct {
+			base
+			summing
+		}{base: b},
+		struct {
+			base
+			batching
+			checking
+		}{base: b},
+		struct {
+			base
+			batching
+			summing
+		}{base: b},
+		struct {
+			base
+			checking
+			summing
+		}{base: b},
+		struct {
+			base
+			batching
+			checking
+			summing
+		}{base: b},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			g := rafttest.New(t, 1, func() fsm.StateMachine { return m })
+			require.Equal(t, optional(m), optional(g.Node("n1").StateMachine()))
+		})
+	}
+}
+
+// lazyDigest reads the state when it is written.
+type lazyDigest struct {
+	fsm.Bytes
+	*digested
+}
+
+func (l lazyDigest) Save(_ context.Context, w fsm.SnapshotWriter) error {
+	_, err := fmt.Fprint(w, l.votes)
+	return err
+}
+
+func TestWrongDigestsAreFound(t *testing.T) {
+	random := digesting(func(*digested) (fsm.Saver, error) {
+		return fsm.Bytes(fmt.Sprint(rand.Uint64())), nil
+	})
+	for want, machine := range map[string]func() fsm.StateMachine{
+		"differs between two state machines": random,
+		"is another one after a snapshot was restored": digesting(func(d *digested) (fsm.Saver, error) {
+			return fsm.Bytes(fmt.Sprint(d.applied)), nil
+		}),
+		"changes when later entries are applied": digesting(func(d *digested) (fsm.Saver, error) {
+			return lazyDigest{digested: d}, nil
+		}),
+	} {
+		require.Contains(t, failure(t, machine, func(g *rafttest.Group) {
+			apply(g, "ann bob")
+			g.SameState()
+		}), want)
+	}
+	require.Contains(t, rafttest.Simulated(t, 1, random,
+		rafttest.WithCommands(func(*rand.Rand) []byte { return []byte("ann") })), "the digest at")
+}
+
+// returning returns what its function makes.
+type returning struct {
+	tally
+	result func() any
+}
+
+func (r *returning) Apply(raft.Entry) any { return r.result() }
+
+type (
+	job        struct{ ID int }
+	registered struct{ ID int }
+)
+
+var errEmpty = errors.New("empty")
+
+// noting is a test whose errors and lines are only noted.
+type noting struct {
+	testing.TB
+	errors, lines string
+}
+
+func (n *noting) Errorf(format string, args ...any) { n.errors += fmt.Sprintf(format, args...) }
+func (n *noting) Log(args ...any)                   { n.lines += fmt.Sprint(args...) }
+
+func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
+	gob.Register(registered{})
+	const lost, text = "gob.Register(rafttest_test.job{})", "errors.Is and errors.As would fail"
+	for _, c := range []struct {
+		result func() any
+		want   string
+	}{
+		{func() any { return 1 }, ""},
+		{func() any { return registered{1} }, ""},
+		{func() any { return fmt.Errorf("no: %w", errors.New("made anew")) }, ""},
+		{func() any { return job{1} }, lost},
+		{func() any { return errEmpty }, text},
+		{func() any { return errors.Join(fmt.Errorf("queue: %w", errEmpty)) }, text},
+		{func() any { return &fs.PathError{Err: errors.New("no")} }, text},
+	} {
+		machine := func() fsm.StateMachine { return &returning{result: c.result} }
+		var inSession, plain noting
+		bubble.Test(t, func(t *testing.T) {
+			inSession.TB = t
+			n := rafttest.New(&inSession, 1, machine).Node("n1")
+			s, err := n.NewSession(t.Context())
+			require.NoError(t, err)
+			_, err = n.Apply(t.Context(), []byte("add"), node.Once(s.ID(), 1))
+			require.NoError(t, err)
+		})
+		bubble.Test(t, func(t *testing.T) {
+			plain.TB = t
+			g := rafttest.New(&plain, 1, machine)
+			g.Apply([]byte("add"))
+			g.SameState()
+		})
+		require.Empty(t, plain.errors, "a program without sessions may return anything")
+		if c.want == "" {
+			require.Empty(t, inSession.errors+plain.lines)
+			continue
+		}
+		require.Contains(t, inSession.errors, c.want)
+		require.Contains(t, plain.lines, c.want)
+		require.Contains(t, failure(t, machine, func(g *rafttest.Group) {
+			g.Apply([]byte("add"))
+			g.SameState()
+		}, rafttest.WithSessions()), c.want)
+	}
+}

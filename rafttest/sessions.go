@@ -1,0 +1,84 @@
+package rafttest
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// WithSessions says that the program applies its commands in sessions, see node.Once. The test
+// then fails for any result that a retry would not get after a restart, such as a struct that is
+// not registered with encoding/gob, or a sentinel error. Without it, that only holds for the
+// commands that the test itself applies in a session.
+func WithSessions() Option { return func(s *settings) { s.sessions = true } }
+
+// losesResults looks for a result that a session could not repeat. That is a mistake only in a
+// program with sessions; for others it leaves a hint.
+func (c *checker) losesResults(first *trial) string {
+	var second *trial
+	for i, e := range c.log[:c.past] {
+		needed, value := c.sessions || e.inSession, first.values[i]
+		if e.Kind != raft.EntryCommand || !needed && c.hint != "" || apply.Repeatable(value) {
+			continue
+		}
+		problem := fmt.Sprintf("would be lost\nReturn a number, a string or a []byte, or register the "+
+			"type with gob.Register(%T{}) and export its fields", value)
+		if err, ok := value.(error); ok {
+			if second == nil {
+				second = c.replay(1)
+			}
+			again, _ := second.values[i].(error)
+			if onlyText(err, again) {
+				continue
+			}
+			problem = "would come back as its text, so errors.Is and errors.As would fail\nReturn a code " +
+				"instead, or an error of a type that is registered with encoding/gob"
+		}
+		mistake := fmt.Sprintf("%s returns %s, a %T. If a session repeats the command after a restart, "+
+			"that %s. Package typed does this for you", c.event(i), brief(first.results[i]), value, problem)
+		if needed {
+			return mistake
+		}
+		c.hint = "this matters only if the program uses sessions, see WithSessions: " + mistake
+	}
+	return ""
+}
+
+// onlyText reports whether an error has nothing that errors.Is or errors.As could find. Again is
+// what another state machine has returned for the same command: a sentinel is in both.
+func onlyText(err, again error) bool {
+	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
+		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {
+		return false
+	}
+	wrapped := []error{errors.Unwrap(err)}
+	if several, ok := err.(interface{ Unwrap() []error }); ok {
+		wrapped = several.Unwrap()
+	}
+	for _, inner := range wrapped {
+		if inner != nil && !onlyText(inner, again) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkSessions is for a test that uses sessions, and does not end with [Group.SameState].
+func (g *Group) checkSessions() {
+	c := g.checker()
+	defer c.close()
+	used := c.sessions
+	for _, e := range c.log {
+		used = used || e.inSession
+	}
+	if !used || c.backup || c.past == g.checked {
+		return
+	}
+	mistake := c.guard(func() string { return c.losesResults(c.replay(1)) })
+	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
+		g.t.Errorf("rafttest: %s", mistake)
+	}
+}

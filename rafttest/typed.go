@@ -1,0 +1,59 @@
+package rafttest
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/fsm"
+)
+
+// typedMachine is a state machine of package typed, whose commands and results are not meant to be
+// read as they are.
+type typedMachine interface {
+	TypedVersion() uint32
+	TypedState() any
+	TypedCommand(cmd []byte) (name string, arg any, key []byte)
+	TypedResult(cmd []byte, value any) any
+}
+
+// versionOf returns the version that the commands of a state machine need, as far as it says.
+func versionOf(m fsm.StateMachine) uint32 {
+	if t, ok := m.(typedMachine); ok {
+		return t.TypedVersion()
+	}
+	return 0
+}
+
+// fieldsOf returns the value whose fields the user has written.
+func fieldsOf(m fsm.StateMachine) any {
+	if t, ok := m.(typedMachine); ok {
+		return t.TypedState()
+	}
+	return m
+}
+
+// commandText returns a command as it is shown in messages.
+func commandText(m fsm.StateMachine, cmd []byte) string {
+	t, ok := m.(typedMachine)
+	if !ok {
+		return short(cmd)
+	}
+	name, arg, key := t.TypedCommand(cmd)
+	if name == "" {
+		return short(cmd)
+	}
+	if arg := text(arg); arg != "" {
+		name += " " + brief(arg)
+	}
+	if key != nil {
+		name += fmt.Sprintf(" with key #%x", key[:3])
+	}
+	return name
+}
+
+// resultText returns the result of a command as [text].
+func resultText(m fsm.StateMachine, cmd []byte, result any) string {
+	if t, ok := m.(typedMachine); ok {
+		result = t.TypedResult(cmd, result)
+	}
+	return text(result)
+}
