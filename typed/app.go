@@ -133,15 +133,18 @@ func newMethod[S, A, R any](
 	check("in the result, ", err)
 	m := &method{name: name, anyArg: args.decodeAny, anyResult: results.decodeAny}
 	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
-		var arg A
-		if err := args.decode(encoded, &arg); err != nil {
+		var call struct { // one allocation
+			arg    A
+			result R
+		}
+		err := args.decode(encoded, &call.arg)
+		if err != nil {
 			return nil, err
 		}
-		result, err := f(state.(*S), e, arg)
-		if err != nil {
+		if call.result, err = f(state.(*S), e, call.arg); err != nil {
 			return m.refusalReply(err), nil
 		}
-		return resultReply(results, &result), nil
+		return resultReply(results, &call.result), nil
 	}
 	check("", app.register(kind, m, opts))
 	return m, args, results

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -48,17 +49,18 @@ func (s *plainStore) Restore(fsm.SnapshotReader) error { return nil }
 
 // startThree starts a group with real disks and sockets, and returns its leader.
 func startThree(b *testing.B, machine func() fsm.StateMachine) *node.Node {
+	silent := slog.New(slog.DiscardHandler)
 	var all []node.Options
 	var peers []raft.Peer
 	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
-		tr := must(tcptransport.Listen("127.0.0.1:0"))
+		tr := must(tcptransport.Listen("127.0.0.1:0", tcptransport.WithLogger(silent)))
 		b.Cleanup(func() { _ = tr.Close() })
 		peers = append(peers, raft.Peer{ID: id, Addr: tr.Addr()})
 		all = append(all, node.Options{ID: id, Dir: b.TempDir(), Transport: tr, StateMachine: machine()})
 	}
 	nodes := map[raft.PeerID]*node.Node{}
 	for _, o := range all {
-		o.Peers = peers
+		o.Peers, o.Logger = peers, silent
 		n := must(node.Start(o))
 		b.Cleanup(func() { _ = n.Stop(context.Background()) })
 		nodes[o.ID] = n

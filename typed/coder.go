@@ -42,6 +42,14 @@ func (c coder[T]) decode(b []byte, v *T) error {
 	return c.own.unmarshal(bytes.Clone(b), v) // it may keep them, and they belong to the log
 }
 
+// check returns why an encoded value can't be decoded.
+func (c coder[T]) check(b []byte) error {
+	if c.own == nil && c.packed.ReadsBack() {
+		return nil
+	}
+	return c.decode(b, new(T))
+}
+
 // decodeResult drops what a later release has added: no state depends on a result.
 func (c coder[T]) decodeResult(b []byte, v *T) error {
 	if c.own == nil {

@@ -171,10 +171,10 @@ func (c *CommandOf[A, R]) encode(arg *A, opts []DoOption) (cmd []byte, keyed boo
 			e.keyed, e.key = true, hashOf([]byte(o.key))
 		}
 	}
-	head := e.append(make([]byte, 0, 128))
+	head := e.append(make([]byte, 0, 256))
 	if cmd, err = c.args.append(head, arg); err == nil {
 		// In the log, an argument that can't be decoded would stop every member.
-		err = c.args.decode(cmd[len(head):], new(A))
+		err = c.args.check(cmd[len(head):])
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("the argument can't be encoded: %w", err)

@@ -15,6 +15,8 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
+// readme:begin
+
 // Bank is the replicated state.
 type Bank struct{ Balances map[string]int }
 
@@ -43,6 +45,8 @@ var (
 	pay     = typed.Command(bank, "pay", (*Bank).Pay, typed.Errors(ErrFunds))
 	balance = typed.Query(bank, "balance", (*Bank).Balance)
 )
+
+// readme:end
 
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -14,6 +14,7 @@ import (
 type machine[S any] struct {
 	app     *App[S]
 	version uint64 // of the group
+	encoded int    // the size of the state at the last snapshot
 
 	mu    sync.RWMutex
 	state *S

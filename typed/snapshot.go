@@ -20,10 +20,11 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	b, err := m.app.state.encode(m.state)
+	b, err := m.app.state.append(make([]byte, 0, m.encoded+m.encoded/8), m.state)
 	if err != nil {
 		return nil, fmt.Errorf("typed: the state can't be encoded: %w", err)
 	}
+	m.encoded = len(b)
 	return m.saver(fsm.Bytes(b)), nil
 }
 

@@ -89,14 +89,14 @@ func (t *stateType[S]) makeMaps(s *S) {
 	}
 }
 
-// encode leaves out the maps that makeMaps brings back, so that an earlier release can read a state
-// that has new ones, until they are used.
-func (t *stateType[S]) encode(s *S) ([]byte, error) {
+// append encodes s. It leaves out the maps that makeMaps brings back, so that an earlier release
+// can read a state that has new ones, until they are used.
+func (t *stateType[S]) append(b []byte, s *S) ([]byte, error) {
 	shallow := *s
 	for _, index := range t.maps {
 		if m := fieldOf(&shallow, index); m.Len() == 0 {
 			m.SetZero()
 		}
 	}
-	return t.coder.append(nil, &shallow)
+	return t.coder.append(b, &shallow)
 }

@@ -15,7 +15,12 @@ type Type struct {
 	key, elem *Type   // of a map; elem also of a list or a pointer
 	fields    []field // of a struct, sorted by name
 	zero      []byte  // what the zero value of formBinary marshals to; nil: see zeroBinary
+	trusts    bool    // only of what Compile returns, see ReadsBack
 }
+
+// ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if
+// a part of the type marshals itself.
+func (t *Type) ReadsBack() bool { return !t.trusts }
 
 // form says how the values of a type are written.
 type form uint8
@@ -62,13 +67,18 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 	if err == nil && r.Lasting {
 		err = c.checkSharing()
 	}
-	return compiled, err
+	if err != nil {
+		return nil, err
+	}
+	compiled.trusts = c.trusts
+	return compiled, nil
 }
 
 type compiler struct {
 	Rules
-	types map[reflect.Type]*Type // the structs, and all that can contain themselves
-	uses  []use
+	types  map[reflect.Type]*Type // the structs, and all that can contain themselves
+	uses   []use
+	trusts bool // a type marshals itself
 }
 
 // place is where a type is declared.
@@ -273,6 +283,7 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (*Type, error) {
 			}
 		}
 	}
+	c.trusts = true
 	return &Type{form: formBinary, zero: zeroBinary(t)}, nil
 }
 
