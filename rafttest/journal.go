@@ -17,9 +17,9 @@ import (
 type journal struct {
 	mu       sync.Mutex
 	events   map[raft.Index]event
-	mismatch string              // the first difference between members, in words; empty: none
+	mismatch string              // the first difference between members; empty: none
 	sessions map[raft.LogID]bool // the entries of sessions that any member has written
-	backup   bool                // a backup was restored, so that the state does not follow from the events
+	backup   bool                // one was restored: the state does not follow from the events
 }
 
 // event is a command, or a configuration.

@@ -62,43 +62,43 @@ func TestMembersGetTheOptionalInterfaces(t *testing.T) {
 		_, has[2] = m.(fsm.Digester)
 		return has
 	}
-	type base = fsm.StateMachine
+	type plain = fsm.StateMachine
 	b := newTally()
 	for _, m := range []fsm.StateMachine{
 		b,
 		struct {
-			base
+			plain
 			batching
-		}{base: b},
+		}{plain: b},
 		struct {
-			base
+			plain
 			checking
-		}{base: b},
+		}{plain: b},
 		struct {
-			base
+			plain
 			summing
-		}{base: b},
+		}{plain: b},
 		struct {
-			base
-			batching
-			checking
-		}{base: b},
-		struct {
-			base
-			batching
-			summing
-		}{base: b},
-		struct {
-			base
-			checking
-			summing
-		}{base: b},
-		struct {
-			base
+			plain
 			batching
 			checking
+		}{plain: b},
+		struct {
+			plain
+			batching
 			summing
-		}{base: b},
+		}{plain: b},
+		struct {
+			plain
+			checking
+			summing
+		}{plain: b},
+		struct {
+			plain
+			batching
+			checking
+			summing
+		}{plain: b},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 1, func() fsm.StateMachine { return m })

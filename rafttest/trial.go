@@ -28,7 +28,7 @@ type checker struct {
 
 	machines  []fsm.StateMachine               // all that were created
 	first     atomic.Pointer[fsm.StateMachine] // of them, for messages
-	at, calls atomic.Int64                     // the event that is being applied, and how many were before
+	at, calls atomic.Int64                     // the event being applied, and how many were before
 }
 
 // What checker.found says if it was none of the checks.

@@ -32,8 +32,9 @@ type CommandOf[A, R any] struct {
 // the clock, and don't depend on the order of a map. The entry's Index is a unique id; its Data is
 // nil. The state may keep the argument, and the result may be a part of the state.
 //
-// To refuse the command, f returns an error. Nothing is rolled back, so check first and then
-// change. If f panics, every member fails at that entry until it runs a corrected program.
+// To refuse the command, f returns an error, and the caller gets that with a zero result. Nothing
+// is rolled back, so check first and then change. If f panics, every member fails at that entry
+// until it runs a corrected program.
 //
 // Command panics if A or R would not survive encoding, or if the name is taken.
 func Command[S, A, R any](

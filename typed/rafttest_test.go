@@ -126,11 +126,12 @@ func TestAReleaseMayAddItsOwnSnapshot(t *testing.T) {
 	must(add.Do(t.Context(), d, []byte("one")))
 	d.machines = append(d.machines, restored(after.NewMachine(), d.machines[0]))
 	require.Equal(t, 2, must(add.Do(t.Context(), d, []byte("two"))))
-	require.ErrorIs(t, before.NewMachine().Restore(streamOf(snapshotOf(d.machines[1]))), raft.ErrFormat)
+	own := snapshotOf(d.machines[1])
+	require.ErrorIs(t, before.NewMachine().Restore(streamOf(own)), raft.ErrFormat)
 
 	other := typed.New[private]().NewMachine()
 	require.NotImplements(t, (*fsm.Digester)(nil), other)
-	require.NoError(t, other.Restore(streamOf(snapshotOf(d.machines[1]))))
+	require.NoError(t, other.Restore(streamOf(own)))
 	require.ErrorIs(t, other.Restore(streamOf(snapshotOf(d.machines[0]))), raft.ErrFormat)
 }
 

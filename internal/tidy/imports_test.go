@@ -94,9 +94,10 @@ var mayImport = map[string][]string{
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
-	// rafttest, transport and autopilot: only in tests
+	// rafttest, the transports and autopilot: only in tests
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
+		"transport/tcptransport",
 	},
 	"typed/internal/pack": nil,
 	"service": {
@@ -108,6 +109,7 @@ var mayImport = map[string][]string{
 	"rafttest": {
 		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",
 		"internal/sim", "internal/sim/record", // for users, too
+		"internal/apply", // says which results a session keeps
 	},
 	"internal/sim": {
 		"raft", "internal/core", "internal/member", "internal/apply", "internal/vfs",
