@@ -1,6 +1,7 @@
-// Package logmanager keeps the logs of the groups that a process is a member of. Importers use only
-// [Store] and what it names, to keep logs elsewhere; [OpenDir] opens the default store, [Segments],
-// and logmanager/boltlog has another one. The rest is the machinery of this module.
+// Package logmanager stores the Raft log. Most programs need nothing of it, because a member opens
+// the default store, [Segments], in its directory. To keep the log elsewhere, pass a [Store] as
+// node.Options.Store: one from [OpenDir] or [OpenMemory], that of logmanager/boltlog, or your own.
+// The rest is the machinery of this module.
 //
 // [Tail] is the log of one group in memory, as the protocol sees it. It collects changes into a
 // [Write], which a store carries out, and knows which of them are durable.
@@ -10,7 +11,4 @@
 // segment. So a write is an overwrite, which changes nothing in the structures of the file system.
 // [Shared] is the same log for the thousands of groups of a Host, in another dialect of the format.
 // All that differs is in dialect.go. docs/internals/FORMAT.md describes the files.
-//
-// The package corresponds to com.alipay.sofa.jraft.storage: LogManager, LogStorage and
-// RaftMetaStorage.
 package logmanager
