@@ -103,7 +103,7 @@ func (o *options) defineReports(f *flag.FlagSet) {
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
 	f.StringVar(&o.write, "write", "", "with -peers, -timeline, -regions or -groups: write the "+
-		"report and its picture into PERFORMANCE.md in this `directory`")
+		"picture into this `directory`, such as ../docs, and the report into bench/README.md beside it")
 	f.Func("groups", "instead, start, load, idle, kill and restart three processes with so many "+
 		"groups: a `list` like 1000,10000", o.parseGroups)
 	f.DurationVar(&o.idle, "idle", 0, "with -groups: how long they rest before their cost is "+

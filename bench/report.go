@@ -67,20 +67,26 @@ func report(o options, out io.Writer, all []measurement, c circumstances) (err e
 	return err
 }
 
-// section is a generated part of docs/PERFORMANCE.md, and its picture if it has one.
+// section is a generated part of bench/README.md, and its picture if it has one.
 type section struct {
 	name, text, picture string
 }
 
 // write puts the section in the place of its last version, between the lines <!-- name --> and
-// <!-- /name -->.
+// <!-- /name -->. They are in bench/README.md beside docs, unless docs has a PERFORMANCE.md with
+// them. The picture goes into docs, because the manual shows it too.
 func (s section) write(docs string) error {
+	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	file := filepath.Join(docs, "PERFORMANCE.md")
 	text, err := os.ReadFile(file)
+	if err == nil && !strings.Contains(string(text), begin) {
+		file = filepath.Join(docs, "..", "bench", "README.md")
+		text, err = os.ReadFile(file)
+		s.text = strings.ReplaceAll(s.text, "](images/", "](../"+filepath.Base(docs)+"/images/")
+	}
 	if err != nil {
 		return err
 	}
-	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, closed := strings.Cut(rest, end)
 	if !ok || !closed {

@@ -1,4 +1,3 @@
-// readme:begin
 
 package node_test
 

@@ -87,11 +87,11 @@ func (g shards) serves(id string) {
 func replacedHosts(d *drill) {
 	g := newShards(d)
 	d.steps = map[string]func(){
-		"start n4, n5 and n6 with empty directories, and add them to RAFTCTL_ADDR": func() {
+		"Start n4, n5 and n6 with empty directories, and add them to RAFTCTL_ADDR.": func() {
 			g.list("n1", "n2", "n3", "n4", "n5", "n6")
 			g.start("n4", "n5", "n6")
 		},
-		"switch n1, n2 and n3 off, and take them out of RAFTCTL_ADDR": func() {
+		"Switch n1, n2 and n3 off, and take them out of RAFTCTL_ADDR.": func() {
 			g.kill("n1", "n2", "n3")
 			g.list("n4", "n5", "n6")
 		},
@@ -105,7 +105,7 @@ func readdressedHost(d *drill) {
 	g.kill("n3")
 	g.members["n3"].raft = launch.Addr(d)
 	d.steps = map[string]func(){
-		"start n3 at its new address, with its directory": func() {
+		"Start n3 at its new address, with its directory.": func() {
 			g.list("n1", "n2", "n3")
 			g.start("n3")
 		},
@@ -119,7 +119,7 @@ func deletedGroup(d *drill) {
 	g := newShards(d)
 	d.real = append(d.real, "acme", "01-of-4")
 	g.kill("n3")
-	d.steps = map[string]func(){"start n3": func() { g.start("n3") }}
+	d.steps = map[string]func(){"Start n3.": func() { g.start("n3") }}
 	d.follow()
 	g.kill("n3")
 	d.shell("raftctl dir status n3 --json >out && grep 02-of-4 out && ! grep 01-of-4 out", nil)

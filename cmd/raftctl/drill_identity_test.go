@@ -35,7 +35,7 @@ func importedMember(d *drill) {
 	g.has("n1", "color", "green")
 
 	d.steps = map[string]func(){
-		"stop n3, move its directory away, and start it with --bootstrap=false": func() {
+		"Stop n3, move its directory away, and start it with an empty one.": func() {
 			g.rebuild("n3")
 		},
 	}
@@ -59,7 +59,7 @@ func secondFounding(d *drill) {
 	g.says("n1", "has stopped serving")
 
 	d.steps = map[string]func(){
-		"stop n1, move its directory away, and start it with --bootstrap=false": func() {
+		"Stop n1, move its directory away, and start it with BootstrapNever.": func() {
 			g.rebuild("n1")
 		},
 	}
@@ -79,7 +79,7 @@ func newAddresses(d *drill) {
 	n1.raft, n2.raft, n3.raft = n2.raft, n1.raft, g.members["n4"].raft
 
 	d.steps = map[string]func(){
-		"start all members with their directories, and the new addresses in --peers or --seeds": func() {
+		"Start all members on their directories, with the new addresses as seeds or peers.": func() {
 			g.peers = fmt.Sprintf(",n1=%s,n2=%s,n3=%s", n1.raft, n2.raft, n3.raft)
 			g.start("n1", "n2", "n3")
 			g.has("n3", "color", "red")

@@ -23,20 +23,20 @@ import (
 
 // drills are the faults, by the sections of the guide that end them.
 var drills = map[string]func(*drill){
-	"A machine is gone":             lostMachine,
+	"Replace a machine":             lostMachine,
 	"A log is corrupt":              corruptLog,
 	"A volume is lost":              lostVolume,
 	"The quorum is lost":            lostQuorum,
 	"The disks are full":            fullDisks,
 	"The certificates have expired": expiredCertificates,
 
-	"A member belongs to another group":           importedMember,
-	"The first member has founded a second group": secondFounding,
-	"All addresses have changed":                  newAddresses,
+	"A member belongs to another group":                importedMember,
+	"The first member has bootstrapped a second group": secondFounding,
+	"All addresses have changed":                       newAddresses,
 
-	"Hosts are replaced":       replacedHosts,
-	"A Host has a new address": readdressedHost,
-	"A group is to be deleted": deletedGroup,
+	"Replace Hosts":                replacedHosts,
+	"Change the address of a Host": readdressedHost,
+	"Deleting a group":             deletedGroup,
 }
 
 func lostMachine(d *drill) {
@@ -47,8 +47,8 @@ func lostMachine(d *drill) {
 	g.lose("n3")
 
 	d.steps = map[string]func(){
-		"start n4 on another machine, with an empty directory": func() { g.start("n4") },
-		"put n4 into RAFTCTL_ADDR, and take out n3":            func() { g.ask("n1", "n2", "n4") },
+		"Start n4 on another machine, with an empty directory.": func() { g.start("n4") },
+		"In RAFTCTL_ADDR, replace n3 with n4.":                  func() { g.ask("n1", "n2", "n4") },
 	}
 	d.follow()
 	g.has("n4", "color", "red")
@@ -66,7 +66,7 @@ func corruptLog(d *drill) {
 	g.says("n3", "corrupt data")
 
 	d.steps = map[string]func(){
-		"move the directory away, and start n3 with an empty one": func() {
+		"Move the directory away, and start n3 with an empty one.": func() {
 			require.NoError(d, os.Rename(g.data("n3"), g.data("n3")+".damaged"))
 			g.start("n3")
 		},
@@ -83,7 +83,7 @@ func lostVolume(d *drill) {
 	g.lose("n3")
 
 	d.steps = map[string]func(){
-		"start n3 with the new volume, which is empty": func() { g.start("n3") },
+		"Start n3 with the new, empty volume.": func() { g.start("n3") },
 	}
 	d.follow()
 	g.has("n3", "color", "red")
@@ -99,9 +99,9 @@ func lostQuorum(d *drill) {
 	g.lose("n2", "n3")
 
 	d.steps = map[string]func(){
-		"see that n2 and n3 are stopped and stay so, and stop n1": func() { g.kill("n1") },
-		"start n1, and n4 and n5 with empty directories":          func() { g.start("n1", "n4", "n5") },
-		"put n4 and n5 into RAFTCTL_ADDR, and take out n2 and n3": func() { g.ask("n1", "n4", "n5") },
+		"Make sure that n2 and n3 stay stopped, and stop n1.": func() { g.kill("n1") },
+		"Start n1. Start n4 and n5 with empty directories.":   func() { g.start("n1", "n4", "n5") },
+		"In RAFTCTL_ADDR, replace n2 and n3 with n4 and n5.":  func() { g.ask("n1", "n4", "n5") },
 	}
 	d.follow()
 	g.has("n5", "color", "red")
@@ -154,11 +154,11 @@ func fullDisks(d *drill) {
 		d.real = append(d.real, fmt.Sprintf("10.0.0.%d:", i+1), fmt.Sprintf("n%d:", i+1))
 	}
 	d.steps = map[string]func(){
-		"start n4 and n5 with larger disks, and empty directories": func() {
+		"Start n4 and n5 with larger disks and empty directories.": func() {
 			g.start("n4")
 			g.start("n5")
 		},
-		"put n4 and n5 into RAFTCTL_ADDR, and take out n1 and n2": func() { ask("n3", "n4", "n5") },
+		"In RAFTCTL_ADDR, replace n1 and n2 with n4 and n5.": func() { ask("n3", "n4", "n5") },
 	}
 	d.follow()
 	g.apply("n3", "last")
@@ -185,7 +185,7 @@ func expiredCertificates(d *drill) {
 	g.start("n1", "n2", "n3")
 
 	d.steps = map[string]func(){
-		"bring the files to the members, which need no restart": func() {}, // raftctl wrote them there
+		"Copy the files to the members. They need no restart.": func() {}, // raftctl wrote them there
 	}
 	d.follow()
 	g.has("n3", "color", "red")

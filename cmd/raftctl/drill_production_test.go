@@ -3,65 +3,114 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/launch"
 )
 
-// TestLongProduction does what docs/PRODUCTION.md says, from first command to last, with one
-// group. See [TestLongDrills].
+// production are the sections of the manual that take a service into production, in their order.
+var production = []string{
+	"Certificates", "Start the members", "Bootstrap the group", "Rotate and revoke",
+	"Rolling restart", "Back up", "Try a backup", "Kubernetes",
+}
+
+// TestLongProduction follows those sections with one group of examples/queue. See [TestLongDrills].
 func TestLongProduction(t *testing.T) {
 	t.Parallel()
-	d := &drill{T: t, bin: programs(t), env: os.Environ()}
-	text, err := os.ReadFile("../../docs/PRODUCTION.md")
-	require.NoError(t, err)
-	for _, block := range regexp.MustCompile("(?ms)^```\n(.*?)\n```$").FindAllSubmatch(text, -1) {
-		d.script = append(d.script, strings.Split(string(block[1]), "\n")...)
+	d, guide := &drill{T: t, bin: programs(t), env: os.Environ()}, sections(t)
+	for _, title := range production {
+		d.script = append(d.script, guide[title]...)
 	}
 	g := newProcesses(d)
-	trial := newProcess(t)
+	n1, trial := g.members["n1"], newProcess(t)
 	g.members["trial"] = trial
+	ca := filepath.Join(g.dir, "tls", "n1", "ca.crt")
+	d.env = append(d.env, "QUEUE_PASSWORD=secret")
 	d.real = append(d.real, "localhost:7000", trial.raft, "localhost:8080", trial.http)
-	started := map[string]string{} // the commands, by the id of the member
+	url := func(id string) string { return "https://" + g.members[id].http }
+	d.asked = func() []string {
+		return []string{url("n1") + "/raft", url("n2") + "/raft", url("n3") + "/raft"}
+	}
+
+	commands := map[string]string{} // by the id of the member
+	start := func(id string) { g.run(id, exec.Command("sh", "-c", "exec "+g.bin+"/"+commands[id])) }
 	d.background = func(command string) {
 		id := regexp.MustCompile(`--id (\S+)`).FindStringSubmatch(command)[1]
-		started[id] = command
-		g.run(id, exec.Command("sh", "-c", "exec "+g.bin+"/"+command))
+		commands[id] = command
+		start(id)
 	}
-	again := func(id string) func() {
+	restart := func(id string) func() {
 		return func() {
 			g.members[id].Stop()
-			g.start(id)
+			start(id)
+			fetch(t, ca, http.MethodGet, url(id)+"/raft/readyz")
 		}
 	}
 	d.steps = map[string]func(){
-		"start n2 and n3 in the same way, but with --bootstrap=false": func() {
-			require.Contains(t, started["n1"], g.peers[1:], "n1 has other peers")
-			g.secure, g.flags = true, []string{"--bootstrap=false"}
-			g.start("n2", "n3")
-			g.put("n1", "color", "red")
+		"Start n2 and n3 in the same way.": func() {
+			d.env = append(d.env, "RAFTCTL_CA="+ca)
+			for _, id := range []string{"n2", "n3"} {
+				m := g.members[id]
+				commands[id] = strings.NewReplacer("--id n1", "--id "+id, "/n1 ", "/"+id+" ",
+					"--addr "+n1.raft, "--addr "+m.raft, n1.http, m.http).Replace(commands["n1"])
+				start(id)
+			}
+			for _, id := range []string{"n1", "n2", "n3"} {
+				fetch(t, ca, http.MethodGet, url(id)+"/raft/healthz")
+			}
 		},
-		"see that /raft/readyz of n1, n2 and n3 answers 200": func() {
-			g.await("readyz", "n1", "n2", "n3")
+		"Stop n1 with SIGTERM. When it has exited, start it again.": func() {
+			fetch(t, ca, http.MethodPost, url("n1")+"/jobs?payload=paint")
+			restart("n1")()
 		},
-		"stop n1 with SIGTERM, and start it with the new program when it has ended": again("n1"),
-		"do the same with n2": again("n2"),
-		"do the same with n3": again("n3"),
-		"read a key from localhost:8080, stop the trial, and remove its directory": func() {
-			g.has("trial", "color", "red")
+		"Do the same with n2.": restart("n2"),
+		"Do the same with n3.": restart("n3"),
+		"Check the data at localhost:8080. Then stop the trial, and delete its directory.": func() {
+			require.Contains(t, fetch(t, ca, http.MethodGet, "http://"+trial.http+"/jobs"), "paint")
 			g.kill("trial")
 			g.lose("trial")
 		},
 	}
-	for _, command := range installs {
-		d.steps[command] = func() {} // programs has run it
-	}
 	d.follow()
-	g.has("n2", "color", "red")
+	require.Contains(t, fetch(t, ca, http.MethodGet, url("n2")+"/jobs"), "paint")
+}
+
+// fetch repeats a request until it succeeds, and returns the body. It trusts the authority in ca.
+func fetch(t *testing.T, ca, method, url string) (body string) {
+	t.Helper()
+	authority, err := os.ReadFile(ca)
+	require.NoError(t, err)
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	require.True(t, config.RootCAs.AppendCertsFromPEM(authority))
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: config}}
+	defer client.CloseIdleConnections()
+	launch.Await(t, method+" "+url, func() error {
+		r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
+		require.NoError(t, err)
+		response, err := client.Do(r)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		if body = string(text); err == nil && response.StatusCode != http.StatusOK {
+			err = fmt.Errorf("%s: %s", response.Status, body)
+		}
+		return err
+	})
+	return body
 }
 
 // TestRunbookHasAllAlerts: whoever is woken by an alert finds it in the runbook.

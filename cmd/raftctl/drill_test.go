@@ -7,11 +7,13 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,8 +24,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// TestLongDrills breaks real groups in each way that docs/RUNBOOK.md describes, and then does what
-// stands there, word for word. The code blocks of a section are the script:
+// TestLongDrills breaks real groups in each way that the manual describes, and then does what
+// stands there, word for word. The console blocks of a section are the script:
 //
 //	$ COMMAND    runs in a shell; with & at the end it is a member
 //	# STEP       is something that people do: a function of the drill with that name
@@ -32,53 +34,52 @@ import (
 // Addresses 10.0.0.N:7000 and directories /data/nN are those of member nN.
 func TestLongDrills(t *testing.T) {
 	bin := programs(t)
-	guide := sections(t, "../../docs/RUNBOOK.md")
+	guide := sections(t)
 	for title, run := range drills {
-		script := guide[title]
-		require.NotEmpty(t, script, "there is no section %q with commands", title)
-		delete(guide, title)
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
-			run(&drill{T: t, bin: bin, script: script, env: os.Environ()})
+			run(&drill{T: t, bin: bin, script: guide[title], env: os.Environ()})
 		})
 	}
-	require.Empty(t, guide, "these sections have commands, and no drill")
 }
 
-// installs are the commands in docs/PRODUCTION.md that build the programs.
-var installs = []string{"go install ./examples/kv", "go -C cmd/raftctl install ."}
+// Every procedure that the manual shows as commands has a test that follows it, and the reverse.
+func TestEveryProcedureHasADrill(t *testing.T) {
+	followed := slices.AppendSeq(slices.Clone(production), maps.Keys(drills))
+	require.ElementsMatch(t, followed, slices.Collect(maps.Keys(sections(t))))
+}
 
-// programs builds raftctl and kv, and returns where they are.
+// programs builds raftctl and the examples, and returns where they are.
 func programs(t *testing.T) (dir string) {
 	t.Helper()
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("builds programs, and runs groups of processes: set JRAFT_LONG=1")
 	}
 	dir = t.TempDir()
-	for _, command := range installs {
-		build := exec.Command("sh", "-c", command)
-		build.Dir, build.Env = "../..", append(os.Environ(), "GOBIN="+dir)
-		out, err := build.CombinedOutput()
-		require.NoError(t, err, string(out))
-	}
+	build := exec.Command("go", "install", "./examples/kv", "./examples/queue", "./cmd/raftctl")
+	build.Dir, build.Env = "../..", append(os.Environ(), "GOBIN="+dir)
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, string(out))
 	return dir
 }
 
-// sections returns the lines of the code blocks below each heading, if there are any.
-func sections(t *testing.T, file string) map[string][]string {
+// sections returns the lines of the console blocks below each heading of the pages for operators.
+func sections(t *testing.T) map[string][]string {
 	t.Helper()
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	found, title, code := map[string][]string{}, "", false
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		switch heading, is := strings.CutPrefix(line, "## "); {
-		case strings.HasPrefix(line, "```"):
-			code = !code
-		case code:
-			found[title] = append(found[title], line)
-		case is:
-			title = heading
+	found := map[string][]string{}
+	for _, page := range []string{"PRODUCTION", "SECURITY", "OPERATIONS", "RUNBOOK", "SHARDING"} {
+		text, err := os.ReadFile("../../docs/" + page + ".md")
+		require.NoError(t, err)
+		title, console := "", false
+		for line := range strings.Lines(string(text)) {
+			switch line = strings.TrimSpace(line); {
+			case strings.HasPrefix(line, "```"):
+				console = line == "```console"
+			case console:
+				found[title] = append(found[title], line)
+			case strings.HasPrefix(line, "##"):
+				title = strings.TrimLeft(line, "# ")
+			}
 		}
 	}
 	return found
@@ -105,6 +106,7 @@ const patience = time.Minute
 // follow does what the guide says.
 func (d *drill) follow() {
 	d.Helper()
+	require.NotEmpty(d, d.script, "the manual has no such section")
 	translate := strings.NewReplacer(d.real...)
 	for i := 0; i < len(d.script); {
 		line := d.script[i]

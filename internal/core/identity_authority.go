@@ -8,7 +8,7 @@ import (
 )
 
 // The transport proves that a peer is who it says it is. What the peer may ask for is decided here,
-// by the configurations that this member holds (docs/SECURITY.md has the table):
+// by the configurations that this member holds (docs/internals/TRUST.md has the table):
 //
 //   - voters of the newest or of the committed configuration may ask for votes, and lead;
 //   - they may raise the term in other ways, and so may peers that a leader is adding to the group;

@@ -51,8 +51,8 @@ func (r *run) checkDrained(c *command, m *machine) {
 	}
 }
 
-// hidesLostReplica is the limit that docs/SHARDING.md names: a process that has lost its disk does
-// not know its groups, so a drain misses those whose other voters do not answer.
+// hidesLostReplica is the limit that docs/internals/HOSTS.md names: a process that has lost its
+// disk does not know its groups, so a drain misses those whose other voters do not answer.
 func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 	silent := func(p raft.Peer) bool {
 		other := r.machine(p.ID)

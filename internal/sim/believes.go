@@ -49,8 +49,8 @@ func (m *member) assured() bool {
 		})
 }
 
-// believesStrangers reports whether docs/SECURITY.md lists the member among those that believe a
-// non-member.
+// believesStrangers reports whether docs/internals/TRUST.md lists the member among those that
+// believe a non-member.
 func (m *member) believesStrangers() bool {
 	s := &m.Status
 	switch {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The README and docs/STATE_MACHINES.md show only code that a test runs. Between the lines
+// Pages can quote code that is compiled and tested. Between the lines
 //
 //	<!-- example:path/example_test.go -->
 //	<!-- /example -->
@@ -19,7 +19,7 @@ import (
 const (
 	partBegin = "// readme:begin"
 	partEnd   = "// readme:end"
-	hello     = "node/example_test.go"
+	hello     = "examples/hello/main.go"
 )
 
 var (
@@ -38,7 +38,7 @@ func readme(t *tree) []string {
 		out = append(out, "README.md: no hello world from "+hello+"; "+
 			"put it between <!-- example:"+hello+" --> and <!-- /example -->")
 	}
-	for _, p := range []string{"README.md", "docs/STATE_MACHINES.md"} {
+	for _, p := range []string{"README.md", "docs/STATE_MACHINES.md", "docs/TESTING.md"} {
 		text := t.texts[p]
 		shown := quoted.FindAllStringSubmatch(text, -1)
 		if n := len(marked.FindAllString(text, -1)); n != len(shown) {

@@ -1,0 +1,54 @@
+// Hello is the README's program: a replicated counter with an HTTP API.
+//
+//	go run ./examples/hello
+//	curl -X POST localhost:8080/visits/home
+package main
+
+// readme:begin
+import (
+	"context"
+	"flag"
+	"log"
+	"net/http"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Visits is the replicated state. Its methods are the commands and queries.
+type Visits struct{ ByPage map[string]int }
+
+func (v *Visits) Add(_ raft.Entry, page string) (int, error) {
+	v.ByPage[page]++
+	return v.ByPage[page], nil
+}
+
+func (v *Visits) Count(page string) (int, error) { return v.ByPage[page], nil }
+
+var (
+	app   = typed.New[Visits]()
+	add   = typed.Command(app, "add", (*Visits).Add)
+	count = typed.Query(app, "count", (*Visits).Count)
+)
+
+func routes(n *node.Node, mux *http.ServeMux) {
+	mux.HandleFunc("POST /visits/{page}", func(w http.ResponseWriter, r *http.Request) {
+		key := typed.Key(r.Header.Get("Idempotency-Key")) // a retry is applied once
+		total, err := add.Do(r.Context(), n, r.PathValue("page"), key)
+		service.Reply(w, total, err)
+	})
+	mux.HandleFunc("GET /visits/{page}", func(w http.ResponseWriter, r *http.Request) {
+		total, err := count.Do(r.Context(), n, r.PathValue("page")) // linearizable
+		service.Reply(w, total, err)
+	})
+}
+
+func main() {
+	config := service.Flags(flag.CommandLine, service.Config{Name: "visits"})
+	flag.Parse()
+	if err := service.Run(context.Background(), config, app, routes); err != nil {
+		log.Fatal(err)
+	}
+}
