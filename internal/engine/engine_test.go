@@ -59,6 +59,7 @@ func (p *puppet) Turn(*core.Output) (time.Duration, error) {
 }
 
 func (p *puppet) Left(err error)                                { p.fault = err }
+func (p *puppet) AwaitsWritten() bool                           { return true }
 func (p *puppet) Fail(err error)                                { p.fault = err }
 func (p *puppet) Fetched(_ core.Fetch, e []raft.Entry, _ error) { p.fetched = e }
 
@@ -138,3 +139,5 @@ func TestGreedyMemberGetsHalfOfWhatIsLeft(t *testing.T) {
 	b.Release(1)
 	require.True(t, b.Take(0, 129))
 }
+
+

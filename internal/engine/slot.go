@@ -16,6 +16,9 @@ type Member interface {
 	shard.Member
 	// Fetched answers [Slot.Fetch], from any goroutine.
 	Fetched(f core.Fetch, entries []raft.Entry, err error)
+	// AwaitsWritten reports, to any goroutine, whether a write that has become durable is worth a
+	// turn. If not, [Slot.Written] reports it in the next one.
+	AwaitsWritten() bool
 	// Fail says, from any goroutine, that the member must end.
 	Fail(err error)
 }
@@ -55,7 +58,7 @@ func (s *Slot) Serve(input func()) {
 	input()
 }
 
-// Write appends to the log. The member is woken when that is durable.
+// Write appends to the log. The member is woken when that is durable, if it awaits that.
 func (s *Slot) Write(w logmanager.Write) {
 	s.loop.engine.writer.room.promise(w.Entries)
 	s.seat.Write(w)

@@ -174,6 +174,9 @@ func (w *writer) commit(b *shard.Batch[seated]) error {
 	w.room.settle(b.Bytes)
 	for i, s := range b.Members {
 		s.written.Store(b.Writes[i].Seq)
+		if !s.member.AwaitsWritten() {
+			continue
+		}
 		if w.shared == nil && i == len(b.Members)-1 { // else other groups wait for the writer
 			s.Serve(s.Wake)
 		} else {

@@ -57,6 +57,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return shard.Never, nil
 	}
 	defer r.lock.endTurn()
+	l.member.Awaits.All() // before any news is read
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
@@ -85,6 +86,12 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 func (l *loop) Fetched(f core.Fetch, entries []raft.Entry, err error) {
 	l.replica.inbox.addFetched(member.Fetched{Fetch: f, Entries: entries, Err: err})
 }
+
+// AwaitsWritten implements engine.Member.
+func (l *loop) AwaitsWritten() bool { return !l.replica.onDemand() || l.member.Awaits.Written() }
+
+// awaitsApplied reports whether progress of the applier is worth a turn.
+func (l *loop) awaitsApplied() bool { return !l.replica.onDemand() || l.member.Awaits.Applied() }
 
 // Fail implements engine.Member.
 func (l *loop) Fail(err error) { l.replica.End(err) }

@@ -241,7 +241,9 @@ func (r *Replica) run(l *loop, a *apply.Applier) {
 		r.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
 		r.appliedTime.Store(raft.EncodeTime(a.Time()))
 		r.snapshotter.Applied(a.Applied(), a.AppliedBytes())
-		r.inbox.poke()
+		if l.awaitsApplied() {
+			r.inbox.poke()
+		}
 	})
 	r.snapshotter.Run(r.applier)
 	l.slot = r.host.engine.Add(r.opts.Group, l)

@@ -36,8 +36,9 @@ type tenancy interface {
 // terms are the constants of a tenancy.
 type terms struct {
 	sharedLog bool // other groups write to the log, and need its room
-	// viewsOnDemand: a calm replica leaves it to readers to build its view, see view_demand.go.
-	viewsOnDemand bool
+	// onDemand: a calm replica leaves it to readers to build its view (see view_demand.go), and gets
+	// no turn for news that changes only that view (see [member.Awaits]).
+	onDemand bool
 	// shrinkAfter is for how long a replica that does not sleep keeps its buffers when it applies
 	// nothing.
 	shrinkAfter time.Duration
@@ -45,6 +46,8 @@ type terms struct {
 	expectsJoiners bool
 	emptying       string // tells an operator how to delete a replica's data
 }
+
+func (r *Replica) onDemand() bool { return r.host.tenancy.terms().onDemand }
 
 // sole is the tenancy of a replica that has a Host to itself. The Host starts and ends with it.
 type sole struct{ *Host }
@@ -81,7 +84,7 @@ func (s sole) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner 
 type shared struct{ *Host }
 
 var sharedTerms = terms{
-	sharedLog: true, viewsOnDemand: true, shrinkAfter: 5 * time.Second, expectsJoiners: true,
+	sharedLog: true, onDemand: true, shrinkAfter: 5 * time.Second, expectsJoiners: true,
 	emptying: "call Host.Remove for the group",
 }
 

@@ -70,7 +70,7 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	if !l.stale {
 		return shard.Never
 	}
-	if r.host.tenancy.terms().viewsOnDemand {
+	if r.onDemand() {
 		outdated := r.lock.outdated.Load()
 		if !l.notable && l.outline.Calm && l.member.Outline() == l.outline {
 			if l.stale = false; !outdated {

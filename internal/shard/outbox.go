@@ -23,10 +23,7 @@ const maxRoutes = 1024
 
 func (b *outbox) add(msgs []raft.Message, peers Addresses) {
 	for i := range msgs {
-		addr, known := msgs[i].Envelope.Via, true
-		if addr == "" {
-			addr, known = peers.Address(msgs[i].To)
-		}
+		addr, known := Destination(&msgs[i], peers)
 		if !known {
 			continue
 		}
