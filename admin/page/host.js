@@ -31,7 +31,9 @@ function fill(parent, children) {
 
 async function get(path, parameters = {}) {
   const given = Object.entries(parameters).filter(([, value]) => value);
-  const r = await fetch(`${path}?${new URLSearchParams(given)}`,
+  // A browser refuses to fetch a relative URL if that of the page has a user name and a password.
+  const page = location.origin + location.pathname;
+  const r = await fetch(new URL(`${path}?${new URLSearchParams(given)}`, page),
     { cache: "no-store", signal: AbortSignal.timeout(20_000) });
   const body = await r.json();
   if (!r.ok) throw new Error(body.error);

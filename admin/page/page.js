@@ -13,6 +13,9 @@ const query = hosted ? `?${new URLSearchParams({ group: hosted })}` : "";
 $("all").hidden = !hosted;
 $("delays").parentElement.hidden = Boolean(hosted);
 
+// A browser refuses to fetch a relative URL if that of the page has a user name and a password.
+const beside = path => new URL(path, location.origin + location.pathname);
+
 function show(element, text) {
   if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
 }
@@ -111,7 +114,8 @@ async function send(button, path, parameters) {
   button.ariaBusy = "true";
   $("failure").hidden = true;
   try {
-    const r = await fetch(path + query, { method: "POST", body: new URLSearchParams(parameters) });
+    const r = await fetch(beside(path + query),
+      { method: "POST", body: new URLSearchParams(parameters) });
     if (!r.ok) {
       const text = await r.text();
       let said = { error: text };
@@ -431,7 +435,7 @@ let lost = false;
 
 async function poll() {
   try {
-    const r = await fetch(`status${query || "?read=true"}`,
+    const r = await fetch(beside(`status${query || "?read=true"}`),
       { cache: "no-store", signal: AbortSignal.timeout(5000) });
     const body = await r.json();
     if (!r.ok) throw new Error(body.error);

@@ -27,12 +27,17 @@ func TestLinksBetweenMembers(t *testing.T) {
 		if id == "n3" {
 			args = append(args, "--label", "admin-url=javascript:alert(1)")
 		}
-		launch.Start(t, id, exec.Command(queue, args...))
+		cmd := exec.Command(queue, args...)
+		if id == "n2" {
+			cmd.Env = append(cmd.Environ(), "QUEUE_PASSWORD=secret")
+		}
+		launch.Start(t, id, cmd)
 	}
-	post(t, "http://"+web[1]+"/raft/bootstrap")
-	post(t, "http://"+web[1]+"/raft/transfer?to=n1")
+	follower := "http://me:secret@" + web[1] + "/raft/"
+	post(t, follower+"bootstrap")
+	post(t, follower+"transfer?to=n1")
 
-	ctx := open(t, browser, "http://"+web[1]+"/raft/")
+	ctx := open(t, browser, follower)
 	await(t, ctx, "a link to the leader", says("#to-leader:not([hidden])", "leader, n1"))
 	photograph(t, ctx, "follower", "light")
 	if err := chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#to-leader")),
