@@ -57,14 +57,16 @@ type Config struct {
 	Authorize func(*http.Request) error
 
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
-	// ends with an error when the group has no quorum. With 0 there is no limit; [Flags] sets 10s.
+	// ends with an error when the group has no quorum. A stream ends then too, and its client has to
+	// reconnect. With 0 there is no limit, unless a handler sets one; [Flags] sets 10s.
 	RequestTimeout time.Duration
 	// Drain is for how long a process that was told to stop fails its readiness probe and still
 	// serves. Make it longer than your load balancer needs to notice.
 	Drain time.Duration
 
 	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
-	// the label [admin.URLLabel] unless they are set. The default Logger is [slog.Default].
+	// the label [admin.URLLabel] unless they are set. A Transport of your own takes the place of
+	// Addr and Listen, and its TLS is up to you. The default Logger is [slog.Default].
 	Node node.Options
 	// Autopilot is used if it has seeds. The default of Node.Bootstrap is then [node.BootstrapNever]:
 	// the machines wait until an operator runs "raftctl bootstrap".

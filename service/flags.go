@@ -56,8 +56,8 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	c.defineProcess(&own)
 	c.defineGroup(&own)
 	own.VisitAll(func(f *flag.Flag) {
-		set.Var(f.Value, f.Name, f.Usage)
 		name := c.variable(f.Name)
+		set.Var(f.Value, f.Name, f.Usage+" [$"+name+"]")
 		if value := os.Getenv(name); value != "" {
 			if err := f.Value.Set(value); err != nil {
 				c.environment = errors.Join(c.environment,
@@ -70,13 +70,16 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 
 func (c *Config) defineProcess(f *flag.FlagSet) {
 	n := &c.Node
-	f.StringVar((*string)(&n.ID), "id", string(n.ID), "`name` of this member, for ever")
-	f.StringVar(&n.Dir, "dir", n.Dir, "`directory` for its log and snapshots")
+	f.StringVar((*string)(&n.ID), "id", string(n.ID),
+		"`name` of this member, for ever; a group of one needs none")
+	f.StringVar(&n.Dir, "dir", n.Dir,
+		"`directory` for its log and snapshots; a group of one uses data/CLUSTER by default")
 	f.StringVar(&n.Cluster, "cluster", c.cluster(), "`name` of the cluster, as in the certificates")
-	f.StringVar(&c.Addr, "addr", c.Addr, "`host:port` at which other members reach this one")
-	f.StringVar(&c.Listen, "listen", c.Listen, "`host:port` to listen on for them (default --addr)")
-	f.StringVar(&c.HTTP, "http", c.httpAddr(), "`host:port` for clients, probes and operators; "+
-		"the password for /raft/ is $"+c.variable("password"))
+	f.StringVar(&c.Addr, "addr", c.Addr,
+		"`host:port` at which other members reach this one; otherwise "+defaultAddr)
+	f.StringVar(&c.Listen, "listen", c.Listen, "`host:port` to listen on for them; otherwise --addr")
+	f.StringVar(&c.HTTP, "http", c.httpAddr(), "`host:port` for clients, probes and operators, "+
+		"whose password is $"+c.variable("password"))
 	f.StringVar(&c.TLS, "tls", c.TLS, "`directory` with tls.crt, tls.key and ca.crt")
 	f.BoolVar(&c.PlainRaft, "plain-raft", c.PlainRaft, "let members talk beyond loopback without TLS")
 	f.BoolVar(&c.PlainHTTP, "plain-http", c.PlainHTTP,

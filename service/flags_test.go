@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // parse returns the configuration of the service "job-queue" for a command line.
@@ -150,6 +151,14 @@ func TestGuards(t *testing.T) {
 			require.Contains(t, lines[i], want, c.args)
 		}
 	}
+}
+
+func TestTheGuardsGoByTheAddressOfAGivenTransport(t *testing.T) {
+	c := parse(t)
+	c.Node.Transport = transport.NewNetwork(1).Transport("a.example:1")
+	err := c.complete()
+	require.ErrorContains(t, err, "JOB_QUEUE_PASSWORD")
+	require.ErrorContains(t, err, "no seeds")
 }
 
 // TestThePartsHaveTheGuards: only an address that is never dialed is beyond loopback.

@@ -93,6 +93,9 @@ func (c *Config) complete() error {
 	if c.holdVersion != nil {
 		n.Version = min(n.Version, *c.holdVersion)
 	}
+	if n.Transport != nil {
+		c.Addr = n.Transport.Addr()
+	}
 	errs := []error{c.check(), c.checkHTTP()}
 	if n.Transport == nil {
 		errs = append(errs, c.checkRaft())
