@@ -323,6 +323,9 @@ func TestMemory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	files := vfs.OS()
 	from, to, third := open(t, files, "from"), open(t, files, "to"), open(t, files, "third")
+	for _, s := range []*snapshot.Files{from, to, third} {
+		t.Cleanup(func() { require.NoError(t, s.Close()) }) // Windows removes no open file
+	}
 	const size = 64 << 20
 	fileChunk := noise(1, 1<<16)
 	var before, after runtime.MemStats

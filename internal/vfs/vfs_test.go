@@ -155,9 +155,17 @@ func TestLink(t *testing.T) {
 	})
 }
 
+// needPOSIXNames skips a test that renames or removes an open file, if the system forbids that.
+func needPOSIXNames(t *testing.T, files vfs.FS) {
+	if _, mem := files.(*vfs.Mem); !mem && runtime.GOOS == "windows" {
+		t.Skip("Windows neither renames nor removes an open file")
+	}
+}
+
 // TestRemovedFileStaysOpen: as on POSIX, an open file can be used after it was removed.
 func TestRemovedFileStaysOpen(t *testing.T) {
 	forEach(t, func(t *testing.T, files vfs.FS, dir string) {
+		needPOSIXNames(t, files)
 		f := create(t, files, dir+"/f", "hello")
 		require.NoError(t, files.Remove(dir+"/f"))
 		b := make([]byte, 5)
@@ -485,6 +493,7 @@ func TestPrivate(t *testing.T) {
 // TestFileErrorsNameNoFile: errors of an open file don't name it, because it may have been renamed.
 func TestFileErrorsNameNoFile(t *testing.T) {
 	forEach(t, func(t *testing.T, files vfs.FS, dir string) {
+		needPOSIXNames(t, files)
 		f := create(t, files, dir+"/old", "")
 		require.NoError(t, files.Rename(dir+"/old", dir+"/new"))
 		require.NoError(t, f.Close())
