@@ -205,7 +205,7 @@ func TestPage(t *testing.T) {
 
 func TestFailedMemberIsNotHealthy(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
-		n := g.Node("n1")
+		n := g.Node(g.Leader())
 		_, err := n.Apply(t.Context(), []byte("panic"))
 		require.ErrorIs(t, err, raft.ErrFailed)
 		<-n.Done()
