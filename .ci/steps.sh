@@ -73,6 +73,8 @@ raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
 
+step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat -all-releases; }
+
 step_long() {
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat)

@@ -3,6 +3,7 @@ package compat
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,7 @@ import (
 // old segment, and the other way round.
 func TestLongReusedSegments(t *testing.T) {
 	long(t)
-	eachRelease(t, func(t *testing.T, r release) {
+	oldestAndNewest(t, withUpgrades, func(t *testing.T, r release) {
 		old, current := r.source(t).buildTestdata(t, ".", "log"), checkout(t).buildTestdata(t, ".", "log")
 		dir := t.TempDir()
 		require.Equal(t, "0", output(t, dir, current, dir))
@@ -25,5 +26,51 @@ func TestLongReusedSegments(t *testing.T) {
 		require.Equal(t, "50", output(t, dir, old, dir))
 		require.Equal(t, "100", output(t, dir, current, dir))
 		require.Equal(t, "150", output(t, dir, old, dir))
+	})
+}
+
+// TestLongSameBytes: a release and this checkout write the same segments for the same history.
+func TestLongSameBytes(t *testing.T) {
+	long(t)
+	write := func(t *testing.T, s source) (segments [][]byte) {
+		program, dir := s.buildTestdata(t, ".", "history"), t.TempDir()
+		for round := range 5 {
+			output(t, dir, program, dir, "0", strconv.Itoa(round))
+		}
+		names, err := filepath.Glob(filepath.Join(dir, "*.seg"))
+		require.NoError(t, err)
+		for _, name := range names {
+			data, err := os.ReadFile(name)
+			require.NoError(t, err)
+			segments = append(segments, data)
+		}
+		return segments
+	}
+	current := write(t, checkout(t))
+	require.Greater(t, len(current), 20)
+	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
+		old := write(t, r.source(t))
+		require.Equal(t, len(old), len(current), "segments")
+		for i := range old {
+			require.Equal(t, old[i], current[i], "segment %d", i+1)
+		}
+	})
+}
+
+// TestLongLogTakesTurns: a release and this checkout continue each other's log, with truncations
+// and resets that reach across segments, while segments are removed.
+func TestLongLogTakesTurns(t *testing.T) {
+	long(t)
+	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
+		programs := []string{
+			r.source(t).buildTestdata(t, ".", "history"), checkout(t).buildTestdata(t, ".", "history"),
+		}
+		for seed := 1; seed <= 4; seed++ { // each version gets logs that are closed, and that are not
+			dir := t.TempDir()
+			for round := range 6 {
+				output(t, dir, programs[(seed+round)%2], dir, strconv.Itoa(seed), strconv.Itoa(round))
+			}
+			require.NoFileExists(t, filepath.Join(dir, "log-00000002.seg"))
+		}
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -40,22 +39,6 @@ func (r release) create(t *testing.T, name string) *os.File {
 	require.NoError(t, err, "the files of a release are never changed")
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	return f
-}
-
-// eachReleaseWithHosts leaves out the release that has neither Hosts nor the autopilot.
-func eachReleaseWithHosts(t *testing.T, test func(*testing.T, release)) {
-	eachRelease(t, test, "v0-dc34b9a")
-}
-
-func eachRelease(t *testing.T, test func(*testing.T, release), except ...string) {
-	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
-	require.NoError(t, err)
-	require.NotEmpty(t, dirs)
-	for _, dir := range dirs {
-		if name := filepath.Base(dir); !slices.Contains(except, name) {
-			t.Run(name, func(t *testing.T) { test(t, release(name)) })
-		}
-	}
 }
 
 // source is the root directory of one version of this repository.

@@ -24,7 +24,7 @@ func TestLongStored(t *testing.T) {
 		recordStored(t, release(*record))
 	}
 	current, raftctl := buildStored(t, checkout(t)), checkout(t).build(t, "cmd/raftctl")
-	eachReleaseWithHosts(t, func(t *testing.T, r release) {
+	eachRelease(t, withHosts, func(t *testing.T, r release) {
 		dir := unpack(t, r.file("stored.tar.gz"))
 		requireMoveAndRemoval(t, dir)
 		for _, owner := range []string{"members/n1", "members/n3", "hosts/h1", "hosts/h2", "pilots/p1"} {
@@ -36,6 +36,7 @@ func TestLongStored(t *testing.T) {
 		current.run(t, "continue", dir, "0")
 
 		t.Run("back", func(t *testing.T) {
+			r.skipIfInBetween(t, withHosts)
 			old := buildStored(t, r.source(t))
 			require.Equal(t, current.run(t, "survey", dir), old.run(t, "survey", dir))
 			old.run(t, "continue", dir, "1")
@@ -49,13 +50,36 @@ func TestLongStored(t *testing.T) {
 func TestLongStoredByThisCheckout(t *testing.T) {
 	long(t)
 	current := buildStored(t, checkout(t))
-	eachReleaseWithHosts(t, func(t *testing.T, r release) {
+	oldestAndNewest(t, withHosts, func(t *testing.T, r release) {
 		old, dir := buildStored(t, r.source(t)), t.TempDir()
 		current.run(t, "write", dir)
 		requireMoveAndRemoval(t, dir)
 		found := old.run(t, "survey", dir)
 		require.Equal(t, current.run(t, "survey", dir), found)
 		old.run(t, "continue", dir, "0")
+	})
+}
+
+// TestLongNoticesStored: this checkout obeys the drains and deletions that each release has stored,
+// and the other way round.
+func TestLongNoticesStored(t *testing.T) {
+	long(t)
+	build := func(t *testing.T, s source) stored { return stored(s.buildTestdata(t, ".", "notices")) }
+	if r := release(*record); r != "" {
+		dir := t.TempDir()
+		build(t, r.source(t)).run(t, "write", dir)
+		pack(t, dir, r.create(t, "notices.tar.gz"))
+	}
+	current := build(t, checkout(t))
+	eachRelease(t, withNotices, func(t *testing.T, r release) {
+		current.run(t, "verify", unpack(t, r.file("notices.tar.gz")))
+
+		t.Run("back", func(t *testing.T) {
+			r.skipIfInBetween(t, withNotices)
+			old, dir := build(t, r.source(t)), t.TempDir()
+			current.run(t, "write", dir)
+			old.run(t, "verify", dir)
+		})
 	})
 }
 
@@ -69,7 +93,7 @@ func requireMoveAndRemoval(t *testing.T, dir string) {
 	require.Subset(t, records, []string{"move quiet", "remove early", "remove late"})
 }
 
-// stored is the path of a program that was built from testdata/stored.
+// stored is the path of a program that was built from testdata/stored or testdata/notices.
 type stored string
 
 func buildStored(t *testing.T, s source) stored { return stored(s.buildTestdata(t, ".", "stored")) }
@@ -84,13 +108,17 @@ func (s stored) run(t *testing.T, args ...string) []string {
 func recordStored(t *testing.T, r release) {
 	program, dir := buildStored(t, r.source(t)), t.TempDir()
 	program.run(t, "write", dir)
-	out := r.create(t, "stored.tar.gz")
+	pack(t, dir, r.create(t, "stored.tar.gz"))
+	survey := output(t, ".", string(program), "survey", dir)
+	_, err := io.WriteString(r.create(t, "survey.txt"), survey)
+	require.NoError(t, err)
+}
+
+func pack(t *testing.T, dir string, out io.Writer) {
 	zip, err := gzip.NewWriterLevel(out, gzip.BestCompression)
 	require.NoError(t, err)
 	files := tar.NewWriter(zip)
 	require.NoError(t, errors.Join(files.AddFS(os.DirFS(dir)), files.Close(), zip.Close()))
-	_, err = io.WriteString(r.create(t, "survey.txt"), output(t, ".", string(program), "survey", dir))
-	require.NoError(t, err)
 }
 
 func unpack(t *testing.T, archive string) (dir string) {

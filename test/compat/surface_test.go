@@ -65,7 +65,7 @@ func TestLongSurface(t *testing.T) {
 		require.NoError(t, err)
 	}
 	current := surfaceOf(t, checkout(t))
-	eachRelease(t, func(t *testing.T, r release) {
+	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
 		golden, err := os.ReadFile(r.file("surface.txt"))
 		require.NoError(t, err)
 		for _, finding := range current.lost(lines(string(golden))) {

@@ -1,0 +1,55 @@
+package compat
+
+import (
+	"flag"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The first releases that have what a test needs.
+const (
+	withUpgrades release = "v0-dc34b9a"
+	withHosts    release = "v0-eccae5fb" // and the autopilot
+	withNotices  release = "v0-2a9255b6"
+)
+
+// releases are the directories in testdata, oldest first.
+var releases = []release{withUpgrades, withHosts, withNotices}
+
+var allReleases = flag.Bool("all-releases", false,
+	"build and run every release, not only the oldest and the newest one that a test applies to")
+
+func TestEveryReleaseIsListed(t *testing.T) {
+	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
+	require.NoError(t, err)
+	var listed []string
+	for _, r := range releases {
+		listed = append(listed, r.file(""))
+	}
+	require.ElementsMatch(t, dirs, listed)
+}
+
+// eachRelease tests this checkout against the first release and all later ones.
+func eachRelease(t *testing.T, first release, test func(*testing.T, release)) {
+	for _, r := range releases[slices.Index(releases, first):] {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// oldestAndNewest is eachRelease for what is slow. The oldest release understands least, and the
+// newest one offers most. So those in between wait for -all-releases, and a release adds no time.
+func oldestAndNewest(t *testing.T, first release, test func(*testing.T, release)) {
+	eachRelease(t, first, func(t *testing.T, r release) {
+		r.skipIfInBetween(t, first)
+		test(t, r)
+	})
+}
+
+func (r release) skipIfInBetween(t *testing.T, first release) {
+	if r != first && r != releases[len(releases)-1] && !*allReleases {
+		t.Skip("neither the oldest release nor the newest: use -all-releases")
+	}
+}
