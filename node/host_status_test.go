@@ -2,11 +2,13 @@ package node
 
 import (
 	"iter"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/raft"
@@ -138,5 +140,33 @@ func TestSlowReaderOfAStatusHoldsUpNoOtherGroup(t *testing.T) {
 		if b.options.ID == "h0" {
 			link.Transport, b.options.Transport = b.options.Transport, &link
 		}
+	})
+}
+
+// Readers and turns meet at the same moments of virtual time, until the members have ended.
+func TestReadersOfStatusesLoseNoTurn(t *testing.T) {
+	inRack(t, 3, func(t *testing.T, r *rack) {
+		r.found("g")
+		var readers sync.WaitGroup
+		for i := range 2 * len(r.boxes) {
+			n := r.boxes[i/2].node("g")
+			readers.Go(func() {
+				for last := raft.Index(0); n.replica.Running(); time.Sleep(time.Millisecond) {
+					s := n.Status()
+					assert.GreaterOrEqual(t, s.Commit, last)
+					last = s.Commit
+					n.Health()
+				}
+			})
+		}
+		for i := range 300 {
+			time.Sleep(time.Millisecond)
+			_, err := r.boxes[i%3].node("g").Apply(r.within(50*time.Millisecond), nil)
+			require.NoError(t, err)
+		}
+		for _, b := range r.boxes {
+			b.halt()
+		}
+		readers.Wait()
 	})
 }
