@@ -238,7 +238,7 @@ func (g *processes) start(ids ...string) {
 	for _, id := range ids {
 		g.spawn(id)
 	}
-	g.await("healthz", ids...)
+	g.await("status", ids...)
 }
 
 // await waits until the probe of each member succeeds.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,7 +16,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,46 +29,27 @@ var (
 	errNoKey   = errors.New("no such key")
 	errVersion = errors.New("the key has another version")
 	errTooLong = errors.New("the value would be longer than 1 MiB")
-
-	errStarting = errors.New("the member does not run yet: see /raft/")
 )
 
-// service serves clients over HTTP. They may use any member for any request.
-type service struct {
-	node     *node.Node       // set before starting ends
-	pilot    *autopilot.Pilot // nil without seeds
-	starting atomic.Bool
-	store    *store
-	running  context.Context              // ends when the member is told to stop
-	session  atomic.Pointer[node.Session] // for clients that have none
-	password string                       // of those who may change the group
+// api serves clients over HTTP. They may use any member for any request.
+type api struct {
+	node    *node.Node
+	store   *store
+	running context.Context              // ends when the member is told to stop
+	session atomic.Pointer[node.Session] // for clients that have none
 }
 
-func (s *service) handler() http.Handler {
-	mux := http.NewServeMux()
+func (a *api) routes(mux *http.ServeMux) {
 	for pattern, serve := range map[string]func(http.ResponseWriter, *http.Request) error{
-		"GET /kv/{key}": s.read, "PUT /kv/{key}": s.write, "DELETE /kv/{key}": s.write,
-		"PATCH /kv/{key}": s.write, "POST /session": s.begin,
+		"GET /kv/{key}": a.read, "PUT /kv/{key}": a.write, "DELETE /kv/{key}": a.write,
+		"PATCH /kv/{key}": a.write, "POST /session": a.begin,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if s.starting.Load() {
-				http.Error(w, errStarting.Error(), http.StatusServiceUnavailable)
-				return
-			}
-			ctx, cancel := context.WithTimeout(r.Context(), requestTime)
-			defer cancel()
-			if err := serve(w, r.WithContext(ctx)); err != nil {
+			if err := serve(w, r); err != nil {
 				http.Error(w, err.Error(), status(err))
 			}
 		})
 	}
-	mux.Handle("/raft/", http.StripPrefix("/raft", s.admin()))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.running.Err() != nil { // the client has to connect to another member
-			w.Header().Set("Connection", "close")
-		}
-		mux.ServeHTTP(w, r)
-	})
 }
 
 // status returns the HTTP status for an error.
@@ -90,10 +71,11 @@ func status(err error) int {
 }
 
 // authorize lets everybody see how the group is. To change it takes the password.
-func (s *service) authorize(r *http.Request) error {
-	_, password, _ := r.BasicAuth()
-	known := subtle.ConstantTimeCompare([]byte(password), []byte(s.password)) == 1
-	if r.Method == http.MethodGet || known && s.password != "" {
+func authorize(r *http.Request) error {
+	want := os.Getenv("KV_PASSWORD")
+	_, got, _ := r.BasicAuth()
+	known := want != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) == 1
+	if r.Method == http.MethodGet || known {
 		return nil
 	}
 	return admin.ErrPassword
@@ -101,19 +83,19 @@ func (s *service) authorize(r *http.Request) error {
 
 // read returns the value of a key. With stale=5s that may be the one of five seconds ago, and no
 // other member is asked. With watch=17 it waits while the version is 17.
-func (s *service) read(w http.ResponseWriter, r *http.Request) error {
+func (a *api) read(w http.ResponseWriter, r *http.Request) error {
 	stale, _ := time.ParseDuration(r.FormValue("stale")) // 0: linearizable
-	if _, err := s.node.Read(r.Context(), node.MaxStale(stale)); err != nil {
+	if _, err := a.node.Read(r.Context(), node.MaxStale(stale)); err != nil {
 		return err
 	}
-	item, changed := s.store.get(r.PathValue("key"))
+	item, changed := a.store.get(r.PathValue("key"))
 	for r.FormValue("watch") == fmt.Sprint(item.Version) {
 		select {
 		case <-changed:
-			item, changed = s.store.get(r.PathValue("key"))
+			item, changed = a.store.get(r.PathValue("key"))
 			continue
 		case <-r.Context().Done():
-		case <-s.running.Done():
+		case <-a.running.Done():
 		}
 		w.WriteHeader(http.StatusNotModified) // the client asks again
 		return nil
@@ -128,12 +110,12 @@ func (s *service) read(w http.ResponseWriter, r *http.Request) error {
 }
 
 // write sets, extends or deletes a key, and returns the version that this makes.
-func (s *service) write(w http.ResponseWriter, r *http.Request) error {
+func (a *api) write(w http.ResponseWriter, r *http.Request) error {
 	c, err := parse(w, r)
 	if err != nil {
 		return err
 	}
-	result, err := s.apply(r.Context(), c, r.Header.Get("Idempotency-Key"))
+	result, err := a.apply(r.Context(), c, r.Header.Get("Idempotency-Key"))
 	if err == nil && result.Value == uint64(0) {
 		err = errVersion
 	} else if refusal, ok := result.Value.(error); ok {
@@ -168,7 +150,7 @@ func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
 // apply replicates a command once, however often that has to be tried. A client that wants to try
 // again by itself begins a session, and sends the key SESSION/1 with its first command, SESSION/2
 // with the next, and so on.
-func (s *service) apply(ctx context.Context, c command, key string) (node.Result, error) {
+func (a *api) apply(ctx context.Context, c command, key string) (node.Result, error) {
 	data, _ := json.Marshal(c) // never fails
 	var needs uint32
 	if c.Append {
@@ -177,26 +159,26 @@ func (s *service) apply(ctx context.Context, c command, key string) (node.Result
 	if key != "" {
 		id, number, _ := strings.Cut(key, "/")
 		n, _ := strconv.ParseUint(number, 10, 64)
-		return s.node.Apply(ctx, data, node.NeedsVersion(needs), node.Once(raft.SessionID(id), n))
+		return a.node.Apply(ctx, data, node.NeedsVersion(needs), node.Once(raft.SessionID(id), n))
 	}
 	for {
-		session, err := s.session.Load(), error(nil)
+		session, err := a.session.Load(), error(nil)
 		if session == nil {
-			if session, err = s.node.NewSession(ctx); err != nil {
+			if session, err = a.node.NewSession(ctx); err != nil {
 				return node.Result{}, err
 			}
-			s.session.Store(session)
+			a.session.Store(session)
 		}
 		result, err := session.ApplyVersion(ctx, data, needs)
 		if !errors.Is(err, raft.ErrSessionExpired) || raft.OutcomeOf(err) != raft.NotAppended {
 			return result, err
 		}
-		s.session.CompareAndSwap(session, nil) // it was not used for long
+		a.session.CompareAndSwap(session, nil) // it was not used for long
 	}
 }
 
-func (s *service) begin(w http.ResponseWriter, r *http.Request) error {
-	session, err := s.node.NewSession(r.Context())
+func (a *api) begin(w http.ResponseWriter, r *http.Request) error {
+	session, err := a.node.NewSession(r.Context())
 	if err == nil {
 		_, err = fmt.Fprintln(w, session.ID())
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -20,7 +21,6 @@ import (
 type client struct {
 	t    *testing.T
 	http http.Handler
-	stop func() // tells the member that it will end
 }
 
 func newClient(t *testing.T) client {
@@ -31,11 +31,11 @@ func newClient(t *testing.T) client {
 		Transport: transport.NewNetwork(1).Transport("n1:1"),
 	})
 	require.NoError(t, err)
-	ctx, stop := context.WithCancel(t.Context())
-	t.Cleanup(func() { stop(); _ = n.Stop(context.Background()) })
-	s := &service{node: n, store: store, running: ctx, password: "secret"}
-	go s.expire()
-	return client{t, s.handler(), stop}
+	t.Cleanup(func() { _ = n.Stop(context.Background()) })
+	a, mux := &api{node: n, store: store, running: t.Context()}, http.NewServeMux()
+	a.routes(mux)
+	go a.expire()
+	return client{t, mux}
 }
 
 // do sends a request with headers "Name: value", and returns status and body.
@@ -126,24 +126,15 @@ func TestWatchAndExpiry(t *testing.T) {
 }
 
 func TestOnlyThePasswordChangesTheGroup(t *testing.T) {
-	t.Parallel()
-	c := newClient(t)
-	c.put("/kv/a", "red") // there is a leader
-	c.refuses(200, "GET", "/raft/members")
-	c.refuses(401, "POST", "/raft/snapshot")
-	c.refuses(200, "POST", "/raft/snapshot", "Authorization: Basic OnNlY3JldA==") // :secret
-}
-
-// TestTheEndSendsClientsAway: otherwise a connection of theirs would end under a request.
-func TestTheEndSendsClientsAway(t *testing.T) {
-	t.Parallel()
-	c := newClient(t)
-	connection := func() string {
-		w := httptest.NewRecorder()
-		c.http.ServeHTTP(w, httptest.NewRequest("GET", "/raft/healthz", nil))
-		return w.Header().Get("Connection")
+	try := func(method, password string) error {
+		r := httptest.NewRequest(method, "/members", nil)
+		r.SetBasicAuth("", password)
+		return authorize(r)
 	}
-	require.Empty(t, connection())
-	c.stop()
-	require.Equal(t, "close", connection())
+	t.Setenv("KV_PASSWORD", "secret")
+	require.NoError(t, try("GET", ""))
+	require.NoError(t, try("POST", "secret"))
+	require.ErrorIs(t, try("POST", "guess"), admin.ErrPassword)
+	t.Setenv("KV_PASSWORD", "")
+	require.ErrorIs(t, try("POST", ""), admin.ErrPassword)
 }

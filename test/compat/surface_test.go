@@ -90,6 +90,14 @@ func surfaceOf(t *testing.T, src source) surface {
 	} {
 		s.addPackage(dir, typeCheck(t, src.path(dir)))
 	}
+	if _, err := os.Stat(src.path("service")); err == nil { // early releases don't have it
+		s.addCommand(t, src.build(t, "examples/queue"), "queue")
+		s.addPackage("examples/queue", typeCheck(t, src.path("examples/queue")))
+		service := typeCheck(t, src.path("service"))
+		for _, dir := range []string{"service", "examples/kv", "examples/shards"} { // it mounts /raft/
+			s.addPackage(dir, service)
+		}
+	}
 	slices.Sort(s)
 	return slices.Compact(s)
 }
