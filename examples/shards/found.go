@@ -12,7 +12,7 @@ import (
 
 // checkFirstStart refuses --bootstrap if a process has shards that were not founded from this
 // layout. A process that joins with the flag would try to found them a second time.
-func (s *service) checkFirstStart(ctx context.Context) error {
+func (s *server) checkFirstStart(ctx context.Context) error {
 	founders := map[raft.GroupID][]raft.Peer{}
 	for i := range s.layout.Shards {
 		founders[s.layout.group(i)] = s.layout.founders(i)

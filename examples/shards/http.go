@@ -30,16 +30,18 @@ var client = &http.Client{Transport: &http.Transport{
 	DialContext: (&net.Dialer{Timeout: time.Second}).DialContext, MaxIdleConnsPerHost: 64,
 }}
 
-func (s *service) handler() http.Handler {
+func (s *server) handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		mux.HandleFunc(method+" /kv/{key}", s.serveKey)
 	}
-	mux.Handle("/raft/", http.StripPrefix("/raft", admin.HostHandler(s.host,
-		admin.WithAuthorize(authorize),
-		admin.WithReplicas(
-			admin.Replicas{Start: s.startShard, Deleted: s.forgetShard, Zone: s.self.Zone}))))
 	return mux
+}
+
+// admin returns the routes below /raft/, with which raftctl also moves replicas.
+func (s *server) admin(opts ...admin.Option) http.Handler {
+	moves := admin.Replicas{Start: s.startShard, Deleted: s.forgetShard, Zone: s.self.Zone}
+	return admin.HostHandler(s.host, append(opts, admin.WithReplicas(moves))...)
 }
 
 // authorize lets everybody look at the groups, and those with the password change them.
@@ -69,10 +71,8 @@ func failure(err error, maybeWritten bool) response {
 	return response{http.StatusServiceUnavailable, []byte(err.Error() + "\n")}
 }
 
-func (s *service) serveKey(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
-	defer cancel()
-	key := r.PathValue("key")
+func (s *server) serveKey(w http.ResponseWriter, r *http.Request) {
+	ctx, key := r.Context(), r.PathValue("key")
 	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxValue))
 	if err != nil || !utf8.ValidString(key) {
 		http.Error(w, "need a key in UTF-8, and a value of at most 1 MiB", http.StatusBadRequest)
@@ -120,7 +120,7 @@ func (sh *shard) serve(ctx context.Context, method, key string, value []byte) re
 }
 
 // forward asks the process that had the shard last, and then all the others.
-func (s *service) forward(
+func (s *server) forward(
 	ctx context.Context, g raft.GroupID, r *http.Request, value []byte,
 ) response {
 	s.mu.RLock()
@@ -146,7 +146,7 @@ func (s *service) forward(
 }
 
 // ask forwards a request to one process, and remembers whether that serves the shard.
-func (s *service) ask(
+func (s *server) ask(
 	ctx context.Context, g raft.GroupID, addr string, r *http.Request, value []byte,
 ) response {
 	answer, err := send(ctx, r.Method, "http://"+addr+r.URL.EscapedPath(), value,

@@ -59,7 +59,7 @@ func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 	call("DELETE", "/kv/k", "")
 	require.ErrorContains(t, verify(t.Context(), c.Processes, []string{"k"}), "the key k is lost")
 
-	late := &service{layout: c.layout}
+	late := &server{layout: c.layout}
 	require.NoError(t, late.checkFirstStart(t.Context()))
 	late.layout.Processes = c.Processes[1:] // other founders
 	require.ErrorContains(t, late.checkFirstStart(t.Context()), "the cluster exists already")

@@ -7,22 +7,19 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service"
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-const stopTime = 20 * time.Second // to finish requests, and to hand leadership over
-
-// service is one process.
-type service struct {
+// server is one process.
+type server struct {
 	host       *node.Host
 	self       process
 	layout     layout // as it was at the start
@@ -40,7 +37,7 @@ type shard struct {
 
 // serve runs a process until ctx ends or its Host fails.
 func serve(ctx context.Context, args []string) (err error) {
-	s := &service{shards: map[raft.GroupID]*shard{}, routes: map[raft.GroupID]string{}}
+	s := &server{shards: map[raft.GroupID]*shard{}, routes: map[raft.GroupID]string{}}
 	flags := flag.NewFlagSet("shards serve", flag.ExitOnError)
 	id := flags.String("id", "", "`name` of this process in the layout")
 	dir := flags.String("dir", "data", "`directory` for the log and snapshots of all its shards")
@@ -79,28 +76,27 @@ func serve(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Addr: s.self.HTTP, Handler: s.handler(), ReadHeaderTimeout: requestTime}
+	// The port opens last: until then, a process that forwards a request tries another one.
+	var web *service.Server
 	if err = s.startShards(ctx, *bootstrap); err == nil {
-		ended := make(chan error, 2)
-		go func() { ended <- server.ListenAndServe() }()
-		if *attached {
-			go func() { _, err := io.Copy(io.Discard, os.Stdin); ended <- err }()
-		}
-		select {
-		case err = <-ended:
-		case <-s.host.Done():
-			err = s.host.Err()
-		case <-ctx.Done():
-		}
+		web, err = (&service.Config{Name: "shards", HTTP: s.self.HTTP, PlainHTTP: true,
+			Authorize: authorize, RequestTimeout: requestTime}).ListenHTTP()
 	}
-	end, cancel := context.WithTimeout(context.Background(), stopTime)
-	defer cancel()
-	return errors.Join(err, server.Shutdown(end), s.host.Stop(end))
+	if err != nil {
+		return errors.Join(err, s.host.Stop(context.Background()))
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if *attached {
+		go func() { _, _ = io.Copy(io.Discard, os.Stdin); stop() }()
+	}
+	web.HandleAdmin(s.admin)
+	return web.Serve(ctx, s.host, s.handler())
 }
 
 // startShards starts the replicas that are on disk. Only a process without any founds shards: one
 // that has moved away must not be founded again.
-func (s *service) startShards(ctx context.Context, bootstrap bool) error {
+func (s *server) startShards(ctx context.Context, bootstrap bool) error {
 	var all []node.Options
 	for g := range s.host.Stored() {
 		all = append(all, node.Options{Group: g})
@@ -129,7 +125,7 @@ func (s *service) startShards(ctx context.Context, bootstrap bool) error {
 }
 
 // startShard starts a replica: a new one, one on disk, or one that an operator moves here.
-func (s *service) startShard(o node.Options) (*node.Node, error) {
+func (s *server) startShard(o node.Options) (*node.Node, error) {
 	state := &store{values: values{}}
 	o.StateMachine = state
 	n, err := s.host.Start(o)
@@ -143,7 +139,7 @@ func (s *service) startShard(o node.Options) (*node.Node, error) {
 }
 
 // forgetShard frees the state of a replica that has moved away.
-func (s *service) forgetShard(g raft.GroupID) error {
+func (s *server) forgetShard(g raft.GroupID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.shards, g)
@@ -151,7 +147,7 @@ func (s *service) forgetShard(g raft.GroupID) error {
 }
 
 // local returns the replica here, or nil if there is none, or it is arriving or leaving.
-func (s *service) local(g raft.GroupID) *shard {
+func (s *server) local(g raft.GroupID) *shard {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	sh := s.shards[g]
