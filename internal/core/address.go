@@ -1,29 +1,14 @@
 package core
 
 import (
-	"slices"
-
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// learnedAddr is an address that a peer gave for itself.
-type learnedAddr struct {
-	peer raft.PeerID
-	addr string
-	// current is the index of the configuration in force here when the peer gave the address, if its
-	// log was at least as new. The address is then newer than that configuration, but not newer than a
-	// later one. 0: the peer's log was behind.
-	current raft.Index
-}
-
-// maxLearnedAddrs bounds the addresses that are remembered.
-const maxLearnedAddrs = 16
-
 // Address returns where a peer is reached.
 func (c *Core) Address(id raft.PeerID) (string, bool) {
 	if addr, known := c.knownAddress(id); known {
-		addr, _ = c.relocated(id, addr)
+		addr, _ = c.addresses.Relocated(id, addr)
 		return addr, true
 	}
 	given, ok := c.o.Peers.Peer(id)
@@ -60,10 +45,9 @@ func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 // that leads until its own removal is committed.
 func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	conf := c.configuration()
-	at := slices.IndexFunc(c.learnedAddrs, func(l learnedAddr) bool { return l.peer == id })
-	if c.role != Leader && at >= 0 && c.learnedAddrs[at].current != 0 &&
-		c.learnedAddrs[at].current >= conf.Index {
-		return c.learnedAddrs[at].addr, true
+	learned, newer := c.addresses.Learned(id, conf.Index)
+	if newer && c.role != Leader {
+		return learned, true
 	}
 	if p, ok := conf.Peer(id); ok {
 		return p.Addr, true
@@ -86,8 +70,8 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 			}
 		}
 	}
-	if at >= 0 {
-		return c.learnedAddrs[at].addr, true
+	if learned != "" {
+		return learned, true
 	}
 	for was := conf; was.Index > 0; was = c.tail.ConfigurationAt(was.Index - 1) {
 		if p, ok := was.Peer(id); ok {
@@ -97,26 +81,12 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	return "", false
 }
 
-// rememberCandidate remembers where a candidate is reached. If its log is behind, the address that
-// it knows of itself may be out of date.
-func (c *Core) rememberCandidate(id raft.PeerID, b *message.RequestVote) {
-	c.rememberAddr(id, b.Addr, !b.Last.Less(c.tail.Last()))
-}
-
-// rememberAddr remembers where the sender of a message is reached. It forgets the oldest address if
-// there are too many.
+// rememberAddr remembers where the sender of a message is reached. Unless its log is current, the
+// address that it knows of itself may be out of date.
 func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
-	if addr == "" {
-		return
-	}
-	l := learnedAddr{peer: id, addr: addr}
+	var index raft.Index
 	if current {
-		l.current = c.configuration().Index
+		index = c.configuration().Index
 	}
-	c.learnedAddrs = slices.DeleteFunc(c.learnedAddrs,
-		func(old learnedAddr) bool { return old.peer == id })
-	if len(c.learnedAddrs) == maxLearnedAddrs {
-		c.learnedAddrs = slices.Delete(c.learnedAddrs, 0, 1)
-	}
-	c.learnedAddrs = append(c.learnedAddrs, l)
+	c.addresses.Learn(id, addr, index)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core/forward"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -154,8 +155,10 @@ func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	b := c.member("b")
+	var senders []uint64
 	for range 1100 {
 		b.restart()
+		senders = append(senders, b.o.Sender)
 		c.pass(2 * testHeartbeat)
 		b.placed = nil
 		b.propose("x")
@@ -164,11 +167,11 @@ func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
 		require.NoError(t, b.placed[0].Err)
 	}
 	require.Equal(t, raft.Term(1), a.term())
-	require.LessOrEqual(t, len(a.leading.batches), 2*len(c.members))
-	require.Len(t, a.leading.batches[0].starts, maxStarts)
+	require.LessOrEqual(t, a.leading.forwarded.Sizes().Members, 2*len(c.members))
+	require.Equal(t, forward.MaxStarts, a.leading.forwarded.Sizes().Starts)
 	last := a.tail.Last()
 	a.from("b", a.term(), &message.Propose{
-		Sender: a.leading.batches[0].starts[0][0].Sender, Seq: 1, Commands: []message.Command{{}},
+		Sender: senders[len(senders)-forward.MaxStarts], Seq: 1, Commands: []message.Command{{}},
 	})
 	require.Equal(t, last, a.tail.Last(), "a batch from an earlier start is not taken again")
 }

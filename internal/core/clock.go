@@ -1,57 +1,96 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file feeds package clock, and carries wall clocks in messages.
 
 // SetWallClock reports what the wall clock shows at the monotonic time now. The owner calls it
-// before the other inputs of a turn.
-//
-// The monotonic clock may stand still while a machine is suspended, and the wall clock may be set
-// at any time. When the two disagree, times that were measured before prove nothing any longer.
+// before the other inputs of a turn. After a jump, no lease or freshness from before counts.
 func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 	c.advance(now)
-	offset := wall.UnixNano() - int64(now)
-	c.wallOffset = offset
-	if c.steadyOffset == 0 {
-		c.steadyOffset = offset
-	}
-	if ClocksAgree(c.steadyOffset, offset, c.ClockTolerance()) {
-		c.followDrift()
+	if !c.wall.Set(now, wall) {
 		return
 	}
-	c.steadyOffset, c.steadySince = offset, now
 	c.fresh = Fresh{}
 	if c.leading != nil {
 		c.releaseLease()
 	}
 }
 
-// driftSteps is over how many election timeouts the two clocks may drift apart by the whole
-// tolerance, again and again: by default 1,500 ppm, three times what NTP corrects. One lease sees
-// one step at most.
-const driftSteps = 16
+// ClockTolerance is [clock.Wall.Tolerance].
+func (c *Core) ClockTolerance() time.Duration { return c.wall.Tolerance() }
 
-// followDrift keeps a small difference between the rates of the two clocks from adding up to what
-// looks like a jump. Some systems adjust the rate of the wall clock alone.
-func (c *Core) followDrift() {
-	step, apart := int64(c.ClockTolerance()/driftSteps), c.wallOffset-c.steadyOffset
-	if max(apart, -apart) >= step && c.now-c.driftedAt >= c.shortestTimeout {
-		c.steadyOffset += min(max(apart, -step), step)
-		c.driftedAt = c.now
+// AppliedTime reports the latest time that the state machine has seen, be it in an entry, a
+// snapshot or a backup.
+func (c *Core) AppliedTime(now time.Duration, t time.Time) {
+	c.advance(now)
+	c.clocks.Applied(now, t)
+}
+
+func (c *Core) agreedTime() clock.Agreement {
+	return c.clocks.Agreement(c.now, c.wall.Shows(c.now), c.configuration(), c.o.ElectionTimeout)
+}
+
+// entryTime returns the time of the entries that this leader appends now. In a group with foreign
+// members entries have none, because it would not reach those members.
+func (c *Core) entryTime() time.Time {
+	if c.o.Foreign {
+		return time.Time{}
+	}
+	agreed := c.agreedTime()
+	return agreed.EntryTime()
+}
+
+// reportWallClock adds this member's wall clock to the messages that carry it.
+func (c *Core) reportWallClock(body raft.Body) {
+	if c.wall.Steady() == 0 || c.o.Revision0 {
+		return
+	}
+	switch b := body.(type) {
+	case *message.RequestVoteReply:
+		b.Wall = raft.EncodeTime(c.wall.Shows(c.now))
+	case *message.HeartbeatReply:
+		if b.Round != 0 {
+			b.Wall = raft.EncodeTime(c.wall.Shows(c.now))
+		}
 	}
 }
 
-// ClockTolerance is by how much the two clocks may drift apart before a lease counts as lost. It
-// never rises, because a lease may rest on promises of an earlier, shorter timeout.
-func (c *Core) ClockTolerance() time.Duration {
-	return time.Duration(float64(c.shortestTimeout) * c.o.ClockDrift / 4)
+// learnWallClock keeps the clock that a message reports. It is called before a vote is counted,
+// because the first entry of a term has a time, too.
+func (c *Core) learnWallClock(m *raft.Message) {
+	switch b := m.Body.(type) {
+	case *message.RequestVoteReply:
+		if c.leading == nil && c.configuration().IsVoter(m.From) {
+			c.keepReading(m.From, b.Wall)
+		}
+	case *message.HeartbeatReply:
+		late := c.now-time.Duration(b.Round) > c.o.ElectionTimeout
+		if b.Round != 0 && c.peer(m.From) != nil && (!late || !c.clocks.Knows(m.From)) {
+			c.keepReading(m.From, b.Wall)
+		}
+	}
 }
 
-// ClocksAgree reports whether the monotonic clock and the wall clock have advanced alike since
-// their difference was steady.
-func ClocksAgree(steady, offset int64, tolerance time.Duration) bool {
-	apart := time.Duration(offset - steady)
-	return -tolerance <= apart && apart <= tolerance
+// keepReading replaces a peer's reading. Old ones are only dropped when a voter gives a new one: a
+// leader that was paused must not be left alone with its own clock.
+func (c *Core) keepReading(from raft.PeerID, wall uint64) {
+	if c.alone() || c.configuration().IsVoter(from) {
+		c.clocks.Forget(c.now - c.times.clockMemory)
+	}
+	c.clocks.Read(c.now, from, wall)
 }
 
-// wallTime returns what the wall clock shows now.
-func (c *Core) wallTime() time.Time { return time.Unix(0, c.wallOffset+int64(c.now)) }
+// keepBeatReading replaces a peer's reading by that of its last beat.
+func (c *Core) keepBeatReading(from raft.PeerID, link *beat.Link) {
+	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
+		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))
+	}
+}

@@ -22,6 +22,10 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/core/notes"
+	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -61,9 +65,9 @@ type Options struct {
 	// StrictMembership: a member with data believes no stranger, see identity_doubt.go.
 	StrictMembership bool
 
-	Version        uint32            // of the state machine, see version.go
+	Version        uint32            // of the state machine, see package notes
 	Labels         map[string]string // valid, and never changed
-	VerifyInterval time.Duration     // between comparisons of the states, see verify.go; 0: on request
+	VerifyInterval time.Duration     // between comparisons of the states; 0: on request
 
 	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
@@ -109,18 +113,15 @@ type Core struct {
 	now  time.Duration
 	rand *rand.Rand
 
-	// wallOffset is how far the wall clock is ahead of now, in nanoseconds. It has been close to
-	// steadyOffset since steadySince.
-	wallOffset, steadyOffset int64
-	steadySince              time.Duration
-	driftedAt                time.Duration // when steadyOffset last followed a drift
-	shortestTimeout          time.Duration // of all election timeouts since the start
-	groupClock               groupClock
+	// Themes with packages of their own, which can't reach into this one.
+	wall      clock.Wall
+	clocks    clock.Group
+	observer  observe.Self
+	notes     notes.Own
+	addresses addresses.Book
 
-	observer observer
-	verifier verifier
-	withheld withheld
-	hosted   hosted
+	soundness soundness
+	hosted    hosted
 
 	roleState
 
@@ -187,9 +188,6 @@ type Core struct {
 	blockage  blockage
 
 	speakers     []speaker
-	learnedAddrs []learnedAddr
-	relocations  []relocation
-	hints        []raft.Peer
 	searchAt     time.Duration // when to look for silent peers next, see locate.go
 	mismatches   []mismatch
 	coveredLives []lifeAt  // see recallLives
@@ -262,14 +260,16 @@ func New(
 		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
 	c.horizon = horizon{next: tail.Last().Index}
-	c.shortestTimeout = o.ElectionTimeout
+	c.wall = clock.NewWall(o.ElectionTimeout, o.ClockDrift)
 	c.detector = newDetector(&o, &c.times)
 	c.electAfter(c.firstTurn())
 	c.searchAt = now + c.times.search
-	c.verifier.digestedAt = now
+	verifyFrom := now
 	if o.Links != nil { // groups that start together must not all be verified together
-		c.verifier.digestedAt += c.jitter(o.VerifyInterval / 2)
+		verifyFrom += c.jitter(o.VerifyInterval / 2)
 	}
+	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
+	c.notes = notes.NewOwn(self, verifyFrom)
 	c.seen = c.situation()
 	return c, nil
 }

@@ -34,7 +34,7 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 // soundFrom returns the configuration that has ended the last finding about this leader's state;
 // 0: the log has no such finding.
 func (c *Core) soundFrom() raft.Index {
-	conf, known := c.configuration(), &c.verifier.soundness
+	conf, known := c.configuration(), &c.soundness
 	if known.term != c.term() || known.of != conf.Index {
 		*known = soundness{term: c.term(), of: conf.Index}
 		for later := noSnapshot; conf.Index > 0 && known.from == 0; {

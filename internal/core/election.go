@@ -132,7 +132,7 @@ func (c *Core) challengeLeader() {
 // onRequestVote answers a candidate, or a member that asks for a pre-vote, as vote.go decides.
 // Whether the vote counts is for the candidate to say: its configuration may be newer.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
-	c.rememberCandidate(m.From, b)
+	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
 	c.inquire(m)
 	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
 	v := c.voter(r, b.Released)

@@ -23,7 +23,7 @@ type Fresh struct {
 // learnFresh keeps the newest of what is known. Nothing holds that was measured before the clocks
 // last disagreed. The index may fall: after [Core.ResetPeers] the log may be shorter.
 func (c *Core) learnFresh(f Fresh) {
-	if f.At > c.fresh.At && f.At <= c.now && f.At > c.steadySince {
+	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.SteadySince() {
 		c.fresh = f
 	}
 }

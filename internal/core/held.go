@@ -32,11 +32,7 @@ func (c *Core) decidable(ps []Proposal) int {
 
 // batchIsNext reports whether a forwarded batch waits for room, and gets it first.
 func (c *Core) batchIsNext() bool {
-	return c.leading != nil && !c.held.overtaken &&
-		slices.ContainsFunc(c.leading.batches, func(t *forwarder) bool {
-			_, member := c.configuration().Peer(t.from)
-			return member && slices.ContainsFunc(t.waiting, t.isNext)
-		})
+	return c.leading != nil && !c.held.overtaken && c.leading.forwarded.Waiting(c.configuration())
 }
 
 // hold keeps proposals behind those that wait already.

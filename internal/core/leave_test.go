@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core/addresses"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -460,7 +461,7 @@ func TestLearnedAddressesAreBounded(t *testing.T) {
 			Body: &message.RequestVote{Pre: true, Addr: "h:1"}})
 	}
 	a.pump()
-	require.Len(t, a.learnedAddrs, maxLearnedAddrs)
+	require.Equal(t, addresses.MaxLearned, a.addresses.Len())
 	_, ok := a.Address("x99")
 	require.True(t, ok)
 	_, ok = a.Address("x00")

@@ -50,7 +50,7 @@ func (c *Core) calm() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.lacksState() ||
 		c.room.full() || c.removed() || c.givenUp() || c.superseded() ||
-		len(c.mismatchedPeers())+len(c.relocatedPeers()) > 0 {
+		len(c.mismatchedPeers())+len(c.addresses.RelocatedIn(conf)) > 0 {
 		return false
 	}
 	for i := range conf.Voters {
@@ -78,9 +78,9 @@ func (c *Core) SeesWrongClock() bool {
 	}
 	agreed := c.agreedTime()
 	for _, p := range c.leading.peers {
-		if c.skew(p.ID, agreed) != 0 {
+		if agreed.Skew(p.ID) != 0 {
 			return true
 		}
 	}
-	return c.skew(c.o.ID, agreed) != 0 || c.timeAhead(agreed) != 0
+	return agreed.OwnSkew() != 0 || agreed.LogAhead() != 0 && !c.o.Foreign
 }

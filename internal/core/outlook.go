@@ -44,12 +44,7 @@ func (c *Core) steady() bool {
 			return false
 		}
 	}
-	for _, t := range l.batches {
-		if len(t.waiting) > 0 {
-			return false
-		}
-	}
-	return c.box.OwnTermCommitted() && !c.busyLeading()
+	return l.forwarded.Idle() && c.box.OwnTermCommitted() && !c.busyLeading()
 }
 
 // writtenWaits reports whether a leader's own write commits nothing before a follower has replied.

@@ -1,36 +1,11 @@
 package core
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
-// Forwarded batches, rounds of reads and a follower's requests for a read index are pipelined
-// alike. If none is in flight, the next one leaves at once. Otherwise it leaves when all are
-// answered, or after a pause that is a small part of the round trip. So on a fast link a request
-// takes all that came during the last one, and on a slow link nobody waits for another's round
-// trip.
+// Requests to the leader are pipelined: see [forward.AfterPause].
 
-const (
-	// minPause is longer than a round trip in a data center, where larger batches gain more than a
-	// second request in flight does.
-	minPause = 2 * time.Millisecond
-	// pausesPerTrip is how many requests share a round trip: a caller waits for a sixteenth of one at
-	// most.
-	pausesPerTrip = 16
-	// maxInFlight bounds the batches, and the requests for a read index, that a follower has in
-	// flight. It is part of the protocol: a leader remembers as many replies.
-	maxInFlight = 64
-
-	// notDue is the time of something that waits for an input, and not for the clock.
-	notDue = time.Duration(math.MaxInt64)
-)
-
-// afterPause returns when the next request may follow those in flight, which were sent from oldest
-// to newest. That span stands for the round trip, so the pauses also grow while a peer is silent.
-func afterPause(oldest, newest time.Duration) time.Duration {
-	return newest + max(minPause, (newest-oldest)/pausesPerTrip)
-}
+// notDue is the time of something that waits for an input, and not for the clock.
+const notDue = never
 
 // repeatTime returns when a request to the leader that is sent now counts as overdue.
 func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
@@ -42,8 +17,9 @@ func (c *Core) requestDeadline() time.Duration {
 	if len(c.reads.inRound) > 0 {
 		at = min(at, c.nextRoundAt(), c.sparedUntil())
 	}
-	if len(c.forwards.sent) > 0 {
-		at = min(at, c.nextBatchAt(), c.forwards.repeatAt)
+	if c.forwards.InFlight() > 0 {
+		link := c.leaderLink()
+		at = min(at, c.forwards.Deadline(&link))
 	}
 	return at
 }

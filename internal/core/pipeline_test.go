@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core/forward"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -55,7 +56,7 @@ func TestForwardedCommandsAreAppendedOnceAndInOrder(t *testing.T) {
 			for i := range 100 {
 				want = append(want, strconv.Itoa(i))
 				b.Propose(c.now, []Proposal{{ID: uint64(i), Data: []byte(want[i])}})
-				c.passBy(minPause, minPause)
+				c.passBy(forward.MinPause, forward.MinPause)
 				c.inFlight = append(c.inFlight, late[chance.IntN(len(late))])
 			}
 			c.lose = nil
@@ -79,14 +80,14 @@ func TestLostWindowOfBatchesIsRecoveredTogether(t *testing.T) {
 		c := newClusterOf(t, func(o *Options) { o.Replication.BatchBytes = 1 }, "a", "b")
 		a, b := c.elect("a"), c.member("b")
 		c.lose = lose
-		b.fill(2 * maxInFlight)
+		b.fill(2 * forward.MaxInFlight)
 		c.pass(testElection)
-		require.Len(t, b.forwards.sent, maxInFlight)
+		require.Equal(t, forward.MaxInFlight, b.forwards.InFlight())
 		c.lose = nil
 		c.pass(2 * b.times.repeat)
-		require.Len(t, b.placed, 2*maxInFlight)
-		require.Len(t, a.commands(), 2*maxInFlight)
-		require.LessOrEqual(t, len(a.forwarderOf("b").starts[0]), maxInFlight)
+		require.Len(t, b.placed, 2*forward.MaxInFlight)
+		require.Len(t, a.commands(), 2*forward.MaxInFlight)
+		require.LessOrEqual(t, a.leading.forwarded.Sizes().Replies, forward.MaxInFlight)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestAbandonedBatchesAreSkipped(t *testing.T) {
 	c.settle()
 	require.Equal(t, []string{"3"}, a.commands())
 	require.True(t, b.placed[0].Unknown && b.placed[1].Unknown)
-	require.Empty(t, a.forwarderOf("b").waiting)
+	require.Zero(t, a.leading.forwarded.Sizes().Waiting)
 }
 
 // Within a round trip of a local network, all that comes joins one next request.
@@ -124,7 +125,7 @@ func TestFastLinkHasOneRequestInFlight(t *testing.T) {
 		c.now += 50 * time.Microsecond
 	}
 	require.Len(t, c.inFlight, 3, "a round, a question and a batch")
-	require.Equal(t, began+minPause, b.NextDeadline())
+	require.Equal(t, began+forward.MinPause, b.NextDeadline())
 	c.settle()
 	require.Len(t, a.reads, 20)
 	require.Len(t, b.reads, 20)
@@ -140,7 +141,7 @@ func TestAnswerSettlesEarlierReadsOfItsKindOnly(t *testing.T) {
 	held := intercept[*message.ReadIndexReply](c)
 	for id, read := range []func(time.Duration, uint64){b.Read, b.Read, b.Read, b.LeaseRead} {
 		read(c.now, uint64(id))
-		c.passBy(minPause, minPause)
+		c.passBy(forward.MinPause, forward.MinPause)
 	}
 	b.Receive(c.now, (*held)[3])
 	b.Receive(c.now, (*held)[1])
@@ -188,15 +189,15 @@ func TestCommitIndexMayOvertakeItsEntries(t *testing.T) {
 func TestLeaderKeepsLittleForASenderThatIgnoresTheWindow(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) { o.Replication.WindowBytes = 1000 }, "a", "b")
 	a := c.elect("a")
-	refused := slices.Repeat([]message.Command{{ExpectTerm: 99}}, maxUnanswered/2)
+	refused := slices.Repeat([]message.Command{{ExpectTerm: 99}}, 1<<15) // half of what is kept
 	for i := range uint32(8) {
 		a.from("b", a.term(),
 			&message.Propose{Sender: 1, Seq: 1 + uint64(i), Unanswered: i, Commands: refused})
 	}
-	require.LessOrEqual(t, len(a.forwarderOf("b").starts[0]), 3)
+	require.LessOrEqual(t, a.leading.forwarded.Sizes().Replies, 3)
 	for i := range uint64(8) { // after a gap
 		a.from("b", a.term(),
 			&message.Propose{Sender: 1, Seq: 100 + i, Unanswered: 50, Commands: refused})
 	}
-	require.Len(t, a.forwarderOf("b").waiting, 1)
+	require.Equal(t, 1, a.leading.forwarded.Sizes().Waiting)
 }

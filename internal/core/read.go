@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core/forward"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
@@ -49,12 +50,12 @@ type question struct {
 // nextAt returns when the next question may be sent.
 func (q *questions) nextAt() time.Duration {
 	switch {
-	case q.asked == len(q.ids) || len(q.sent) == maxInFlight:
+	case q.asked == len(q.ids) || len(q.sent) == forward.MaxInFlight:
 		return notDue
 	case len(q.sent) == 0:
 		return 0
 	}
-	return afterPause(q.sent[0].askedAt, q.sent[len(q.sent)-1].askedAt)
+	return forward.AfterPause(q.sent[0].askedAt, q.sent[len(q.sent)-1].askedAt)
 }
 
 func (q *questions) deadline() time.Duration {
@@ -124,7 +125,7 @@ func (c *Core) nextRoundAt() time.Duration {
 		return c.now
 	}
 	oldest, newest := r.inRound[0].round, r.inRound[len(r.inRound)-1].round
-	return afterPause(time.Duration(oldest), time.Duration(newest)) // see beginRound
+	return forward.AfterPause(time.Duration(oldest), time.Duration(newest)) // see beginRound
 }
 
 // sendReadRound sends a round of heartbeats to the voters: nobody else can confirm a read. The

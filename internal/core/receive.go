@@ -148,7 +148,7 @@ func (c *Core) check() {
 		uint64(c.verified), uint64(last))
 	invariant.Check((c.role == Leader) == (c.leader == c.o.ID), "a leader knows that it leads",
 		uint64(c.role))
-	invariant.Check(c.leader != "" || c.pendingReads()+len(c.forwards.queue) == 0,
+	invariant.Check(c.leader != "" || c.pendingReads()+c.forwards.Queued() == 0,
 		"nothing waits for a leader that is not known", uint64(c.term()))
 	invariant.Check(c.tail.Last().Term <= c.term(), "no entry is of a later term than the member",
 		uint64(c.tail.Last().Term), uint64(c.term()))

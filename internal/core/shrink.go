@@ -35,8 +35,7 @@ func (c *Core) Shrink() {
 	trim(&c.writes)
 	trim(&c.applying)
 	trim(&c.held.proposals)
-	trim(&c.forwards.queue)
-	trim(&c.forwards.sent)
+	c.forwards.Shrink()
 	trim(&c.reads.waiting)
 	trim(&c.reads.inRound)
 	for _, q := range []*questions{&c.reads.byQuorum, &c.reads.byLease} {
@@ -49,9 +48,7 @@ func (c *Core) Shrink() {
 		for _, p := range l.peers {
 			p.Shrink()
 		}
-		for _, t := range l.batches {
-			trim(&t.waiting)
-		}
+		l.forwarded.Shrink()
 	}
 }
 

@@ -14,11 +14,11 @@ type Sizes struct {
 // Sizes returns the present counts.
 func (c *Core) Sizes() Sizes {
 	s := Sizes{
-		Promises: len(c.promises), Addresses: len(c.learnedAddrs), Handovers: len(c.handovers),
+		Promises: len(c.promises), Addresses: c.addresses.Len(), Handovers: len(c.handovers),
 		Fetches: len(c.fetching),
 	}
 	if l := c.leading; l != nil {
-		s.Senders, s.Leavers = len(l.batches), len(l.leavers)
+		s.Senders, s.Leavers = l.forwarded.Sizes().Members, len(l.leavers)
 	}
 	return s
 }

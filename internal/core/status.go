@@ -85,8 +85,9 @@ func (c *Core) Status() Status {
 	s := Status{
 		Situation: c.situation(), Vote: c.tail.HardState().Vote, Incarnation: c.incarnation(),
 		WasCurrent: c.wasCurrent, Doubting: c.doubt.asked, Believed: c.believed,
-		RolledBack: c.rolledBack, Superseded: c.superseded(), Relocated: c.relocatedPeers(),
-		First: c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
+		RolledBack: c.rolledBack, Superseded: c.superseded(),
+		Relocated: c.addresses.RelocatedIn(c.configuration()),
+		First:     c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
 		Committed: c.box.Commit(), Applied: c.applied, Configuration: *c.configuration(),
 		Snapshot: c.snapshot, Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
 		LacksState: c.lacksState(), ConfigurationLost: !c.knowsConfiguration(),

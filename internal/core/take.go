@@ -17,7 +17,7 @@ func (c *Core) Take(o *Output) bool {
 	}
 	c.dispatchCommitted()
 	c.out.Committed = c.box.Commit()
-	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.steadyOffset}
+	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.Steady()}
 	readableChanged := c.out.Readable != c.readable
 	c.readable = c.out.Readable
 	c.wasMember = c.wasMember || c.isMember()
@@ -66,7 +66,7 @@ func (c *Core) flush() {
 		c.announceCommit()
 	}
 	c.flushLinks()
-	c.forward()
+	c.sendBatches()
 	c.tail.Release(c.dispatched)
 	c.check()
 }

@@ -32,7 +32,7 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	}
 	c.o.ElectionTimeout, c.o.HeartbeatInterval = t.Election, t.Heartbeat
 	c.o.SuspicionTimeout = t.Suspicion
-	c.shortestTimeout = min(c.shortestTimeout, t.Election)
+	c.wall.Retime(t.Election)
 	c.times = newTimes(&c.o)
 	c.detector.retime(now, &c.o, &c.times, c.drawTimeout())
 	if c.candidacy.reason == noLeader {

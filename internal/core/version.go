@@ -3,36 +3,19 @@ package core
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core/notes"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The version of a group is one that all its state machines understand. It never falls. So a member
-// that knows a version to be committed may propose commands that need it, without asking anybody:
-// they follow that configuration in the log, and a program that is too old stops there.
-
-// withheld is by how much a member keeps its group below the version that it runs itself.
-type withheld struct {
-	versions  uint32
-	tellUntil time.Duration // a leader that sleeps has to be woken, because that has fallen
-}
+// What the group's version lets in: commands, and new voters. Package notes raises it.
 
 // WithholdVersions keeps the group's version that far below Options.Version. The member's Host may
 // have to go back to an earlier program, because other groups of it wait for their upgrade.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	if versions < c.withheld.versions { // until the leader's older reports have expired
-		c.withheld.tellUntil = now + 2*c.times.revision
-	}
-	c.withheld.versions = min(versions, c.o.Version)
-}
-
-// allowsVersionAnew reports whether this member has lately stopped holding the version back.
-func (c *Core) allowsVersionAnew() bool {
-	return c.now < c.withheld.tellUntil &&
-		c.o.Version-c.withheld.versions > c.configuration().Version
+	c.notes.Withhold(versions, now+2*c.times.revision) // the leader's older reports expire by then
 }
 
 // versionRises reports whether this leader expects to raise the version once it has new reports.
@@ -43,27 +26,7 @@ func (c *Core) versionRises() bool {
 		return conf.Description(p.ID).Version <= conf.Version ||
 			f != nil && f.report != nil && f.report.Allows() <= conf.Version
 	}
-	return c.o.Version-c.withheld.versions > conf.Version &&
-		!slices.ContainsFunc(conf.Members(), holdsBack)
-}
-
-// raiseVersion raises the version to the lowest that the members allow, and reports whether it did.
-// Each has to have said so lately. Its description is not enough: a member that is down may be on
-// its way back to the earlier program.
-func (c *Core) raiseVersion(next *raft.Configuration) bool {
-	lowest := c.o.Version - c.withheld.versions
-	for _, p := range c.peers() {
-		r := c.reportOf(p.ID)
-		if r == nil {
-			return false
-		}
-		lowest = min(lowest, r.Allows())
-	}
-	if lowest <= next.Version {
-		return false
-	}
-	next.Version = lowest
-	return true
+	return c.notes.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
 // admitVersion returns why a command that needs a version can't be taken; nil: it can.
@@ -71,29 +34,10 @@ func (c *Core) admitVersion(needs uint32) error {
 	if needs == 0 {
 		return nil
 	}
-	has := c.tail.ConfigurationAt(c.box.Commit()).Version
-	if needs <= has {
-		return nil
+	if has := c.tail.ConfigurationAt(c.box.Commit()).Version; has < needs {
+		return notes.ErrVersion(needs, has, c.configuration(), c.o.Links != nil)
 	}
-	var lagging []string
-	conf := c.configuration()
-	for _, p := range conf.Members() {
-		if v := conf.Description(p.ID).Version; v < needs {
-			lagging = append(lagging, fmt.Sprintf("%s (version %d)", p.ID, v))
-		}
-	}
-	advice := "all members have been upgraded, and it rises as soon as they all answer the leader"
-	if c.o.Links != nil {
-		advice += ", and no process that shares a group with one of them runs the earlier program"
-	}
-	if conf.Life == 0 { // there are no descriptions yet, so upgraded members would be named, too
-		advice = "members tell their versions only once none runs an earlier release of this library: " +
-			"finish that upgrade"
-	} else if len(lagging) > 0 {
-		advice = "upgrade or remove " + strings.Join(lagging, ", ")
-	}
-	return fmt.Errorf("%w: the command needs version %d, but the group has version %d: %s",
-		raft.ErrVersion, needs, has, advice)
+	return nil
 }
 
 // checkJoinerVersion reports whether a new voter is known to run the group's version. An error

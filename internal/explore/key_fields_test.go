@@ -31,7 +31,7 @@ var omissions = []omission{
 		"logmanager.Tail.sizes",
 	}},
 	{why: "it is about the time of entries, which no check looks at", fields: []string{
-		"raft.Entry.Time", "raft.Entry.sum", "core.Core.groupClock", "core.Core.driftedAt",
+		"raft.Entry.Time", "raft.Entry.sum", "core.Core.clocks", "core.Core.driftedAt",
 	}},
 	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
 		"core.Core.fresh", "core.leadership.inquiry", "replicator.Progress.Clock",
@@ -39,7 +39,8 @@ var omissions = []omission{
 		"replicator.Progress.FreshIndex",
 	}},
 	{why: "no member changes its revision, address or description, or diverges", fields: []string{
-		"core.Core.speakers", "core.Core.learnedAddrs", "core.Core.searchAt", "core.Core.verifier",
+		"core.Core.speakers", "core.Core.addresses", "core.Core.searchAt", "core.Core.notes",
+		"core.Core.soundness",
 		"core.leadership.reviewAt", "core.follower.report", "replicator.Progress.HasReplied",
 	}},
 	{why: "it counts probes, without end", fields: []string{

@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // leaderOf returns the facts of member a, which leads a healthy group. Each letter is a voter.
 func leaderOf(voters string) *Facts {
-	lag, stream := core.Lag{CaughtUp: true}, core.Stream{Worked: true}
+	lag, stream := observe.Lag{CaughtUp: true}, observe.Stream{Worked: true}
 	s, seen := &core.Status{}, &core.Observations{Apply: lag, Commit: lag}
 	s.Role, s.Leader, s.Configuration.Voters = core.Leader, "a", peers(voters)
 	for _, p := range s.Configuration.Voters[1:] {
@@ -49,7 +50,7 @@ func TestOwnProblems(t *testing.T) {
 		"has taken 1m0s":     func(f *Facts) { f.Seen.Writing = time.Minute },
 		"has done nothing":   func(f *Facts) { f.Age = time.Minute },
 		"applied nothing":    func(f *Facts) { f.Seen.Apply.Stalled = time.Minute },
-		"has caught up":      func(f *Facts) { f.Seen.Apply = core.Lag{Behind: time.Second} },
+		"has caught up":      func(f *Facts) { f.Seen.Apply = observe.Lag{Behind: time.Second} },
 		"expires soon":       func(f *Facts) { f.CertificateExpires = f.Now.Add(time.Second) },
 		"a can't reach it":   func(f *Facts) { f.Unreachable = map[raft.PeerID]error{"c": raft.ErrBusy} },
 		"has expired":        func(f *Facts) { f.CertificateExpires = f.Now.Add(-time.Second) },
@@ -128,7 +129,7 @@ func TestNoNewsIsNotGoodNews(t *testing.T) {
 func TestWarningsCostNoSpare(t *testing.T) {
 	f := leaderOf("abc")
 	b := &f.Seen.Peers[0]
-	b.Applied, b.Apply, b.Forwards = 0, core.Lag{}, core.Stream{Quiet: time.Hour}
+	b.Applied, b.Apply, b.Forwards = 0, observe.Lag{}, observe.Stream{Quiet: time.Hour}
 	f.Seen.Skew, f.Seen.TimeAhead = -time.Minute, time.Hour
 	v := Judge(f)
 	require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: 1, Warnings: v.Warnings}, v)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -146,7 +147,7 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 	return len(j.Problems) == before
 }
 
-func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag core.Lag) {
+func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag observe.Lag) {
 	switch {
 	case lag.Stalled >= j.patience:
 		j.problem(id, Stalled, "has applied nothing for %v, and is at entry %d of %d: unless it "+
@@ -159,7 +160,7 @@ func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag core.Lag) {
 }
 
 // lags reports whether a lag is a problem. A member that has never caught up gets less patience.
-func (j *judge) lags(l core.Lag) bool {
+func (j *judge) lags(l observe.Lag) bool {
 	return l.Behind >= j.patience || !l.CaughtUp && l.Behind >= j.ElectionTimeout
 }
 

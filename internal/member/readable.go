@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -31,7 +32,7 @@ func (r *Readable) Tolerance() time.Duration { return time.Duration(r.tolerance.
 
 // Publish must be called with each output, before anything else of it is carried out.
 func (r *Readable) Publish(now *core.Readable) {
-	if !core.ClocksAgree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // a jump, not a drift
+	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // a jump, not a drift
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
 	}
@@ -63,7 +64,7 @@ func (r *Readable) Within(d, now time.Duration, wall time.Time) (raft.Index, boo
 }
 
 func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
-	return core.ClocksAgree(offset, wall.UnixNano()-int64(now), r.Tolerance())
+	return clock.Agree(offset, wall.UnixNano()-int64(now), r.Tolerance())
 }
 
 // LeaseLeft returns how much is left of the lease; 0: there is none.

@@ -27,7 +27,7 @@ var autopilotScripted = []mutant{
 	{"a member that was taken for dead stays out", "internal/discovery/removal.go", [][2]string{
 		{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
 	{"the addresses from which members call are not tried", "internal/core/locate.go", [][2]string{
-		{"c.hints = hints", "_ = hints"}}},
+		{"c.addresses.SetHints(hints)", ""}}},
 	{"seeds don't introduce members that have moved", "internal/discovery/agent.go", [][2]string{
 		{"return lost(c) && lost(other) &&", "return false && lost(c) &&"}}},
 	{"the autopilot gives up a spare voter", "internal/policy/plan.go", [][2]string{

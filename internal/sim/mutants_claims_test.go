@@ -9,9 +9,8 @@ var claimMutants = []mutant{
 	{"election timeouts are six times too long", "internal/core/turns.go", [][2]string{
 		{"timeout := c.o.ElectionTimeout", "timeout := 6 * c.o.ElectionTimeout"}}},
 	{"a command that was never forwarded is reported as unknown",
-		"internal/core/forward.go", [][2]string{
-			{"Placed{ID: f.queue[i].ID, Err: raft.ErrNoLeader}",
-				"Placed{ID: f.queue[i].ID, Err: raft.ErrNoLeader, Unknown: true}"}}},
+		"internal/core/forward/sender.go", [][2]string{
+			{"Err: raft.ErrNoLeader}", "Err: raft.ErrNoLeader, Unknown: true}"}}},
 	{"entries are acknowledged before the term is durable", "internal/core/promise.go", [][2]string{
 		{"if !c.termDurable() {", "if false {"}}},
 	{"a follower does not record its leader as its vote", "internal/core/heartbeat.go", [][2]string{

@@ -22,8 +22,9 @@ var commandMutants = []mutant{
 
 // commandScripted are found by a scenario.
 var commandScripted = []mutant{
-	{"the batches of a removed member are forgotten", "internal/core/forwarded.go", [][2]string{
-		{"l.pastSenders.add(t.from, t.starts)", ""}}},
+	{"the batches of a removed member are forgotten",
+		"internal/core/forward/receiver.go", [][2]string{
+			{"r.past.add(m.id, m.starts)", ""}}},
 	{"a command covered by an installed snapshot is reported as not appended",
 		"internal/member/commands.go",
 		[][2]string{{"one.Refused(raft.Unknown, covered)", "one.Refused(raft.NotAppended, covered)"}}},

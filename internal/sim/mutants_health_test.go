@@ -2,22 +2,24 @@ package sim
 
 // healthMutants are defects of the verdict on health, and of the time of entries.
 var healthMutants = []mutant{
-	{"a member that stores entries is healthy, whatever it applies", "internal/core/observe.go",
-		[][2]string{{"o.apply.note(c.now, p.Applied,", "o.apply.note(c.now, c.box.Commit(),"}}},
+	{"a member that stores entries is healthy, whatever it applies",
+		"internal/core/observe/observe.go", [][2]string{
+			{"f.apply.note(now, p.Applied,", "f.apply.note(now, log.Commit,"}}},
 	{"the streams of an idle group look broken", "internal/core/observe.go", [][2]string{
 		{"c.send(c.leader, &message.Propose{})", ""}}},
-	{"a leader trusts its own clock", "internal/core/entrytime.go", [][2]string{
-		{"at = agreed\n", "_ = agreed\n"}}},
-	{"votes don't tell the time", "internal/core/entrytime.go", [][2]string{
+	{"a leader trusts its own clock", "internal/core/clock/group.go", [][2]string{
+		{"at = a.agreed\n", "_ = a.agreed\n"}}},
+	{"votes don't tell the time", "internal/core/clock.go", [][2]string{
 		{"if c.leading == nil && c.configuration().IsVoter(m.From) {", "if false {"}}},
-	{"time stands still until the clocks have caught up", "internal/core/entrytime.go", [][2]string{
-		{"at = earliest\n", "_ = earliest\n"}}},
+	{"time stands still until the clocks have caught up",
+		"internal/core/clock/group.go", [][2]string{
+			{"at = earliest\n", "_ = earliest\n"}}},
 }
 
 // healthScripted are found by a scenario: in random seeds a majority works while faults last.
 var healthScripted = []mutant{
 	{"a group with a leader can commit", "internal/health/health.go", [][2]string{
 		{`why := j.whyNoCommit(); why != ""`, `why := j.whyNoCommit(); false`}}},
-	{"heartbeats vouch for the stream of entries", "internal/core/observe.go", [][2]string{
-		{"if o.log.begun && p.Match > max(o.log.index, o.installed) {", "if true {"}}},
+	{"heartbeats vouch for the stream of entries", "internal/core/observe/observe.go", [][2]string{
+		{"if f.log.begun && p.Match > max(f.log.index, f.installed) {", "if true {"}}},
 }

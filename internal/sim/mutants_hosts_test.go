@@ -9,10 +9,11 @@ var hostScripted = []mutant{
 		[][2]string{{" - min(r.Withheld, r.Version)", ""}}},
 	{"on a host, a withheld version keeps a group awake", "internal/core/version.go", [][2]string{
 		{"f.report.Allows() <= conf.Version", "false"}}},
-	{"on a host, a sleeping group misses that its version may rise", "internal/core/version.go",
-		[][2]string{{"return c.now < c.withheld.tellUntil &&", "return false &&"}}},
+	{"on a host, a sleeping group misses that its version may rise",
+		"internal/core/notes/own.go", [][2]string{
+			{"return now < o.tellUntil &&", "return false &&"}}},
 	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
-		{"c.verifier.waits = waits", ""}}},
+		{"c.notes.Defer(waits)", ""}}},
 	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
 		{"\tslept, rested :=",
 			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},

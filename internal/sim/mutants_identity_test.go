@@ -48,7 +48,7 @@ var identityScripted = []mutant{
 		{"return c.incarnation() == message.GivenUpIncarnation", "return false"}}},
 	{"a recovered group believes the old side", "internal/core/identity_doubt.go", [][2]string{
 		{" || c.predatesRecovery(id) {", " {"}}},
-	{"new addresses are taken on trust", "internal/core/locate.go", [][2]string{
+	{"new addresses are taken on trust", "internal/core/change_addresses.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{
 		{"c.search()", ""}}},

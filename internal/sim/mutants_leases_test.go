@@ -7,7 +7,7 @@ var leaseMutants = []mutant{
 	{"a lease outlives a transfer", "internal/core/lease.go", [][2]string{
 		{"if began <= l.released {", "if false {"},
 		{"t.releasedAt != 0 || t.askedAt != 0 ||", "t == nil ||"}}},
-	{"a suspended machine does not notice it", "internal/core/clock.go", [][2]string{
+	{"a suspended machine does not notice it", "internal/core/clock/wall.go", [][2]string{
 		{"return -tolerance <= apart && apart <= tolerance", "return apart != 1"}}},
 	{"a member works as the leader after it has lost the lease", "internal/member/readable.go",
 		[][2]string{{"\tr.leaseEnd.Store(int64(now.LeaseEnd))",

@@ -2,12 +2,14 @@ package sim
 
 // pipelineScripted are defects of pipelined requests and of catching up, which a scenario finds.
 var pipelineScripted = []mutant{
-	{"a forwarded batch overtakes an earlier one", "internal/core/forwarded.go", [][2]string{
+	{"a forwarded batch overtakes an earlier one", "internal/core/forward/receiver.go", [][2]string{
 		{"return b.Unanswered == 0 || b.Seq == taken+1", "return b.Seq != taken"},
-		{"case at >= 0 && b.Seq <= taken:", "case at >= 0 && slices.ContainsFunc(t.starts[at],\n" +
-			"func(r keptReply) bool { return r.Seq == b.Seq && taken > 0 }):"}}},
-	{"a leader remembers only its last reply to a follower", "internal/core/forwarded.go", [][2]string{
-		{"return r.Seq < b.Oldest() })", "return true })"}}},
+		{"case at >= 0 && b.Seq <= taken:",
+			"case at >= 0 && slices.ContainsFunc(m.starts[at],\n" +
+				"func(r keptReply) bool { return r.Seq == b.Seq && taken > 0 }):"}}},
+	{"a leader remembers only its last reply to a follower",
+		"internal/core/forward/receiver.go", [][2]string{
+			{"return r.Seq < b.Oldest() })", "return true })"}}},
 	{"a read index also serves reads that came after the question", "internal/core/read.go",
 		[][2]string{{"c.settleQuestions(q, at, b.Index)",
 			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
@@ -15,9 +17,10 @@ var pipelineScripted = []mutant{
 		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
 	{"a voter that a read has spared is never asked", "internal/core/pipeline.go", [][2]string{
 		{", c.sparedUntil())", ")"}}},
-	{"a batch forwarded before a restart is appended twice", "internal/core/forwarded.go",
-		[][2]string{
-			{"const maxStarts = 64", "const maxStarts = 1"}, {"past.add(t.from, t.starts[:1])", ""}}},
+	{"a batch forwarded before a restart is appended twice",
+		"internal/core/forward/receiver.go", [][2]string{
+			{"const MaxStarts = 64", "const MaxStarts = 1"},
+			{"past.add(m.id, m.starts[:1])", ""}}},
 	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
 		{"case c.lacksState():", "case true:"}}},
 }

@@ -42,12 +42,13 @@ var mutants = []mutant{
 	{"a leader does not step down for a higher term", "internal/core/receive.go", [][2]string{
 		{"if m.Term > c.term() {", "if m.Term > c.term() && c.role != Leader {"}}},
 	{"a repeated batch of forwarded commands is appended twice",
-		"internal/core/forwarded.go", [][2]string{
+		"internal/core/forward/receiver.go", [][2]string{
 			{"b.Seq <= taken:", "b.Seq < taken:"}}},
-	{"an old batch of forwarded commands is appended again", "internal/core/forwarded.go", [][2]string{
-		{"b.Seq <= taken:", "b.Seq == taken:"}}},
-	{"a forwarded command without a reply is reported as not appended", "internal/core/forward.go",
-		[][2]string{
+	{"an old batch of forwarded commands is appended again",
+		"internal/core/forward/receiver.go", [][2]string{
+			{"b.Seq <= taken:", "b.Seq == taken:"}}},
+	{"a forwarded command without a reply is reported as not appended",
+		"internal/core/forward/sender.go", [][2]string{
 			{"Err: raft.ErrLeadershipLost, Unknown: true}", "Err: raft.ErrLeadershipLost}"}}},
 	{"a member votes twice in a term", "internal/core/vote.go", [][2]string{
 		{"(v.votedFor != \"\" || v.leader != \"\")", "v.leader != \"\""}}},

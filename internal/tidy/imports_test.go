@@ -38,7 +38,15 @@ var mayImport = map[string][]string{
 	"snapshot":                 {"raft", "internal/vfs", "internal/invariant"},
 	"internal/enumerate":       {"raft", "internal/vfs", "logmanager", "snapshot"},
 	"internal/beat":            {"raft"},
+	// The themes of the core can't import it, so each gets what it needs as arguments.
+	"internal/core/addresses": {"raft"},
+	"internal/core/clock":     {"raft"},
+	"internal/core/forward":   {"raft", "replicator"},
+	"internal/core/notes":     {"raft", "ballotbox"},
+	"internal/core/observe":   {"raft", "replicator"},
 	"internal/core": {
+		"internal/core/addresses", "internal/core/clock", "internal/core/forward",
+		"internal/core/notes", "internal/core/observe",
 		"raft", "internal/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport": {"raft", "transport", "internal/mesh", "internal/address"},
@@ -49,10 +57,10 @@ var mayImport = map[string][]string{
 		// only in tests
 		"transport/grpctransport", "transport/tcptransport", "node", "fsm", "internal/netproxy",
 	},
-	"internal/health": {"raft", "internal/core", "ballotbox"},
+	"internal/health": {"raft", "internal/core", "internal/core/observe", "ballotbox"},
 	// what a member decides beside the protocol
 	"internal/member": {
-		"internal/health", "internal/invariant",
+		"internal/health", "internal/invariant", "internal/core/clock",
 		"raft", "internal/core", "internal/apply", "logmanager", "fsm", "snapshot", "transport",
 	},
 	"internal/member/membertest": {

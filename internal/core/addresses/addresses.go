@@ -1,0 +1,142 @@
+// Package addresses is what a member knows of where its peers are, beyond what the log says.
+//
+// Addresses are in the log, and the log can't be changed without a quorum. So wrong addresses must
+// never cost the quorum. An address is believed when the member with that id has answered there:
+//
+//   - A leader changes the addresses of voters only if a majority answers at the new ones.
+//   - A member that does not reach a peer also tries the address that it was given at its start,
+//     and any hint. These may be older than the log or newer, so only an answer decides.
+//
+// The transport still decides who may speak for an id.
+package addresses
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Book has the addresses that peers gave for themselves, and those at which they were found.
+type Book struct {
+	learned     []learned
+	relocations []relocation
+	hints       []raft.Peer
+}
+
+// learned is an address that a peer gave for itself.
+type learned struct {
+	peer    raft.PeerID
+	addr    string
+	current raft.Index // see [Book.Learn]
+}
+
+// relocation says that a member answers at one address instead of another.
+type relocation struct {
+	id          raft.PeerID
+	at, instead string
+}
+
+// MaxLearned bounds the addresses that are remembered. The oldest one goes first.
+const MaxLearned = 16
+
+// Learn remembers the address that a peer gave for itself. If the peer's log was at least as new as
+// this member's, current is the index of the configuration in force here. The address is then newer
+// than that configuration, but not newer than a later one. Otherwise current is 0.
+func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
+	if addr == "" {
+		return
+	}
+	b.learned = slices.DeleteFunc(b.learned, func(old learned) bool { return old.peer == peer })
+	if len(b.learned) == MaxLearned {
+		b.learned = slices.Delete(b.learned, 0, 1)
+	}
+	b.learned = append(b.learned, learned{peer, addr, current})
+}
+
+// Learned returns the address that a peer gave; empty: none. It also reports whether that is newer
+// than the configuration with the given index.
+func (b *Book) Learned(peer raft.PeerID, than raft.Index) (addr string, newer bool) {
+	for _, l := range b.learned {
+		if l.peer == peer {
+			return l.addr, l.current != 0 && l.current >= than
+		}
+	}
+	return "", false
+}
+
+// Len returns how many addresses were learned.
+func (b *Book) Len() int { return len(b.learned) }
+
+// SetHints replaces the addresses at which members, this one included, have said that they are.
+func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
+
+// Relocate notes that a member has answered at an address. It was known at another one, perhaps,
+// and the configuration may list a third.
+func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
+	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool { return r.id == id })
+	if known != at {
+		b.relocations = append(b.relocations, relocation{id, at, known}, relocation{id, at, listed})
+	}
+}
+
+// Relocated returns where a member answers instead of at an address, or else that address.
+func (b *Book) Relocated(id raft.PeerID, addr string) (at string, elsewhere bool) {
+	for _, r := range b.relocations {
+		if r.id == id && r.instead == addr {
+			return r.at, true
+		}
+	}
+	return addr, false
+}
+
+// RelocatedIn returns the members that answer at another address than the configuration has.
+func (b *Book) RelocatedIn(conf *raft.Configuration) (list []raft.Peer) {
+	if len(b.relocations) == 0 {
+		return nil
+	}
+	for _, p := range conf.Members() {
+		if at, _ := b.Relocated(p.ID, p.Addr); at != p.Addr {
+			p.Addr = at
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// Choices returns the addresses at which a member may answer: its hint, and the given ones. Each
+// stands once, in its last place.
+func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
+	add := func(addr string) {
+		if addr != "" {
+			list = append(slices.DeleteFunc(list, func(a string) bool { return a == addr }), addr)
+		}
+	}
+	if i := slices.IndexFunc(b.hints, func(p raft.Peer) bool { return p.ID == id }); i >= 0 {
+		add(b.hints[i].Addr)
+	}
+	for _, addr := range others {
+		add(addr)
+	}
+	return list
+}
+
+// Route is a way to a peer and back.
+type Route struct{ There, Back string }
+
+// ID names a route in a message. It is never 0.
+func (r Route) ID(salt uint64) uint64 {
+	return salt<<33 | 1<<32 | uint64(raft.Checksum([]byte(r.There+" "+r.Back)))
+}
+
+// Routes returns all ways there and back, if there is a choice.
+func Routes(there, back []string) (list []Route) {
+	if len(there) == 1 && len(back) == 1 {
+		return nil
+	}
+	for _, t := range there {
+		for _, b := range back {
+			list = append(list, Route{t, b})
+		}
+	}
+	return list
+}

@@ -1,0 +1,144 @@
+package clock
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Group is what a member knows of the time, apart from its own wall clock.
+//
+// State machines see the latest time in the log, so one entry from the future expires everything at
+// once, and can't be taken back. A leader therefore does not simply trust its clock:
+//
+//   - Voters report their wall clocks with their votes, and in replies to heartbeats. The leader
+//     uses its own clock only if that is close to the median, and otherwise the median.
+//   - If the log is ahead all the same, the time of entries continues from there by the monotonic
+//     clock, a little slower than real time, until the wall clocks have caught up.
+//
+// Both only change what a leader writes, so members of every release apply the same times.
+type Group struct {
+	// peers are taken as read on arrival, so a slow message makes no clock seem ahead.
+	peers map[raft.PeerID]reading
+	log   reading // the time that the state machine has seen; zero: none
+}
+
+// slewShare: while the log is ahead, its time loses one part in so many. What expires is then late
+// by a ninth, never early, and an error of an hour is gone after ten.
+const slewShare = 10
+
+// reading is what a clock showed at a monotonic time of this member.
+type reading struct {
+	shown time.Time
+	at    time.Duration
+}
+
+// shows returns what that clock shows at a later time.
+func (r reading) shows(now time.Duration) time.Time { return r.shown.Add(now - r.at) }
+
+// Applied notes the latest time that the state machine has seen.
+func (g *Group) Applied(now time.Duration, t time.Time) {
+	if t.After(g.earliest(now)) {
+		g.log = reading{t, now}
+	}
+}
+
+// earliest returns the time that a new entry has at least; zero: any.
+func (g *Group) earliest(now time.Duration) time.Time {
+	if g.log.shown.IsZero() {
+		return time.Time{}
+	}
+	return g.log.shows(now - (now-g.log.at)/slewShare)
+}
+
+// Knows reports whether there is a reading of a peer's clock.
+func (g *Group) Knows(peer raft.PeerID) bool {
+	_, known := g.peers[peer]
+	return known
+}
+
+// Read replaces the reading of a peer's clock, which is encoded as in a message; 0: it gave none.
+func (g *Group) Read(now time.Duration, peer raft.PeerID, wall uint64) {
+	if shown, _ := raft.DecodeTime(wall); !shown.IsZero() {
+		if g.peers == nil {
+			g.peers = map[raft.PeerID]reading{}
+		}
+		g.peers[peer] = reading{shown, now}
+	}
+}
+
+// Forget drops the readings that were taken before the given time.
+func (g *Group) Forget(before time.Duration) {
+	maps.DeleteFunc(g.peers, func(_ raft.PeerID, r reading) bool { return r.at < before })
+}
+
+// Agreement is the time on which the voters agree at one moment.
+type Agreement struct {
+	group       *Group
+	now         time.Duration
+	own, agreed time.Time
+	maxSkew     time.Duration // how far apart two clocks may seem and both be right
+}
+
+// Agreement takes the median of this member's clock and the other voters', as far as they are
+// known. Of two in the middle it takes the later only if that continues the time of the log: a time
+// that is too early can be corrected. Readings may have been on their way for up to maxDelay.
+func (g *Group) Agreement(
+	now time.Duration, own time.Time, conf *raft.Configuration, maxDelay time.Duration,
+) Agreement {
+	var stack [9]time.Time
+	clocks := append(stack[:0], own)
+	for id, r := range g.peers { // order: they are sorted below
+		if conf.IsVoter(id) {
+			clocks = append(clocks, r.shows(now))
+		}
+	}
+	slices.SortFunc(clocks, time.Time.Compare)
+	a := Agreement{g, now, own, clocks[len(clocks)/2], time.Second + maxDelay}
+	if a.agreed.Sub(g.log.shows(now)) > a.maxSkew {
+		a.agreed = clocks[(len(clocks)-1)/2]
+	}
+	return a
+}
+
+// OwnSkew returns how far this member's clock is ahead of the agreed time; 0: it is close.
+func (a *Agreement) OwnSkew() time.Duration { return a.skew(a.own) }
+
+// Skew is OwnSkew for a peer. It is also 0 if the peer's clock is not known.
+func (a *Agreement) Skew(peer raft.PeerID) time.Duration {
+	if r, known := a.group.peers[peer]; known {
+		return a.skew(r.shows(a.now))
+	}
+	return 0
+}
+
+func (a *Agreement) skew(shown time.Time) time.Duration {
+	if d := shown.Sub(a.agreed); d.Abs() > a.maxSkew {
+		return d
+	}
+	return 0
+}
+
+// LogAhead returns how far the time of entries is ahead of the agreed time; 0: it is close.
+func (a *Agreement) LogAhead() time.Duration {
+	if d := a.group.earliest(a.now).Sub(a.agreed); d > a.maxSkew {
+		return d
+	}
+	return 0
+}
+
+// EntryTime returns the time of the entries that a leader appends now. It always has an encoded
+// form, so that all their frames have a [raft.FrameHead].
+func (a *Agreement) EntryTime() time.Time {
+	at := a.own
+	if a.OwnSkew() != 0 {
+		at = a.agreed
+	}
+	if earliest := a.group.earliest(a.now); at.Before(earliest) {
+		at = earliest
+	}
+	at, _ = raft.DecodeTime(max(raft.EncodeTime(at), 1))
+	return at
+}

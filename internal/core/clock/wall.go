@@ -1,0 +1,82 @@
+// Package clock is what a member knows of the time of day: whether its own wall clock has jumped,
+// and which time a leader writes into entries. Every now is a monotonic time of that member.
+package clock
+
+import "time"
+
+// Wall follows a member's wall clock.
+//
+// The monotonic clock may stand still while a machine is suspended, and the wall clock may be set
+// at any time. When the two disagree, times that were measured before prove nothing any longer.
+type Wall struct {
+	// offset is how far the wall clock is ahead of the monotonic one, in nanoseconds. It has been
+	// close to steady since steadySince.
+	offset, steady int64
+	steadySince    time.Duration
+	driftedAt      time.Duration // when steady last followed a drift
+
+	shortestTimeout time.Duration // of all election timeouts since the start
+	drift           float64       // the share of a lease that clocks may be wrong by
+}
+
+// NewWall returns a clock that was never set.
+func NewWall(electionTimeout time.Duration, drift float64) Wall {
+	return Wall{shortestTimeout: electionTimeout, drift: drift}
+}
+
+// Retime notes another election timeout.
+func (w *Wall) Retime(electionTimeout time.Duration) {
+	w.shortestTimeout = min(w.shortestTimeout, electionTimeout)
+}
+
+// Set notes what the wall clock shows now, and reports whether it has jumped.
+func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
+	w.offset = shown.UnixNano() - int64(now)
+	if w.steady == 0 {
+		w.steady = w.offset
+	}
+	if Agree(w.steady, w.offset, w.Tolerance()) {
+		w.followDrift(now)
+		return false
+	}
+	w.steady, w.steadySince = w.offset, now
+	return true
+}
+
+// driftSteps is over how many election timeouts the two clocks may drift apart by the whole
+// tolerance, again and again: by default 1,500 ppm, three times what NTP corrects. One lease sees
+// one step at most.
+const driftSteps = 16
+
+// followDrift keeps a small difference between the rates of the two clocks from adding up to what
+// looks like a jump. Some systems adjust the rate of the wall clock alone.
+func (w *Wall) followDrift(now time.Duration) {
+	step, apart := int64(w.Tolerance()/driftSteps), w.offset-w.steady
+	if max(apart, -apart) >= step && now-w.driftedAt >= w.shortestTimeout {
+		w.steady += min(max(apart, -step), step)
+		w.driftedAt = now
+	}
+}
+
+// Tolerance is by how much the two clocks may drift apart before a lease counts as lost. It never
+// rises, because a lease may rest on promises of an earlier, shorter timeout.
+func (w *Wall) Tolerance() time.Duration {
+	return time.Duration(float64(w.shortestTimeout) * w.drift / 4)
+}
+
+// Steady returns how far the wall clock has been ahead since its last jump, in nanoseconds; 0: it
+// was never set.
+func (w *Wall) Steady() int64 { return w.steady }
+
+// SteadySince returns the time of the last jump; 0: there was none.
+func (w *Wall) SteadySince() time.Duration { return w.steadySince }
+
+// Shows returns what the wall clock shows now.
+func (w *Wall) Shows(now time.Duration) time.Time { return time.Unix(0, w.offset+int64(now)) }
+
+// Agree reports whether the monotonic clock and the wall clock have advanced alike since their
+// difference was steady.
+func Agree(steady, offset int64, tolerance time.Duration) bool {
+	apart := time.Duration(offset - steady)
+	return -tolerance <= apart && apart <= tolerance
+}

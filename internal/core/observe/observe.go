@@ -1,0 +1,151 @@
+// Package observe records the progress that a member sees, for the verdict of package health. No
+// decision of the protocol depends on it.
+//
+// Heartbeats say nothing about the streams that carry entries and forwarded commands, and an idle
+// group does not use those. So once in an election timeout, each side sends a ping on its stream:
+// the leader an append without entries, which every Raft library answers, and a follower a batch
+// without sender and commands. Pings only follow heartbeats, so they keep no leader in office.
+// Hosts ping each other once for all their groups.
+package observe
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// Log is how far a leader's log has come.
+type Log struct {
+	Last, Commit raft.Index
+	// Current: an entry of its term is committed. Before that, the commit index may be far too low.
+	Current bool
+}
+
+// Self is what a member has seen of itself in one term.
+type Self struct {
+	term          raft.Term
+	apply, commit lagMeter
+	pingAt        time.Duration // when a follower's next ping is due
+}
+
+// In returns s, after forgetting what it has seen in other terms.
+func (s *Self) In(term raft.Term) *Self {
+	if s.term != term {
+		*s = Self{term: term}
+	}
+	return s
+}
+
+// Follow measures a follower's state machine against its leader's commit index.
+func (s *Self) Follow(now time.Duration, applied, commit raft.Index) {
+	s.apply.note(now, applied, commit)
+}
+
+// Lead measures a leader.
+func (s *Self) Lead(now time.Duration, applied raft.Index, log Log) {
+	s.commit.note(now, log.Commit, log.Last)
+	if log.Current {
+		s.apply.note(now, applied, log.Commit)
+	}
+}
+
+// TakePing reports whether a follower is to ping its leader now.
+func (s *Self) TakePing(now, interval time.Duration) bool {
+	if now < s.pingAt {
+		return false
+	}
+	s.pingAt = now + interval
+	return true
+}
+
+// Skip leaves out the time since the last measurement, in which there was nothing to do.
+func (s *Self) Skip(now time.Duration) {
+	s.apply.skip(now)
+	s.commit.skip(now)
+}
+
+// Lags returns that of the state machine behind the commit index, and that of a leader's commit
+// index behind its log. Both are zero unless they were measured in the given term.
+func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
+	if s.term != term {
+		return Lag{}, Lag{}
+	}
+	return s.apply.Lag, s.commit.Lag
+}
+
+// Follower is what a leader has seen of a follower.
+type Follower struct {
+	installed         raft.Index // up to here its log may have come with a snapshot
+	log, apply        lagMeter
+	entries, forwards stream
+	pingAt            time.Duration // when the next ping to it is due
+}
+
+// NewFollower begins to observe a follower.
+func NewFollower(now time.Duration) *Follower {
+	return &Follower{entries: stream{at: now}, forwards: stream{at: now}}
+}
+
+// Acknowledged notes when the follower has answered an append or a ping for all of the log; 0:
+// never.
+func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
+
+// Forwarded notes when commands or a ping arrived from the follower; 0: never.
+func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
+
+// Installs notes that the follower gets the log up to i with a snapshot, and not as entries.
+func (f *Follower) Installs(i raft.Index) { f.installed = max(f.installed, i) }
+
+// Measure is called when the follower has answered a heartbeat.
+func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
+	if f.log.begun && p.Match > max(f.log.index, f.installed) {
+		f.entries = stream{true, now}
+	}
+	f.log.note(now, p.Match, log.Last)
+	if p.Applied == 0 {
+		f.apply, f.forwards = lagMeter{}, stream{at: now}
+	} else if log.Current {
+		f.apply.note(now, p.Applied, log.Commit)
+	}
+}
+
+// TakePing reports whether a follower that has the whole log is to be pinged now.
+func (f *Follower) TakePing(now, interval time.Duration) bool {
+	if now < f.pingAt || f.entries.worked && now-f.entries.at < interval {
+		return false
+	}
+	f.pingAt = now + interval
+	return true
+}
+
+// Skip is [Self.Skip].
+func (f *Follower) Skip(now time.Duration) {
+	f.log.skip(now)
+	f.apply.skip(now)
+}
+
+// Lags returns that of the follower's durable log, and that of its state machine.
+func (f *Follower) Lags() (log, apply Lag) { return f.log.Lag, f.apply.Lag }
+
+// Streams returns the one to the follower, and the one from it.
+func (f *Follower) Streams(now time.Duration) (entries, forwards Stream) {
+	return Stream{f.entries.worked, now - f.entries.at}, Stream{f.forwards.worked, now - f.forwards.at}
+}
+
+// Stream is what is known of one direction between a leader and a follower.
+type Stream struct {
+	Worked bool
+	Quiet  time.Duration // since it last worked, or else since it has been observed
+}
+
+type stream struct {
+	worked bool
+	at     time.Duration
+}
+
+func (s *stream) workedAt(at time.Duration) {
+	if at != 0 && (at > s.at || !s.worked) {
+		*s = stream{true, at}
+	}
+}
