@@ -92,7 +92,7 @@ func (l *Links) bucket() int { return int(l.hash % message.BeatBuckets) }
 func (l *Links) bondHash(term raft.Term) uint32 { return max(uint32(mix(l.hash+uint64(term))), 1) }
 
 // Lot orders the members of a group that are equally fit to lead. Each group has an order of its
-// own, so the groups of a process that fails spread over the others.
+// own.
 func Lot(group raft.GroupID, id raft.PeerID) uint64 {
 	return mix(hashOf(string(group)) ^ hashOf(string(id)))
 }

@@ -44,7 +44,19 @@ func (c *Core) lineup() lineup { return lineup{c.configuration(), c.o.Group} }
 // merit returns that of a member, if it is fit.
 func (l lineup) merit(id raft.PeerID) merit {
 	p, _ := l.Peer(id)
-	return merit{priority: l.priority(p), lot: beat.Lot(l.group, id)}
+	return merit{priority: l.priority(p), lot: l.lot(id)}
+}
+
+// DefaultGroup is the name of a group that was given none.
+const DefaultGroup raft.GroupID = "default"
+
+// lot is drawn from the group's name, so the groups of a process that fails spread over the others.
+// A group without a name has no others, and goes by its list of voters, as people expect.
+func (l lineup) lot(id raft.PeerID) uint64 {
+	if l.group == DefaultGroup {
+		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
+	}
+	return beat.Lot(l.group, id)
 }
 
 // priority returns the priority that a member has now. One whose state has diverged does not lead,
