@@ -76,7 +76,7 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 
 type compiler struct {
 	Rules
-	types  map[reflect.Type]*Type // the structs, and all that can contain themselves
+	types  map[reflect.Type]*Type // the structs, and the named types that are being compiled
 	uses   []use
 	trusts bool // a type marshals itself
 }
@@ -142,8 +142,11 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		return known, nil
 	}
 	p := &Type{}
-	if t.Kind() == reflect.Struct || t.Name() != "" {
+	if t.Kind() == reflect.Struct {
 		c.types[t] = p
+	} else if t.Name() != "" {
+		c.types[t] = p
+		defer delete(c.types, t) // in another field it is another use of what it holds
 	}
 	switch t.Kind() {
 	case reflect.Pointer:

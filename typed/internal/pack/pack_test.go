@@ -94,6 +94,7 @@ func TestAnyValueSurvives(t *testing.T) {
 type (
 	hidden struct{ Shown int }
 	tree   struct{ Children []tree }
+	forest map[string]forest
 	chain  struct{ Next *chain }
 	// set needs its map, so its zero value is not the same as an empty one.
 	set struct{ has map[byte]bool }
@@ -135,6 +136,7 @@ func TestCornersSurvive(t *testing.T) {
 	survives(t, (*point)(nil))
 	survives(t, &point{})
 	survives(t, map[int]struct{ L []int }{1: {[]int{1}}, 2: {[]int{2}}, 3: {}})
+	survives(t, forest{"a": {"b": nil, "c": {}}})
 	survives(t, struct{}{})
 	survives(t, struct{ hidden }{hidden{7}})
 	survives(t, tree{[]tree{{}, {[]tree{}}}})
@@ -297,6 +299,7 @@ func TestWhatWouldNotSurviveIsRefused(t *testing.T) {
 			A int
 			B bool `codec:"-"`
 		}
+		points  []*point
 		indexed struct {
 			List  []point
 			Index map[int]*point
@@ -329,6 +332,7 @@ func TestWhatWouldNotSurviveIsRefused(t *testing.T) {
 		{refusal[map[struct{ T time.Time }]int](r), "has a time.Time in its keys"},
 		{refusal[map[halfKey]int](r), "has a bool in its keys"},
 		{refusal[indexed](r), "indexed.Index[] may point to the same pack_test.point as indexed.List[]"},
+		{refusal[struct{ All, Near points }](r), "All[] may point to the same"},
 		{refusal[chain](r), "chain.Next may point to the same"},
 		{refusal[queue](pack.Rules{Foreign: true}), "is not exported"},
 	} {
