@@ -45,9 +45,9 @@ type method struct {
 // New returns an application without commands and queries. Its state begins as the zero value of S,
 // except that maps which are fields of S are never nil.
 //
-// Commands wait while the state is encoded for a snapshot. If that takes too long, give *S the
-// methods Snapshot and Restore of [fsm.StateMachine], and for node.Node.Verify the method Digest of
-// [fsm.Digester]. S may then contain anything. Restore is called on a new S.
+// Commands wait while the state is encoded for a snapshot, for up to 100 ms at 10 MB. Beyond that,
+// give *S the methods Snapshot and Restore of [fsm.StateMachine], and for node.Node.Verify the
+// method Digest of [fsm.Digester]. S may then contain anything. Restore is called on a new S.
 //
 // New panics if S would not survive a snapshot, or if an option is invalid.
 func New[S any](opts ...Option) *App[S] {
