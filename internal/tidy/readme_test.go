@@ -38,7 +38,7 @@ func readme(t *tree) []string {
 		out = append(out, "README.md: no hello world from "+hello+"; "+
 			"put it between <!-- example:"+hello+" --> and <!-- /example -->")
 	}
-	for _, p := range []string{"README.md", "docs/STATE_MACHINES.md", "docs/TESTING.md"} {
+	for _, p := range t.pages() {
 		text := t.texts[p]
 		shown := quoted.FindAllStringSubmatch(text, -1)
 		if n := len(marked.FindAllString(text, -1)); n != len(shown) {

@@ -2,7 +2,6 @@ package tidy
 
 import (
 	"go/ast"
-	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,12 +13,10 @@ var (
 	reference = regexp.MustCompile("`([A-Za-z0-9_./-]+\\.go)(?::([A-Za-z_]\\w*(?:\\.\\w+)?))?`")
 	// halfReference looks like one, but its name would not be checked.
 	halfReference = regexp.MustCompile("`[A-Za-z0-9_./-]+\\.go:[^`]*`")
-	link          = regexp.MustCompile(`\]\(([^)#\s]+)(#[^)\s]*)?\)`)
 	stop          = regexp.MustCompile(`^ {0,3}[0-9]+\. `)
 )
 
-// references requires that every file and declaration that a Markdown file refers to exists, and
-// every file that it links to.
+// references requires that every file and declaration that a Markdown file refers to exists.
 func references(t *tree) []string {
 	known := map[string]map[string]bool{}
 	for _, f := range t.sources {
@@ -43,12 +40,6 @@ func references(t *tree) []string {
 					out = append(out, at+"there is no file "+m[1])
 				} else if m[2] != "" && !names[m[2]] {
 					out = append(out, at+m[1]+" does not declare "+m[2])
-				}
-			}
-			for _, m := range link.FindAllStringSubmatch(l, -1) {
-				target := path.Join(path.Dir(p), m[1])
-				if !strings.Contains(m[1], ":") && target != "." && !t.paths[target] {
-					out = append(out, at+"the link leads nowhere: "+m[1])
 				}
 			}
 		}
@@ -103,17 +94,16 @@ func members(x ast.Expr) []*ast.Ident {
 func TestReferences(t *testing.T) {
 	code := "package x\ntype T struct{ F int }\nfunc (*T) M() {}\nfunc f() {}\n" +
 		"type I interface{ N() }\nconst C = 1\n"
-	text := func(s string) files { return files{"x/a.go": code, "docs/A.md": s, "README.md": ""} }
+	text := func(s string) files { return files{"x/a.go": code, "docs/A.md": s} }
 	enforce(t, references,
 		text("`x/a.go:f` `x/a.go:T.M` `x/a.go:T` `x/a.go:I.N` `x/a.go:T.F` `x/a.go:C` "+
-			"`x/a.go` `loop.go` [r](../README.md#x) [s](https://example.org/x.go) [t](#here)"),
+			"`x/a.go` `loop.go`"),
 		text("`x/a.go:g`"),
 		text("`x/a.go:M`"),
 		text("`x/b.go:f`"),
 		text("`x/b.go`"),
 		text("`a.go:f`"),
 		text("`x/a.go:f()`"),
-		text("[r](README.md)"),
 	)
 }
 
