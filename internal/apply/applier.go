@@ -77,8 +77,12 @@ type Applier struct {
 
 // New returns an applier for a state machine that has applied the log up to an index.
 func New(m fsm.StateMachine, applied raft.Index) *Applier {
-	a := &Applier{machine: m, applied: raft.LogID{Index: applied}}
-	a.sessions = newSessions(sessionLimits)
+	return NewWithLimits(m, applied, sessionLimits)
+}
+
+// NewWithLimits is [New] with given limits, which must be the same on all members of a group.
+func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits) *Applier {
+	a := &Applier{machine: m, applied: raft.LogID{Index: applied}, sessions: newSessions(limits)}
 	a.ledger.restart(applied)
 	a.durable, _ = m.(fsm.Durable)
 	a.batcher, _ = m.(fsm.BatchApplier)

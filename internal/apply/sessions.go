@@ -20,9 +20,6 @@ type SessionLimits struct {
 
 var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
 
-// LimitSessions replaces the limits. Only tests need it, before anything is applied.
-func (a *Applier) LimitSessions(l SessionLimits) { a.sessions = newSessions(l) }
-
 const (
 	// SessionWindow is how far the number of a command may be above the last one that all earlier ones
 	// are answered to.

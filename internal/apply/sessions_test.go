@@ -97,9 +97,7 @@ func (l *sessionLog) reload() {
 	require.NoError(l.t, err)
 	photo := photoAt(cut.Last)
 	photo.sessions = cut.Sessions
-	limits := l.a.sessions.limits
-	l.a = New(l.a.machine, 0)
-	l.a.LimitSessions(limits)
+	l.a = NewWithLimits(l.a.machine, 0, l.a.sessions.limits)
 	require.NoError(l.t, l.a.Restore(photo))
 	require.Equal(l.t, cut.Sessions, l.a.sessions.encode())
 }
@@ -125,7 +123,7 @@ func TestRepeatedCommandIsAppliedOnce(t *testing.T) {
 func TestSessionCommandsThatAreRefused(t *testing.T) {
 	m := &tape{}
 	l := newSessionLog(t, m)
-	l.a.LimitSessions(SessionLimits{Sessions: 2, Answers: 3})
+	l.a = NewWithLimits(m, 0, SessionLimits{Sessions: 2, Answers: 3})
 	refused := func(o raft.Outcome, is error, c message.Session) {
 		t.Helper()
 		before := len(m.commands)
@@ -177,7 +175,7 @@ func TestSessionsAnyOrder(t *testing.T) {
 		limits := SessionLimits{Sessions: rapid.IntRange(1, 4).Draw(t, "sessions"),
 			Answers: rapid.IntRange(1, 8).Draw(t, "answers")}
 		for _, l := range logs {
-			l.a.LimitSessions(limits)
+			l.a = NewWithLimits(l.a.machine, 0, limits)
 		}
 		var answers [3][]outcome
 		for range rapid.IntRange(1, 20).Draw(t, "batches") {

@@ -67,9 +67,6 @@ func NewRestore(id uint64, size int64, sum uint32, chunk int) *Restore {
 // TrialID returns the [apply.Trial].ID for which the host has to try the backup.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// SkipTrial sends the backup untried, as older releases do. Only tests need it, before Next.
-func (r *Restore) SkipTrial() { r.tried = true }
-
 // Pending returns the id of what members may have staged, for a chunk with Abandon.
 func (r *Restore) Pending() uint64 {
 	if r.tried {

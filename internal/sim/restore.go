@@ -93,10 +93,18 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	if wrong {
 		c.history.Unreadable(r.id)
 	} else if bad {
-		r.machine.SkipTrial()
+		r.skipTrial()
 		c.history.Backup(r.id, nil)
 	}
 	return r
+}
+
+// skipTrial has the backup sent untried, as older releases do: its trial passes without the group.
+func (r *restore) skipTrial() {
+	for range 2 {
+		p, _ := r.machine.Next(r.c.now)
+		r.machine.Settled(r.c.now, p.Chunk.Number, &apply.Verdict{}, nil)
+	}
 }
 
 // begin starts to send the backup from a member that is up.

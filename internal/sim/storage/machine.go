@@ -22,18 +22,16 @@ func (s *Snapshots) newApplier() {
 		s.Machine = register.NewMachine(env.Swarm.Keys)
 		s.Machine.User, machine = env.UserMachine(), s.Machine
 	}
+	limits := apply.SessionLimits{Sessions: witness.MaxSessions, Answers: witness.MaxAnswers}
 	if env.Swarm.Batchers>>env.Index&1 == 1 {
-		s.Applier = apply.New(machine.InBatches(s.beginBatch), 0)
+		s.Applier = apply.NewWithLimits(machine.InBatches(s.beginBatch), 0, limits)
 	} else {
-		s.Applier = apply.New(machine, 0)
+		s.Applier = apply.NewWithLimits(machine, 0, limits)
 	}
 	s.Applier.Version = env.Swarm.Limits.Version
 	s.Machine.Results = env.Swarm.Results
 	s.Machine.Saw = func(e *raft.Entry) { env.History.SawTime(env.Member, e) }
 	s.Machine.Leads = func(t raft.Term) { env.History.ToldLeads(env.Member, t, s.Applier.Applied()) }
-	s.Applier.LimitSessions(apply.SessionLimits{
-		Sessions: witness.MaxSessions, Answers: witness.MaxAnswers,
-	})
 	s.Applier.Stage = func() (apply.Staged, error) { return s.Files.Stage() }
 }
 
