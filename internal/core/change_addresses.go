@@ -70,7 +70,8 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.move
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	if len(voters) == 1 || c.o.Revision0 || !slices.ContainsFunc(voters, moves) {
+	unanswerable := c.revision() == envelope.Revision0 // it can't read where a member was found
+	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}
 	if mv.round == 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/beat"
 	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -50,7 +51,7 @@ func (c *Core) entryTime() time.Time {
 
 // reportWallClock adds this member's wall clock to the messages that carry it.
 func (c *Core) reportWallClock(body raft.Body) {
-	if c.wall.Steady() == 0 || c.o.Revision0 {
+	if c.wall.Steady() == 0 || c.revision() == envelope.Revision0 {
 		return
 	}
 	switch b := body.(type) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -151,7 +152,7 @@ func (m *member) start() {
 		s.HardState = m.hard
 	}
 	o := Options{
-		Cluster: "test", Group: "g", ID: m.id,
+		Cluster: "test", Group: "g", ID: m.id, Revision: envelope.Newest,
 		ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
 		Seed: uint64(m.id[0]), Sender: m.starts<<32 | uint64(m.id[0])<<24, MaxCommandBytes: 1 << 20,
 		MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100, CacheBytes: 1000,

@@ -26,6 +26,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/internal/core/notes"
 	"github.com/jraft-go/jraft/internal/core/observe"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -51,8 +52,9 @@ type Options struct {
 	// Foreign: members of another Raft library take part, see foreign.go.
 	Foreign   bool
 	CheckPeer func(raft.Peer) error // whether the others can have such a member; nil: any
-	// Revision0 makes the member speak as one of the oldest release does, to simulate upgrades.
-	Revision0 bool
+	// Revision is the newest one of the protocol that this member speaks. Among members of another
+	// library it must be 0.
+	Revision envelope.Revision
 
 	// Peers are the members that this one was given at its start, with their origin. The list may be
 	// older than the log, or newer.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -13,7 +14,7 @@ import (
 // foreignCluster returns a group in which members of another library could be.
 func foreignCluster(t *testing.T, ids ...raft.PeerID) *cluster {
 	return newClusterOf(t, func(o *Options) {
-		o.Foreign = true
+		o.Foreign, o.Revision = true, envelope.Revision0
 		o.CheckPeer = func(p raft.Peer) error {
 			if p.ID == "unspeakable" {
 				return errors.New("they have no word for it")

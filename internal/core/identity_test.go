@@ -10,7 +10,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func oldRelease(o *Options) { o.Revision0 = true }
+func oldRelease(o *Options) { o.Revision = envelope.Revision0 }
+
+func oldReleaseIf(old bool, o *Options) {
+	if old {
+		oldRelease(o)
+	}
+}
 
 // foundAnew restarts members with empty directories and the first peers a, b and c.
 func (c *cluster) foundAnew(adjust func(*Options), ids ...raft.PeerID) {
@@ -73,7 +79,10 @@ func TestLifeComesBackFromBehindASnapshot(t *testing.T) {
 	a := c.elect("a")
 	life := a.life()
 	require.NotZero(t, life)
-	a.run(func(o *Options) { o.Revision0, o.TrailingEntries, o.TrailingBytes = true, 100, 1<<20 })
+	a.run(func(o *Options) {
+		oldRelease(o)
+		o.TrailingEntries, o.TrailingBytes = 100, 1<<20
+	})
 	c.elect("a").propose("x")
 	c.pass(testElection)
 	a.save()

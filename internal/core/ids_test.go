@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -23,7 +24,7 @@ func TestAddressAsIDWaitsForTheLastUpgrade(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrBadConfiguration)
 	require.ErrorContains(t, err, "c runs one")
 
-	c.member("c").run(func(o *Options) { o.Revision0 = false })
+	c.member("c").run(func(o *Options) { o.Revision = envelope.Newest })
 	c.pass(3 * testHeartbeat)
 	c.add("host:4002", "[::1]:4002")
 	a.must(add("host:4002"))

@@ -35,7 +35,8 @@ func TestForwardedCommandsAreAppendedOnceAndInOrder(t *testing.T) {
 		t.Run(fmt.Sprint(seed, old), func(t *testing.T) {
 			chance := rand.New(rand.NewPCG(seed, 0))
 			c := newClusterOf(t, func(o *Options) {
-				o.Revision0, o.Replication.BatchBytes = o.ID == old, 100
+				oldReleaseIf(o.ID == old, o)
+				o.Replication.BatchBytes = 100
 				if o.ID == "a" {
 					o.MaxPendingBytes, o.Replication.WindowBytes = 200, 500
 				}

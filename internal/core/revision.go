@@ -23,12 +23,7 @@ type speaker struct {
 }
 
 // revision returns the newest revision that this member understands.
-func (c *Core) revision() envelope.Revision {
-	if c.o.Foreign || c.o.Revision0 {
-		return envelope.Revision0
-	}
-	return envelope.Newest
-}
+func (c *Core) revision() envelope.Revision { return c.o.Revision }
 
 // speaker returns what a peer has said lately; nil: nothing.
 func (c *Core) speaker(id raft.PeerID) *speaker {

@@ -271,13 +271,14 @@ func TestMembersOutsideHostsKeepTheGroupAwake(t *testing.T) {
 	for _, plain := range []raft.PeerID{"a", "b", "c"} {
 		h := newHosts(t, func(o *Options) {
 			if o.ID == plain {
-				o.Links, o.Revision0 = nil, plain != "a"
+				o.Links = nil
+				oldReleaseIf(plain != "a", o)
 			}
 		})
 		leader, _ := h.roles()
 		h.drop = func(m *raft.Message) bool {
 			require.False(t, m.To == plain && m.Group == beat.Group)
-			if b, ok := m.Body.(*message.Heartbeat); ok && h.member(m.To).o.Revision0 {
+			if b, ok := m.Body.(*message.Heartbeat); ok && h.member(m.To).o.Revision == 0 {
 				require.Zero(t, b.Bond)
 			}
 			return false

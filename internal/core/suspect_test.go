@@ -215,7 +215,8 @@ func TestBrokenStreamsDoNotRaiseTheTerm(t *testing.T) {
 func TestSilenceOfAnOlderLeaderIsNotSuspicious(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		c := newClusterOf(t, func(o *Options) {
-			o.SuspicionTimeout, o.Revision0 = 3*testHeartbeat, older && o.ID == "a"
+			o.SuspicionTimeout = 3 * testHeartbeat
+			oldReleaseIf(older && o.ID == "a", o)
 		}, "a", "b", "c")
 		a := c.elect("a")
 		c.pass(testElection)

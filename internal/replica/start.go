@@ -194,6 +194,7 @@ func (r *Replica) coreOptions() core.Options {
 		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
 		SuspicionTimeout: t.SuspicionTimeout, Links: r.links,
 		Foreign: r.opts.foreign() != nil, CheckPeer: r.opts.checkPeer(),
+		Revision:   r.opts.revision(),
 		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift,
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds,

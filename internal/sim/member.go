@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/storage"
@@ -179,7 +180,7 @@ func (m *member) boot() {
 	if m.host != nil {
 		m.takeSeat(&o)
 	}
-	m.reportsNothing = o.Foreign || o.Revision0
+	m.reportsNothing = o.Revision == envelope.Revision0
 	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
 	if err == nil {
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
@@ -226,7 +227,9 @@ func (m *member) boot() {
 func (m *member) options() core.Options {
 	o := m.c.swarm.Limits
 	o.ID = m.ID
-	o.Revision0 = o.Revision0 || m.runsOldRelease()
+	if !o.Foreign && !m.runsOldRelease() {
+		o.Revision = envelope.Newest
+	}
 	o.Labels = m.labels()
 	twin := uint64(m.Index)
 	if m.c.swarm.SameJitter && m.Index == 1 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -36,7 +37,7 @@ func startOurs(now time.Duration, id raft.PeerID, seed uint64, disk stored, h ho
 		s.Last = e.ID()
 	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: id, Addr: string(id) + ":1",
+		Group: "g", ID: id, Addr: string(id) + ":1", Revision: envelope.Newest,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Seed: seed, Sender: seed<<8 | number(id),
 		MaxCommandBytes: 1 << 20, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -70,8 +71,12 @@ func (m *machine) startMember(peers []raft.Peer) {
 	if m.keepsLog {
 		trailing = plenty
 	}
+	revision := envelope.Newest
+	if m.older {
+		revision = envelope.Revision0
+	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision0: m.older,
+		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision: revision,
 		Origin:          m.disk.record.Origin,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
