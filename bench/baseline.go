@@ -10,9 +10,9 @@ import (
 )
 
 // The script build-baseline compiles this program against an older library. This file stands in
-// for the parts that such a library may lack.
+// for the parts that a library without Hosts lacks.
 
-var errBaseline = errors.New("a baseline runs one group over gRPC")
+var errBaseline = errors.New("this baseline runs one group over gRPC")
 
 func listenTCP(string, *tls.Config) (transport.Transport, error) { return nil, errBaseline }
 func newJraftHost(wire, string) (host, error)                    { return nil, errBaseline }

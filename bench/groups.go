@@ -15,6 +15,13 @@ const groupsWithin = 2 * time.Minute
 // pressCell is the load of the one busy group.
 var pressCell = cell{kindWrite, 16 << 10, 64}
 
+// trickleGap is the mean time between two writes to a group under the light load. Nearly every one
+// finds its group asleep.
+const trickleGap = 20 * time.Second
+
+// idleWatch bounds how long the cost of sleeping groups is measured.
+const idleWatch = 4 * time.Second
+
 // fleet is three processes with a member of every group, on its way through the steps of -groups.
 type fleet struct {
 	cluster
@@ -31,14 +38,16 @@ type groupsResult struct {
 	Groups int    `json:"groups"`
 	Round  int    `json:"round"`
 
-	Led             time.Duration `json:"led_ns"`
-	WritesPerSecond float64       `json:"writes_per_s"`
-	P99             float64       `json:"p99_us"` // of the slowest process
-	CPUPerWrite     float64       `json:"cpu_us_per_write"`
-	Failed          uint64        `json:"failed"`
-	IdleCores       float64       `json:"idle_cores"`
-	Goroutines      int           `json:"goroutines"`
-	LiveBytes       uint64        `json:"live_bytes"`
+	Led              time.Duration `json:"led_ns"`
+	LightPerSecond   float64       `json:"light_writes_per_s"`
+	LightCPUPerWrite float64       `json:"light_cpu_us_per_write"`
+	WritesPerSecond  float64       `json:"writes_per_s"`
+	P99              float64       `json:"p99_us"` // of the slowest process
+	CPUPerWrite      float64       `json:"cpu_us_per_write"`
+	Failed           uint64        `json:"failed"`
+	IdleCores        float64       `json:"idle_cores"`
+	Goroutines       int           `json:"goroutines"`
+	LiveBytes        uint64        `json:"live_bytes"`
 
 	// Of this library only.
 	Failover      time.Duration `json:"failover_ns"`
@@ -55,12 +64,13 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 	f := &fleet{cluster: cluster{system: system}, o: o}
 	f.result = groupsResult{System: system, Groups: groups, Round: round}
 	defer func() { err = errors.Join(err, f.end(), os.RemoveAll(o.dir)) }()
-	steps := []func() error{f.start, f.load, f.agree, f.rest}
-	if _, ours := wires[system]; ours {
+	steps := []func() error{f.start, f.trickle, f.load, f.agree, f.rest}
+	_, ours := wires[system]
+	if ours || system == nameBaseline {
 		steps = append(steps, f.kill, f.restart)
-		if round == 1 && groups == slices.Max(o.groups) {
-			steps = append(steps, f.press, f.agree)
-		}
+	}
+	if ours && round == 1 && groups == slices.Max(o.groups) {
+		steps = append(steps, f.press, f.agree)
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -151,6 +161,29 @@ func (f *fleet) start() error {
 	return err
 }
 
+// trickle measures the light load. All CPU time of the processes counts, also what they need idle.
+func (f *fleet) trickle() error {
+	var written uint64
+	write := func(d time.Duration) error {
+		answers, err := f.askAll(request{Op: opTrickle, Cell: f.o.cells[0], For: d})
+		written = 0
+		for _, a := range answers {
+			written += a.Hosted.Written
+			f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
+			f.result.Failed += a.Hosted.Failed
+		}
+		return err
+	}
+	if err := write(f.o.warm); err != nil {
+		return err
+	}
+	began := time.Now()
+	used, err := f.usageOf(func() error { return write(f.o.time) })
+	f.result.LightPerSecond = float64(written) / time.Since(began).Seconds()
+	f.result.LightCPUPerWrite = float64(used.CPUNanos) / 1000 / float64(max(written, 1))
+	return err
+}
+
 // load gives each process clients in proportion to the groups that it leads.
 func (f *fleet) load() error {
 	census, err := f.census()
@@ -206,7 +239,7 @@ func (f *fleet) rest() error {
 	}
 	<-time.After(cmp.Or(f.o.idle, asleep))
 	began := time.Now()
-	used, err := f.usageOf(func() error { <-time.After(f.o.time); return nil })
+	used, err := f.usageOf(func() error { <-time.After(min(f.o.time, idleWatch)); return nil })
 	if err != nil {
 		return err
 	}
@@ -234,7 +267,8 @@ func (f *fleet) kill() error {
 	f.members = f.members[:members-1]
 	a, err := f.members[0].ask(request{Op: opSweep, Cell: f.o.cells[0]})
 	f.result.Failover = time.Since(began)
-	f.written, f.unknown = state.Written+a.Hosted.Written, state.Unknown+a.Hosted.Failed
+	f.written += state.Written + a.Hosted.Written
+	f.unknown += state.Unknown + a.Hosted.Failed
 	return err
 }
 
@@ -259,7 +293,7 @@ func (f *fleet) press() error {
 		return err
 	}
 	p := f.members[slices.IndexFunc(census, func(a answer) bool { return a.Hosted.Led > 0 })]
-	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 15 * f.o.time})
+	a, err := p.ask(request{Op: opPress, Cell: pressCell, For: 6 * f.o.time})
 	f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
 	f.result.Failed += a.Hosted.Failed
 	f.result.PressedBytes = a.Hosted.Written * uint64(pressCell.Bytes)

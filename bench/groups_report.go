@@ -18,7 +18,8 @@ type groupsColumn struct {
 }
 
 // runGroups measures one fleet after the other, round by round: idle groups of one would disturb
-// the next. The first number of groups is for all systems, the others for the first system only.
+// the next. The first number of groups is for all systems, the others for the first system and the
+// baseline.
 func runGroups(o options, out, progress io.Writer) (err error) {
 	where := circumstances{o.command, describeMachine(cmp.Or(o.dir, os.TempDir())), idleShare()}
 	lines, closeLines, err := openLines(o, out)
@@ -32,6 +33,9 @@ func runGroups(o options, out, progress io.Writer) (err error) {
 	}
 	for _, groups := range o.groups[1:] {
 		columns = append(columns, &groupsColumn{system: o.systems[0], groups: groups})
+		if o.baseline != "" {
+			columns = append(columns, &groupsColumn{system: nameBaseline, groups: groups})
+		}
 	}
 	order := slices.Clone(columns)
 	for round := 1; round <= o.rounds; round++ {
@@ -66,7 +70,9 @@ var groupsRows = []struct {
 }{
 	{"from the start until all are led", "%.1f s",
 		func(r groupsResult) float64 { return r.Led.Seconds() }},
-	{"writes per second", "", func(r groupsResult) float64 { return r.WritesPerSecond }},
+	{"light load: writes per second", "", func(r groupsResult) float64 { return r.LightPerSecond }},
+	{"CPU time per write", "%.0f us", func(r groupsResult) float64 { return r.LightCPUPerWrite }},
+	{"full load: writes per second", "", func(r groupsResult) float64 { return r.WritesPerSecond }},
 	{"their p99", "%.0f ms", func(r groupsResult) float64 { return r.P99 / 1000 }},
 	{"CPU time per write", "%.0f us", func(r groupsResult) float64 { return r.CPUPerWrite }},
 	{"idle after that: cores", "%.3f", func(r groupsResult) float64 { return r.IdleCores }},

@@ -18,7 +18,8 @@ func TestManyGroups(t *testing.T) {
 		"-idle", "1ms", "-dir", dir,
 	}, strings.NewReader(""), &out, io.Discard))
 	require.Contains(t, out.String(), "| 10, jraft | 10, jraft-tcp | 10, dragonboat | 30, jraft |")
-	require.Regexp(t, `writes per second( \| [1-9][\d,]*){4} \|`, out.String())
+	require.Regexp(t, `light load: writes per second( \| [1-9]\d*){4} \|`, out.String())
+	require.Regexp(t, `full load: writes per second( \| [1-9][\d,]*){4} \|`, out.String())
 	require.Regexp(t, `caught up( \| [\d.]+ s){2} \|  \| [\d.]+ s \|`, out.String())
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)

@@ -41,8 +41,9 @@ const (
 	opAdd     = "add"    // see jraft.add
 	opCensus  = "census" // see sharded.census
 	opWeigh   = "weigh"
-	opSweep   = "sweep" // see sharded.sweep
-	opPress   = "press" // see sharded.press
+	opTrickle = "trickle" // see sharded.trickle
+	opSweep   = "sweep"   // see sharded.sweep
+	opPress   = "press"   // see sharded.press
 	opStop    = "stop"
 )
 

@@ -139,7 +139,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 	case o.groups != nil:
 		defaults = map[string]string{
 			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
-			"cells":   "128x4096", "time": "4s", "warm": "2s",
+			"cells":   "128x4096", "time": "10s", "warm": "6s", // longer than any rest of a group
 		}
 	case o.regions:
 		defaults = map[string]string{"systems": nameJraft, "time": "3s"}

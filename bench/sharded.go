@@ -29,7 +29,7 @@ type hosted struct {
 	Goroutines      int
 	LiveBytes       uint64 // of heap and stacks
 
-	Written, Failed uint64 // by a sweep or a press
+	Written, Failed uint64 // by a trickle, a sweep or a press
 	PeakDiskBytes   [2]int64
 }
 
@@ -81,6 +81,8 @@ func (s *sharded) do(r request) (a answer, err error) {
 		a.Hosted = s.census()
 	case opWeigh:
 		a.Hosted = weigh()
+	case opTrickle:
+		a.Hosted = s.trickle(r.Cell, r.For)
 	case opSweep:
 		a.Hosted, err = s.sweep(r.Cell)
 	case opPress:
@@ -112,6 +114,30 @@ func weigh() hosted {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return hosted{Goroutines: runtime.NumGoroutine(), LiveBytes: m.HeapAlloc + m.StackInuse}
+}
+
+// trickle writes to random groups at a fixed rate, however long each write takes: each group that
+// this process leads gets one in trickleGap on average.
+func (s *sharded) trickle(c cell, d time.Duration) hosted {
+	if !s.leads() {
+		return hosted{}
+	}
+	var written, failed atomic.Uint64
+	var running sync.WaitGroup
+	cmd, gap, began := make([]byte, c.Bytes), trickleGap/time.Duration(len(s.led)), time.Now()
+	for at := time.Duration(0); at < d; at += gap {
+		<-time.After(at - time.Since(began))
+		running.Go(func() {
+			if s.apply(cmd) == nil {
+				written.Add(1)
+			} else {
+				failed.Add(1)
+			}
+		})
+	}
+	<-time.After(d - time.Since(began))
+	running.Wait()
+	return hosted{Written: written.Load(), Failed: failed.Load()}
 }
 
 // sweep returns when every group has taken a write, whoever leads it.
