@@ -117,7 +117,7 @@ var memberScripted = []mutant{
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
 		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
-		healthMutants, machineMutants, everyScripted())
+		healthMutants, machineMutants, turnMutants, everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.

@@ -15,6 +15,7 @@ var searched = map[string]string{
 	"a vote is granted without comparing logs":                 "elections",
 	"a promise is sent before its write is durable":            "unfinished_writes",
 	"the leader counts its own entry before it is durable":     "unfinished_writes",
+	"a leader sleeps through the write that commits":           "unfinished_writes",
 	"a vote from a lost log counts":                            "wiped_disk",
 	"an acknowledgement from a lost log counts":                "wiped_disk",
 	"a reply from a lost log confirms reads":                   "wiped_disk",
@@ -35,6 +36,8 @@ var searchMutants = []mutant{
 		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
 	{"what a lost log has acknowledged counts for the next one", "internal/core/incarnation.go",
 		[][2]string{{"c.startOver(p)", ""}}},
+	{"a leader sleeps through the write that commits", "internal/core/outlook.go",
+		[][2]string{{"if p.Match > commit {", "if p.Match > commit && false {"}}},
 }
 
 var (
