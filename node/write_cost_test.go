@@ -55,13 +55,16 @@ func TestCostOfAWrite(t *testing.T) {
 		t.Logf("%-30s %v", "a write, one a second", busy)
 		t.Logf("%-30s %v", "a write, one in 20 seconds", light)
 
-		assert.NotZero(t, start.statuses, "statusesPer has lost track of them")
+		if *meterStatuses {
+			assert.NotZero(t, start.statuses, "statusesPer has lost track of them")
+			assert.Less(t, max(busy.statuses, light.statuses), 1.0)
+		}
 		assert.False(t, busy.statuses+light.statuses > 0, "nobody asks for a status")
-		assert.Less(t, start.turns, 120.0)
-		assert.Less(t, busy.turns, 30.0)
-		assert.Less(t, busy.messages, 12.0)
-		assert.Less(t, light.turns, 60.0)
-		assert.Less(t, light.messages, 25.0)
+		assert.Less(t, start.turns, 70.0)
+		assert.Less(t, busy.turns, 12.0)
+		assert.Less(t, busy.messages, 9.5)
+		assert.Less(t, light.turns, 15.0)
+		assert.Less(t, light.messages, 13.0)
 	})
 }
 
