@@ -31,7 +31,7 @@ var omissions = []omission{
 		"logmanager.Tail.sizes",
 	}},
 	{why: "it is about the time of entries, which no check looks at", fields: []string{
-		"raft.Entry.Time", "raft.Entry.sum", "core.Core.clocks", "core.Core.driftedAt",
+		"raft.Entry.Time", "raft.Entry.sum", "core.Core.clocks", "clock.Wall.driftedAt",
 	}},
 	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
 		"core.Core.fresh", "core.leadership.inquiry", "replicator.Progress.Clock",
