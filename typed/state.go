@@ -36,8 +36,9 @@ func newStateType[S any](own *ownCodec) (t stateType[S], err error) {
 	}
 	switch state.(type) {
 	case fsm.Durable, fsm.LeaderWatcher, fsm.ConfigurationWatcher, fsm.BatchApplier:
-		return t, errors.New("Applied, ApplyBatch, OnConfiguration, OnLeaderStart and OnLeaderStop " +
-			"would never be called: use Node.WhileLeading or Node.Events, or write an fsm.StateMachine")
+		return t, errors.New("the methods Applied, ApplyBatch, OnConfiguration, OnLeaderStart and " +
+			"OnLeaderStop would never be called: use Node.WhileLeading or Node.Events, or write an " +
+			"fsm.StateMachine")
 	}
 	if k := reflect.TypeFor[S]().Kind(); k == reflect.Pointer || k == reflect.Interface {
 		return t, fmt.Errorf("the state would begin as a nil %v: use the struct itself", k)
