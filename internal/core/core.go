@@ -1,16 +1,3 @@
-// Package core is the protocol of one member of one group, as a pure machine. Its inputs say what
-// happened, and one output says what to do. It has no clock, no goroutine and no randomness of its
-// own, and it does no I/O: so the simulator runs exactly what production runs.
-//
-// # Contract
-//
-// Any number of inputs may be given before the output is taken. The parts of an [Output] may be
-// carried out in any order and concurrently: whatever depends on a write stays inside the core
-// until [Core.Written] reports that write. A Core is owned by one goroutine. Time is a monotonic
-// duration that the owner supplies; it must never go back.
-//
-// A broken invariant is a panic with an *invariant.Violation. The owner recovers it and stops this
-// member alone.
 package core
 
 import (

@@ -10,25 +10,29 @@ import (
 
 // An election has four steps.
 //
-// 1. A member gets a reason to lead (candidacy.go). It has one reason at a time, and one timer.
+// 1. A member that may lead ([Core.electable]) gets a reason to. It has one reason at a time, and
+// one timer (candidacy.go).
 //
 //	reason           arises when                     first asks       asks if (fitness.go)
-//	noLeader         it starts, or loses its leader  after deference  it is electable
+//	noLeader         it starts, or loses its leader  after deference  its disk is not busy
 //	leaderSuspected  detector.go suspects a death    in its turn      it is not stalled
-//	leaderBlocked    a heartbeat says so             in its turn      it is up to date
+//	leaderBlocked    a heartbeat says so             in its turn      it is fit, or a caretaker
 //	leaderInvites    TimeoutNow arrives              at once          it is not stalled
 //
-// Turns and deference (turns.go) let the best member ask first: the fit before the handicapped,
-// then by priority. They only delay, so the group gets a leader whichever members are down.
+// The member with the highest merit (merit.go) should ask first. Turns and deference see to that
+// (turns.go), and if two ask all the same, the worse one waits (rivals.go). All of this only
+// delays, so the group gets a leader whichever members are down.
 //
-// 2. It asks for pre-votes, which changes nothing anywhere. If it has a leader it keeps following,
-// so a false alarm costs a few messages. A voter refuses if its own log is longer, if its disk is
-// stalled, if it has promised a lease (lease.go), or if it hears a leader that wants no successor.
+// 2. It asks for pre-votes, which change no term and no vote. If it has a leader it keeps
+// following, so a false alarm costs a few messages.
 //
 // 3. With a quorum of pre-votes it campaigns: it raises its term, votes for itself, and asks for
 // votes once that is durable. A voter gives one vote in a term, and answers once that is durable.
+// vote.go has every reason to refuse a vote or a pre-vote.
 //
-// 4. With a quorum of votes it leads (role.go).
+// 4. With a quorum of votes it leads (role.go). A vote counts only from the directory that the
+// configuration lists (incarnation.go), and a group's first election waits a while for all voters
+// (identity_founding.go).
 //
 // Only steps 3 and 4 matter for safety, and they are those of the paper (§5.2, §5.4.1). Step 2
 // gives stability: no term rises while a majority hears a leader that wants to stay. Step 1 gives

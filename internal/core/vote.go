@@ -45,10 +45,11 @@ const (
 	staleTerm objections = 1 << iota
 	// votedAlready: this member has voted for another in that term, or another has won it (§5.2).
 	votedAlready
-	// logBehind: the candidate may lack a committed entry (§5.4.1).
+	// logBehind: the candidate may lack a committed entry (§5.4.1). The entry of a recovery that
+	// nobody has led since is not committed, and does not count against a longer log.
 	logBehind
 
-	// Ours. Each only refuses more, and each ends by itself.
+	// Ours. They only refuse more.
 
 	// notAVoter: a removed member must not depose the leader, or lead. It ends when a voter vouches
 	// for the candidate, or when none disproves its claim: see identity_doubt.go.
@@ -60,16 +61,18 @@ const (
 	// ends with the lease, or when the leader releases it: see lease.go.
 	leasePromised
 	// diskStalled: the vote would not be durable in time, so a pre-vote would end the term in vain.
+	// It ends with the write.
 	diskStalled
 	// mayHaveLed: in a group's first election, a vote is not repeated. The candidate may have won
 	// with it, and lost its log since. It would look no worse, because every log is still empty.
+	// It ends with the term.
 	mayHaveLed
 	// goesFirst: of two members that are about to campaign, the better one asks first, so they don't
 	// split the vote. It holds back one pre-vote from each rival: see rivals.go.
 	goesFirst
 )
 
-func (o objections) has(any objections) bool { return o&any != 0 }
+func (o objections) has(one objections) bool { return o&one != 0 }
 
 // objections returns what speaks against a request.
 func (v *voter) objections(r *voteRequest) objections { return v.byThePaper(r) | v.byOurRules(r) }

@@ -45,8 +45,8 @@ var claimScripted = []mutant{
 		{"message.DecodeRestoreChunk(data); err != nil {",
 			"message.DecodeRestoreChunk(data); err != nil && false {"}}},
 	{"a member that receives the first configuration founds the group again",
-		"internal/core/fitness.go",
-		[][2]string{{"c.mustStandIn() || c.foundedElsewhere() {", "c.mustStandIn() {"}}},
+		"internal/core/fitness.go", [][2]string{
+			{"case c.foundedElsewhere():", "case false:"}}},
 	{"an absurdly high term is adopted", "internal/core/identity_authority.go", [][2]string{
 		{"if m.Term > reach {", "if false {"}}},
 	{"a repeated change is made again although it was undone", "internal/core/change.go", [][2]string{

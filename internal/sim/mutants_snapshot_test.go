@@ -47,7 +47,7 @@ var snapshotScripted = []mutant{
 	{"a lost configuration is replaced by an older one", "internal/core/lacking_configuration.go",
 		[][2]string{{"return s.Base.Index > max(", "return false && s.Base.Index > max("}}},
 	{"a member campaigns with a lost configuration", "internal/core/fitness.go", [][2]string{
-		{"if !c.knowsConfiguration() {", "if false {"}}},
+		{"case !c.knowsConfiguration():", "case false:"}}},
 	{"a lost configuration is not learned again", "internal/core/election.go", [][2]string{
 		{"c.askForConfiguration(r.from)", ""}}},
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",

@@ -1,0 +1,82 @@
+package tidy
+
+import (
+	"go/ast"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// electionWalls keeps the answer to a vote request away from the core's state, and leaves the
+// election timer to one file.
+func electionWalls(t *tree) []string {
+	var out []string
+	for _, f := range t.product() {
+		if f.dir != "internal/core" {
+			continue
+		}
+		base := path.Base(f.path)
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.Ident:
+				if base == "vote.go" && n.Name == "Core" {
+					out = append(out, f.at(n)+": a vote is decided without Core; add a field to voter")
+				}
+			case *ast.SelectorExpr:
+				of, _ := n.X.(*ast.SelectorExpr)
+				timer := of != nil && of.Sel.Name == "candidacy" && n.Sel.Name == "at"
+				if base != "candidacy.go" && (timer || n.Sel.Name == "plan") {
+					out = append(out, f.at(n)+": the election timer belongs to candidacy.go")
+				}
+			}
+			return true
+		})
+	}
+	return out
+}
+
+func TestElectionWalls(t *testing.T) {
+	body := func(s string) string { return "package core\nfunc (c *Core) f() {\n" + s + "\n}\n" }
+	enforce(t, electionWalls,
+		files{
+			"internal/core/candidacy.go": body("c.plan(0, 0)\nc.candidacy.at = 0"),
+			"internal/core/tune.go":      body("c.askWithin(0)"),
+		},
+		files{"internal/core/vote.go": body("")},
+		files{"internal/core/tune.go": body("c.plan(0, 0)")},
+		files{"internal/core/tune.go": body("c.candidacy.at = 0")},
+	)
+}
+
+var coreReference = regexp.MustCompile(`\b([a-z_]+\.go)(?::(\w+(?:\.\w+)?))?`)
+
+// figureTwo requires that the map in the core's package comment leads to code that exists.
+func figureTwo(t *tree) []string {
+	known := map[string]map[string]bool{}
+	var comment string
+	for _, f := range t.product() {
+		if name, inCore := strings.CutPrefix(f.path, "internal/core/"); inCore {
+			if known[name] = declaredIn(f); name == "doc.go" {
+				comment = f.ast.Doc.Text()
+			}
+		}
+	}
+	var out []string
+	for _, m := range coreReference.FindAllStringSubmatch(comment, -1) {
+		if names := known[m[1]]; names == nil || m[2] != "" && !names[m[2]] {
+			out = append(out, "internal/core/doc.go: there is no "+m[0])
+		}
+	}
+	return out
+}
+
+func TestFigureTwo(t *testing.T) {
+	says := func(s string) files {
+		return files{
+			"internal/core/doc.go":  "// " + s + "\npackage core\n",
+			"internal/core/vote.go": "package core\nfunc grant() {}\n",
+		}
+	}
+	enforce(t, figureTwo, says("vote.go:grant"), says("vote.go:refuse"), says("ballot.go"))
+}
