@@ -59,7 +59,7 @@ step_race() {
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(tidy|sim|invariant|core|enumerate|explore)' code=0
+    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(sim|invariant|core|test/(tidy|enumerate|explore))' code=0
     "${race[@]}" $(go list ./... | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
         $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u | grep -Ev "$pure") || code=1
@@ -86,7 +86,7 @@ step_386() {
     go -C tools build -o "$WORK/probe386" ./testlog
     "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
     gotest -short ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
-        ./internal/{vfs,core,apply,member,message,replica} ./node
+        ./internal/{vfs,core,core/forward,member,member/apply,message,engine/replica} ./node
 }
 
 # The commands at the root don't see the nested modules.
@@ -151,9 +151,9 @@ step_seeds() {
 
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
-step_histories() { go test -count=1 -vet=off ./internal/history -run TestHistories -histories 1000 -fresh -timeout 0; }
+step_histories() { go test -count=1 -vet=off ./internal/test/history -run TestHistories -histories 1000 -fresh -timeout 0; }
 
-step_explore() { go test -count=1 -vet=off ./internal/explore -run TestExploreLarge -large -timeout 0 -v; }
+step_explore() { go test -count=1 -vet=off ./internal/test/explore -run TestExploreLarge -large -timeout 0 -v; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
 

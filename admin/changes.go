@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/jraft-go/jraft/internal/backupfile"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
-	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
 

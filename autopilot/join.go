@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/discovery"
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/discovery"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/address"
-	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/jraft-go/jraft/internal/datadir"
-	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport"

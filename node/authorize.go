@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 

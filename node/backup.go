@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )

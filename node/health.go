@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 

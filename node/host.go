@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
-	"github.com/jraft-go/jraft/internal/notice"
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"

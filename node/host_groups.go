@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 

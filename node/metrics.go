@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 )
 
 // Metrics is what a member has done since it was started: how long it took, and how often it

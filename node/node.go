@@ -3,7 +3,7 @@ package node
 import (
 	"sync/atomic"
 
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/notice"
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 

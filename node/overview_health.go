@@ -3,8 +3,8 @@ package node
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/health"
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/datadir"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/raft"
 )
 

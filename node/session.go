@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 

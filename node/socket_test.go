@@ -76,7 +76,7 @@ func TestOverSockets(t *testing.T) {
 	refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
 
 	lead := c.nodes["n4"]
-	// Writes must resume. How soon is tested in virtual time, in internal/mesh.
+	// Writes must resume. How soon is tested in virtual time, in internal/net/mesh.
 	gap := c.gap(c.others(lead), func() { c.stop("n4") })
 	t.Logf("leader stopped: longest time between two writes %v", gap)
 

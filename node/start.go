@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/datadir"
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"weak"
 
-	"github.com/jraft-go/jraft/internal/replica"
+	"github.com/jraft-go/jraft/internal/engine/replica"
 )
 
 // translation is the lists of a status, which all that are made from one view share.

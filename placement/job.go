@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 

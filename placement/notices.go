@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/balance"
-	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
-	"github.com/jraft-go/jraft/internal/balance"
-	"github.com/jraft-go/jraft/internal/notice"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 

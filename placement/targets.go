@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 

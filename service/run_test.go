@@ -15,8 +15,8 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/certs/certstest"
-	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/internal/net/certs/certstest"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"

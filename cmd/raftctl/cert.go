@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/address"
-	"github.com/jraft-go/jraft/internal/certs"
+	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/raft"
 )
 

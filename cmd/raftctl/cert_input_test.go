@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/certs/certstest"
+	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 )
 
 func TestWrongFileAsAuthority(t *testing.T) {

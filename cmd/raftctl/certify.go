@@ -16,7 +16,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/certs"
+	"github.com/jraft-go/jraft/internal/net/certs"
 )
 
 // signer is an authority with its key.

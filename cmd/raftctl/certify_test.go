@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/certs"
-	"github.com/jraft-go/jraft/internal/certs/certstest"
+	"github.com/jraft-go/jraft/internal/net/certs"
+	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 )
 
 const year = 365 * certstest.Day

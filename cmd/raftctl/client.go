@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/jraft-go/jraft/internal/certs"
+	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/raft"
 )
 

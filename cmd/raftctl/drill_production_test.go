@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // production are the sections of the manual that take a service into production, in their order.

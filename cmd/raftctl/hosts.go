@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
 

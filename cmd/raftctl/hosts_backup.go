@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/jraft-go/jraft/internal/backupfile"
-	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )

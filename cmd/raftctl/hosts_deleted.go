@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/balance"
+	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
 // hostsReport shows processes that run many groups.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/jraft-go/jraft/internal/datadir"
-	verdicts "github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )

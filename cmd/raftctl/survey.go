@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
 

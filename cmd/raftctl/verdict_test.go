@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bubble"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 var update = flag.Bool("update", false, "write testdata/verdicts.txt")

@@ -18,7 +18,7 @@ import (
 
 	"github.com/jraft-go/jraft/examples/counter/demo"
 	"github.com/jraft-go/jraft/examples/counter/service"
-	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // TestProgram runs the program as its users do: real processes, one of them killed.

@@ -3,9 +3,9 @@ package core
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core/beat"
 	"github.com/jraft-go/jraft/internal/core/clock"
-	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/core/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )

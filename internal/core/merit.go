@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core/beat"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/engine/shard"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -139,5 +139,3 @@ func TestGreedyMemberGetsHalfOfWhatIsLeft(t *testing.T) {
 	b.Release(1)
 	require.True(t, b.Take(0, 129))
 }
-
-

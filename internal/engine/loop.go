@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
 // loop gives a shard its turns, in a goroutine of its own or in one that has brought an input (see

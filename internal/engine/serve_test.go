@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bubble"
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/engine/shard"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 // tally is a member that counts its inputs, and wants one turn at a time that they set.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bubble"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
 type writerFunc func([]byte) (int, error)

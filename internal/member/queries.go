@@ -2,7 +2,7 @@ package member
 
 import (
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -3,7 +3,7 @@ package member
 import (
 	"errors"
 
-	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 )
 

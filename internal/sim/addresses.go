@@ -3,7 +3,7 @@ package sim
 import (
 	"strings"
 
-	"github.com/jraft-go/jraft/internal/shard"
+	"github.com/jraft-go/jraft/internal/engine/shard"
 	"github.com/jraft-go/jraft/raft"
 )
 

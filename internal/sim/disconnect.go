@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/beat"
+	"github.com/jraft-go/jraft/internal/core/beat"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/apply"
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/core/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"

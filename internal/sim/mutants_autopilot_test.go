@@ -2,42 +2,48 @@ package sim
 
 // autopilotScripted are defects of a group that founds and repairs itself.
 var autopilotScripted = []mutant{
-	{"any three machines found a group", "internal/discovery/founding.go", [][2]string{
+	{"any three machines found a group", "internal/operate/discovery/founding.go", [][2]string{
 		{"return len(a.seeds)/2 + 1", "return min(len(a.seeds), a.o.Expect)"}}},
-	{"a majority of a name's addresses founds a group", "internal/discovery/founding.go", [][2]string{
-		{"if a.o.Unanimous {", "if false {"}}},
-	{"a proposer ignores founders that were accepted", "internal/discovery/founding.go", [][2]string{
-		{"if len(latest.Value) > 0 {", "if false {"}}},
-	{"a seed forgets the founders that it accepted", "internal/discovery/founding.go", [][2]string{
-		{"return a.save(r)", "a.record = r\nreturn nil"}}},
-	{"the seeds found a group without an order", "internal/discovery/founding.go", [][2]string{
+	{"a majority of a name's addresses founds a group",
+		"internal/operate/discovery/founding.go", [][2]string{
+			{"if a.o.Unanimous {", "if false {"}}},
+	{"a proposer ignores founders that were accepted",
+		"internal/operate/discovery/founding.go", [][2]string{
+			{"if len(latest.Value) > 0 {", "if false {"}}},
+	{"a seed forgets the founders that it accepted",
+		"internal/operate/discovery/founding.go", [][2]string{
+			{"return a.save(r)", "a.record = r\nreturn nil"}}},
+	{"the seeds found a group without an order", "internal/operate/discovery/founding.go", [][2]string{
 		{"a.ordered = given", "a.ordered = true"}}},
-	{"an empty machine believes any caller", "internal/discovery/agent.go", [][2]string{
+	{"an empty machine believes any caller", "internal/operate/discovery/agent.go", [][2]string{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
 	{"an empty member follows any leader", "internal/core/identity.go", [][2]string{
 		{"cmp.Or(c.configuration().Origin, c.o.Origin)", "cmp.Or(c.configuration().Origin)"}}},
 	{"a founder drops its first peers for any leader", "internal/core/identity_founding.go",
 		[][2]string{{"c.o.Origin != 0 && c.o.Origin != originOf(m.Body)", "false"}}},
-	{"groups of different origins exchange cards", "internal/discovery/card.go", [][2]string{
+	{"groups of different origins exchange cards", "internal/operate/discovery/card.go", [][2]string{
 		{"r.Origin != than.Origin", "false"}}},
-	{"a removed member rejoins", "internal/discovery/agent.go", [][2]string{
+	{"a removed member rejoins", "internal/operate/discovery/agent.go", [][2]string{
 		{" && !a.staysOut(&c.Card)", ""}}},
-	{"a member that was dead once may always rejoin", "internal/discovery/removal.go", [][2]string{
-		{" && d.Index >= c.Joined", ""}}},
-	{"a member that was taken for dead stays out", "internal/discovery/removal.go", [][2]string{
-		{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
+	{"a member that was dead once may always rejoin",
+		"internal/operate/discovery/removal.go", [][2]string{
+			{" && d.Index >= c.Joined", ""}}},
+	{"a member that was taken for dead stays out",
+		"internal/operate/discovery/removal.go", [][2]string{
+			{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
 	{"the addresses from which members call are not tried", "internal/core/locate.go", [][2]string{
 		{"c.addresses.SetHints(hints)", ""}}},
-	{"seeds don't introduce members that have moved", "internal/discovery/agent.go", [][2]string{
-		{"return lost(c) && lost(other) &&", "return false && lost(c) &&"}}},
-	{"the autopilot gives up a spare voter", "internal/policy/plan.go", [][2]string{
+	{"seeds don't introduce members that have moved",
+		"internal/operate/discovery/agent.go", [][2]string{
+			{"return lost(c) && lost(other) &&", "return false && lost(c) &&"}}},
+	{"the autopilot gives up a spare voter", "internal/operate/policy/plan.go", [][2]string{
 		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
-	{"the autopilot promotes a learner that is down", "internal/policy/plan.go", [][2]string{
+	{"the autopilot promotes a learner that is down", "internal/operate/policy/plan.go", [][2]string{
 		{" && pl.stable(m)", ""}}},
-	{"the autopilot takes the silent for dead", "internal/policy/plan.go", [][2]string{
+	{"the autopilot takes the silent for dead", "internal/operate/policy/plan.go", [][2]string{
 		{"m.SilentFor >= p.DeadAfter", "m.SilentFor > 0"}}},
-	{"a voter that is gone keeps its vote", "internal/policy/plan.go", [][2]string{
+	{"a voter that is gone keeps its vote", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.replace, pl.relieve,", "pl.replace,"}}},
-	{"the autopilot ignores zones", "internal/policy/plan.go", [][2]string{
+	{"the autopilot ignores zones", "internal/operate/policy/plan.go", [][2]string{
 		{"other.Zone == m.Zone", "true"}}},
 }

@@ -10,13 +10,13 @@ var commandMutants = []mutant{
 				"one.Refused(raft.NotAppended, raft.ErrLeadershipLost)"}}},
 	{"a command waits for an entry that is already applied", "internal/member/commands.go",
 		[][2]string{{"case p.At.Index <= c.dispatched:", "case false:"}}},
-	{"the apply queue drops late waiters", "internal/apply/work.go",
+	{"the apply queue drops late waiters", "internal/member/apply/work.go",
 		[][2]string{{"append(w.Late, more.Late...)", "nil"}}},
 	{"a read does not wait for its index", "internal/member/reads.go",
 		[][2]string{{"r.Until = max(r.Until, ready.Index)", ""}}},
 	{"a tenure begins before earlier terms are applied", "internal/member/tenure.go",
 		[][2]string{{" && m.applied >= t.after", ""}}},
-	{"time falls when a leader's clock is behind", "internal/apply/applier.go", [][2]string{
+	{"time falls when a leader's clock is behind", "internal/member/apply/applier.go", [][2]string{
 		{"if e.Time.Before(a.time) {", "if false {"}}},
 }
 

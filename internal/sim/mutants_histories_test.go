@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// catch says how the histories of internal/history must find a mutant: on which system, and by
+// catch says how the histories of internal/test/history must find a mutant: on which system, and by
 // which checker. The search begins at a seed that has found it before.
 type catch struct {
 	system, checker string
@@ -38,34 +38,34 @@ var caught = map[string]catch{
 
 // historyMutants are those of them that the simulator is not asked to find.
 var historyMutants = []mutant{
-	{"a deletion ends every group", "internal/notice/board.go", [][2]string{
+	{"a deletion ends every group", "internal/operate/notice/board.go", [][2]string{
 		{"_, found := b.Deletion(g, life)", "found := len(b.Deletions) > 0"}}},
 	{"a move takes a vote away and gives none", "placement/steps.go", [][2]string{
 		{"if !source.Learner {", "if false {"}}},
-	{"a move puts more voters into one zone", "internal/balance/model.go", [][2]string{
+	{"a move puts more voters into one zone", "internal/operate/balance/model.go", [][2]string{
 		{"case c.neighbors(g, to, from) > c.neighbors(g, from, from):", "case false:"}}},
 	{"a run that has skipped groups is done", "placement/run.go", [][2]string{
 		{"if len(skipped) > 0 {", "if false {"}}},
-	{"a drain is not stored", "internal/notice/board.go", [][2]string{
+	{"a drain is not stored", "internal/operate/notice/board.go", [][2]string{
 		{"return b.Processes[at].State", "_ = at"}}},
-	{"a drain takes silence for absence", "internal/balance/silence.go", [][2]string{
+	{"a drain takes silence for absence", "internal/operate/balance/silence.go", [][2]string{
 		{"if c[id] != nil {", "if true {"}}},
-	{"a rebalance overlooks leftover replicas", "internal/balance/plan.go", [][2]string{
+	{"a rebalance overlooks leftover replicas", "internal/operate/balance/plan.go", [][2]string{
 		{"g.add(StepDelete, id, \"\")", ""}}},
 	{"a step without progress never ends", "placement/job.go", [][2]string{
 		{"case time.Since(j.progressed) > j.patience:", "case false:"}}},
-	{"a rebalance overlooks a new address", "internal/balance/plan.go", [][2]string{
+	{"a rebalance overlooks a new address", "internal/operate/balance/plan.go", [][2]string{
 		{"p.readdress(g)", ""}}},
-	{"a rebalance does not spread voters", "internal/balance/plan.go", [][2]string{
+	{"a rebalance does not spread voters", "internal/operate/balance/plan.go", [][2]string{
 		{"p.spreadZones(groups)", ""}}},
-	{"a Host lets its groups rise one by one", "internal/replica/host_upgrades.go", [][2]string{
+	{"a Host lets its groups rise one by one", "internal/engine/replica/host_upgrades.go", [][2]string{
 		{"return runs - limit", "return 0"}}},
-	{"the autopilot gives up a working voter", "internal/policy/plan.go", [][2]string{
+	{"the autopilot gives up a working voter", "internal/operate/policy/plan.go", [][2]string{
 		{"} else if n <= p.Voters {", "} else if n < p.Voters {"},
 		{"spare(pl.after(s)) >= spare(pl.voters)", "true"}}},
-	{"the autopilot does not say why it waits", "internal/policy/plan.go", [][2]string{
+	{"the autopilot does not say why it waits", "internal/operate/policy/plan.go", [][2]string{
 		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
-	{"the autopilot stores no new address", "internal/policy/plan.go", [][2]string{
+	{"the autopilot stores no new address", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.prune, pl.follow,", "pl.prune,"}}},
 }
 
@@ -77,7 +77,7 @@ const mutantHistories = 300
 func catchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list),
 		func(m mutant) bool { return caught[m.name].seed == 0 })
-	programs := plant(t, "../history", list, "-test.run", "TestHistories", "-histories", "1")
+	programs := plant(t, "../test/history", list, "-test.run", "TestHistories", "-histories", "1")
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()

@@ -2,14 +2,16 @@ package sim
 
 // machineMutants are defects in what state machines are given, and in what comes of their results.
 var machineMutants = []mutant{
-	{"a batch has a command of a session twice", "internal/apply/series.go", [][2]string{
+	{"a batch has a command of a session twice", "internal/member/apply/series.go", [][2]string{
 		{"(err != nil || a.sessions.applying(&c))", "err != nil"}}},
-	{"a repeated command shifts the results of its batch", "internal/apply/series.go", [][2]string{
-		{"a.batch.Result(next)", "a.batch.Result(min(max(i, next), len(a.series.commands)-1))"}}},
-	{"a result that its caller has changed is returned again", "internal/apply/result.go",
+	{"a repeated command shifts the results of its batch",
+		"internal/member/apply/series.go", [][2]string{
+			{"a.batch.Result(next)", "a.batch.Result(min(max(i, next), len(a.series.commands)-1))"}}},
+	{"a result that its caller has changed is returned again", "internal/member/apply/result.go",
 		[][2]string{{" && fingerprintOf(r.live.value) == r.live.was", ""}}},
-	{"a state machine is told too early that it leads", "internal/apply/applier.go", [][2]string{
-		{"if e.Term == a.leads && ", "if a.leads != 0 && "}}},
+	{"a state machine is told too early that it leads",
+		"internal/member/apply/applier.go", [][2]string{
+			{"if e.Term == a.leads && ", "if a.leads != 0 && "}}},
 	{"a leader that is busy says that its disk is full", "internal/core/propose.go", [][2]string{
 		{"return raft.ErrBusy", "return raft.ErrDiskFull"}}},
 	{"an emptied member reports that it was rolled back", "internal/core/heartbeat.go", [][2]string{

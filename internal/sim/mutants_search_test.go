@@ -9,7 +9,7 @@ import (
 )
 
 // searched names the mutants that the exhaustive search must find, each with a small world of
-// internal/explore that shows it.
+// internal/test/explore that shows it.
 var searched = map[string]string{
 	"a member votes twice in a term":                           "elections",
 	"a vote is granted without comparing logs":                 "elections",
@@ -42,14 +42,14 @@ var searchMutants = []mutant{
 
 var (
 	whichFinding = regexp.MustCompile(`FOUND: .*`)
-	whichReplay  = regexp.MustCompile(`go test \./internal/explore -v -run '(.*)' -steps '(.*)'`)
+	whichReplay  = regexp.MustCompile(`go test \./internal/test/explore -v -run '(.*)' -steps '(.*)'`)
 )
 
 // searchAll runs the search with those of the mutants that it must find. The command that it prints
 // must show the same fault.
 func searchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return searched[m.name] == "" })
-	programs := plant(t, "../explore", list, "-test.run", "TestExplore$/^founding$")
+	programs := plant(t, "../test/explore", list, "-test.run", "TestExplore$/^founding$")
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()

@@ -8,13 +8,13 @@ var snapshotMutants = []mutant{
 		{"s.quietUntil = now + s.pause", "s.quietUntil = now"}}},
 	{"two snapshots are taken at the same time", "internal/member/saves.go", [][2]string{
 		{"s.working = true", ""}}},
-	{"a database is given its commands again after a restart", "internal/apply/applier.go",
+	{"a database is given its commands again after a restart", "internal/member/apply/applier.go",
 		[][2]string{{"case e.Kind == raft.EntryCommand && e.Index <= a.kept:", "case false:"}}},
-	{"a database is given the commands of its sessions again", "internal/apply/series.go",
+	{"a database is given the commands of its sessions again", "internal/member/apply/series.go",
 		[][2]string{{"if e.Index <= a.kept {", "if false {"}}},
 	{"a database is given entries that a power loss can take", "internal/core/take.go", [][2]string{
 		{"commit = min(commit, c.tail.Durable())", ""}}},
-	{"a mark is taken before the database is durable", "internal/apply/durable.go", [][2]string{
+	{"a mark is taken before the database is durable", "internal/member/apply/durable.go", [][2]string{
 		{"got, err := a.durable.Applied()", "got, err := a.kept, error(nil)"}}},
 	{"a member starts from a damaged mark", "internal/member/restart.go", [][2]string{
 		{"if _, err := r.Sessions(); err != nil {", "if false {"}}},
@@ -22,9 +22,9 @@ var snapshotMutants = []mutant{
 		{"if a.NeedsState(meta) {", "if false {"}}},
 	{"the state is never written for a follower", "internal/core/snapshot.go", [][2]string{
 		{"if b.Failed && b.Last == c.snapshot.Last {", "if false {"}}},
-	{"a snapshot does not bring the time of its last entry", "internal/apply/snapshot.go",
+	{"a snapshot does not bring the time of its last entry", "internal/member/apply/snapshot.go",
 		[][2]string{{"a.applied, a.time = meta.Last, meta.Time", "a.applied = meta.Last"}}},
-	{"time goes back to that of a restored backup", "internal/apply/restore.go",
+	{"time goes back to that of a restored backup", "internal/member/apply/restore.go",
 		[][2]string{{"if meta.Time.After(a.time) {", "if true {"}}},
 
 	{"a snapshot that its source removed is requested forever",
@@ -52,10 +52,10 @@ var snapshotScripted = []mutant{
 		{"c.askForConfiguration(r.from)", ""}}},
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",
 		[][2]string{{"case verdict.Err != nil:", "case false:"}}},
-	{"a Restore that fails is taken to have changed nothing", "internal/apply/trial.go",
+	{"a Restore that fails is taken to have changed nothing", "internal/member/apply/trial.go",
 		[][2]string{{"err := a.machine.Restore(own)",
 			"var err error\nif refusal == nil {\nerr = a.machine.Restore(own)\n}"}}},
-	{"a database keeps the backup of an interrupted trial", "internal/apply/trial.go",
+	{"a database keeps the backup of an interrupted trial", "internal/member/apply/trial.go",
 		[][2]string{{"Restore(a.placed(backup, t.first))", "Restore(a.placed(backup, a.applied))"}}},
 	{"an orphaned restore is never aborted", "internal/member/saves.go",
 		[][2]string{{"case now-s.restoreSince >= restorePatience:", "case false:"}}},

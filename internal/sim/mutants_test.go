@@ -61,10 +61,11 @@ var mutants = []mutant{
 			"\ts.open.records++\n\tif s.end > segmentHead {\n\t\ts.touch(g)\n\t}"}}},
 	{"lost entries are not sent again", "replicator/progress.go", [][2]string{
 		{"if received >= p.Next-1 || now-p.movedAt < p.patience {", "if true {"}}},
-	{"a snapshot has the configuration of an earlier one", "internal/apply/applier.go", [][2]string{
-		{"\ta.members = c\n",
-			"\tif a.members.Index == 0 || c.Index%2 == 0 {\n\t\ta.members = c\n\t}\n"}}},
-	{"the last index of a snapshot is off by one", "internal/apply/snapshot.go", [][2]string{
+	{"a snapshot has the configuration of an earlier one",
+		"internal/member/apply/applier.go", [][2]string{
+			{"\ta.members = c\n",
+				"\tif a.members.Index == 0 || c.Index%2 == 0 {\n\t\ta.members = c\n\t}\n"}}},
+	{"the last index of a snapshot is off by one", "internal/member/apply/snapshot.go", [][2]string{
 		{"return Cut{a.applied,",
 			"return Cut{raft.LogID{Term: a.applied.Term, Index: a.applied.Index - 1},"}}},
 	{"the log is reset before the snapshot is published", "internal/core/snapshot.go", [][2]string{
@@ -85,9 +86,9 @@ var mutants = []mutant{
 			{"if match <= c.durableInTerm() {\n\t\tc.send(to, reply)", "if true {\n\t\tc.send(to, reply)"}}},
 	{"resets are not written to the log", "logmanager/shared_write.go", [][2]string{
 		{"s.buf = appendReset(s.buf, w.Reset)", "s.open.records--"}}},
-	{"a snapshot is taken while a backup is staged", "internal/apply/snapshot.go", [][2]string{
+	{"a snapshot is taken while a backup is staged", "internal/member/apply/snapshot.go", [][2]string{
 		{"case a.staging.backup != nil:", "case false:"}}},
-	{"a repeated chunk of a backup is staged twice", "internal/apply/restore.go", [][2]string{
+	{"a repeated chunk of a backup is staged twice", "internal/member/apply/restore.go", [][2]string{
 		{"case c.Number < s.next:", "case false:"}}},
 	{"a group of one waits for replies before it serves reads", "internal/core/read.go", [][2]string{
 		{"c.onRoundAnswered() // it has its quorum", "// it has its quorum"}}},

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/health"
+	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
 // Heartbeats arrive everywhere, and entries nowhere. The verdict turns red although nobody writes,

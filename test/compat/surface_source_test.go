@@ -49,6 +49,9 @@ var route = regexp.MustCompile(`^((GET|POST|PUT|PATCH|DELETE) /\S*|/\w+/)$`)
 // addPackage adds the routes of a package, the environment variables that it reads, and its JSON
 // objects. An object is known by its fields, so that its Go type may be renamed or moved.
 func (s *surface) addPackage(dir string, info *types.Info) {
+	if strings.HasPrefix(dir, "internal/") { // its folder may change, which no user notices
+		dir = "internal/" + dir[strings.LastIndex(dir, "/")+1:]
+	}
 	text := func(x ast.Expr) string {
 		if v := info.Types[x].Value; v != nil && v.Kind() == constant.String {
 			return constant.StringVal(v)

@@ -85,8 +85,8 @@ func surfaceOf(t *testing.T, src source) surface {
 	for _, dir := range []string{
 		"admin", "cmd/raftctl", "examples/counter/demo", "examples/counter/service", "examples/kv",
 		"examples/shards", "placement",
-		"internal/backupfile", // groups.json
-		"internal/datadir",    // the audit log
+		"internal/disk/backupfile", // groups.json
+		"internal/disk/datadir",    // the audit log
 	} {
 		s.addPackage(dir, typeCheck(t, src.path(dir)))
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 )
 
 // attack is what somebody who reaches the port can do. It returns once it has done its worst, with

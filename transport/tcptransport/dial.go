@@ -8,7 +8,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
 // protocols are offered by ALPN. The second only lets the TLS handshake with a gRPC peer finish, so

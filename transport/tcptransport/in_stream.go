@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
 func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )

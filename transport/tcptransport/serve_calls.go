@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
 // callServer is the accepting end of a connection for calls.

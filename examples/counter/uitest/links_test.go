@@ -11,7 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // TestLinksBetweenMembers goes from the page of a follower of examples/queue to that of its leader.

@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/jraft-go/jraft/internal/launch"
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 var pictures = flag.String("pictures", "", "write the pictures of the README to this `directory`")

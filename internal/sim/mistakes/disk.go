@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/discovery"
+	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )

@@ -3,9 +3,9 @@ package mistakes
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/discovery"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/internal/operate/discovery"
+	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/raft"
 )
 

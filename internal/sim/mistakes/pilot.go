@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/discovery"
-	"github.com/jraft-go/jraft/internal/health"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/policy"
+	"github.com/jraft-go/jraft/internal/operate/discovery"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/raft"
 )
 

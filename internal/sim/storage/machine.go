@@ -2,7 +2,7 @@ package storage
 
 import (
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/apply"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/sim/witness"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/engine/shard"
 	"github.com/jraft-go/jraft/internal/member"
-	"github.com/jraft-go/jraft/internal/shard"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"

@@ -1,0 +1,77 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	noticesFile = "notices"
+	// maxNoticesBytes is more than a full board with the longest ids.
+	maxNoticesBytes = 4 << 20
+)
+
+// LoadNotices reads the notices in the directory of a Host.
+func (d Dir) LoadNotices() (notice.Board, error) {
+	name := filepath.Join(d.Path, noticesFile)
+	f, err := d.files().OpenRead(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return notice.Board{}, nil
+	} else if err != nil {
+		return notice.Board{}, err
+	}
+	data, err := io.ReadAll(io.NewSectionReader(f, 0, maxNoticesBytes))
+	var b notice.Board
+	if err = errors.Join(err, f.Close()); err == nil {
+		b, err = notice.Decode(data)
+	}
+	switch {
+	case errors.Is(err, raft.ErrCorrupt):
+		return b, fmt.Errorf("read %s: %w. Delete that file: the next raftctl drain or rebalance "+
+			"copies it from the other processes", name, err)
+	case err != nil:
+		return b, fmt.Errorf("read %s: %w", name, err)
+	case d.ReadOnly:
+		return b, nil
+	}
+	// A process may have been killed between the rename and its sync.
+	return b, d.files().SyncDir(d.Path)
+}
+
+// SaveNotices replaces the notices. After a crash there are the old ones or the new ones.
+func (d Dir) SaveNotices(b notice.Board) error {
+	files, name := d.files(), filepath.Join(d.Path, noticesFile)
+	_ = files.Remove(name + ".new") // left by a crash; if it stays, Create fails
+	f, err := files.Create(name + ".new")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(notice.Encode(b), 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := files.Rename(name+".new", name); err != nil {
+		return err
+	}
+	return files.SyncDir(d.Path)
+}
+
+// LifeInSnapshots returns the life in the newest snapshot of a group that does not run; 0: none.
+func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {
+	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
+	d.Keep = math.MaxInt32 // the group's policy is not known
+	s, err := d.OpenSnapshots()
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = s.Close() }() // it was only read
+	newest, _ := s.Newest()
+	return newest.Configuration.Life
+}

@@ -1,0 +1,133 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/engine"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// beater runs the beat between a Host and its peers. It has a goroutine of its own: a process whose
+// shards are busy must not seem dead.
+type beater struct {
+	host           *Host
+	table          *beat.Table
+	changed        chan struct{} // the table's deadline may have
+	stopping, done chan struct{}
+}
+
+// newBeater registers the handler of beats and stream events. It sends nothing before run.
+func (h *Host) newBeater() (*beater, error) {
+	o := &h.opts
+	b := &beater{
+		host: h, changed: make(chan struct{}, 1),
+		stopping: make(chan struct{}), done: make(chan struct{}),
+	}
+	b.table = beat.New(b.now(), beat.Options{
+		Cluster: o.Cluster, ID: o.ID, Addr: o.Transport.Addr(), Run: max(uint32(random()), 1),
+		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
+		SuspicionTimeout: o.SuspicionTimeout,
+	})
+	member := transport.Member{Cluster: o.Cluster, Group: beat.Group, ID: o.ID}
+	if err := o.Transport.Register(member, b); err != nil {
+		return nil, fmt.Errorf("raft: register with the transport, which can serve one Host: %w", err)
+	}
+	return b, nil
+}
+
+func (b *beater) now() time.Duration { return time.Since(b.host.epoch) }
+
+func (b *beater) run() {
+	defer close(b.done)
+	fault := engine.ErrGoexit
+	defer func() {
+		if r := recover(); r != nil {
+			fault = apply.Recovered("the beat", r)
+		}
+		b.host.End(fault)
+	}()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var out beat.Output
+	for {
+		select {
+		case <-b.stopping:
+			fault = nil
+			return
+		case <-b.changed:
+		case <-timer.C:
+			b.tick(&out)
+		}
+		timer.Reset(b.table.Deadline() - b.now())
+	}
+}
+
+func (b *beater) tick(out *beat.Output) {
+	h, wall := b.host, time.Now()
+	levels := beat.Levels{Lag: h.engine.Lag(), DiskFull: core.Full(h.engine.Room())}
+	b.table.Tick(wall.Sub(h.epoch), wall, levels, out)
+	for i := range out.Beats {
+		h.opts.Transport.Send(out.Beats[i].Addr, []raft.Message{out.Beats[i].Message})
+	}
+	for _, id := range out.Wake {
+		if r, ok := h.Group(id); ok {
+			r.inbox.poke()
+		}
+	}
+}
+
+func (b *beater) stop() {
+	close(b.stopping)
+	<-b.done
+	b.host.opts.Transport.Unregister(beat.Group)
+}
+
+func (b *beater) rearm() {
+	select {
+	case b.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Receive implements transport.Handler.
+func (b *beater) Receive(msgs []raft.Message) {
+	for i := range msgs {
+		b.table.Receive(b.now(), msgs[i])
+	}
+	b.rearm()
+}
+
+// StreamBroken implements transport.BreakWatcher.
+func (b *beater) StreamBroken(from raft.PeerID) {
+	b.table.StreamBroken(b.now(), from)
+	b.rearm()
+}
+
+// StreamReset implements transport.ResetWatcher.
+func (b *beater) StreamReset(from raft.PeerID) {
+	b.table.StreamReset(b.now(), from)
+	b.rearm()
+}
+
+// Delivering implements transport.ProgressWatcher.
+func (b *beater) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
+
+// closeLinks lets the peers notice that this member has ended.
+func (r *Replica) closeLinks() {
+	if r.links != nil {
+		r.links.Close()
+	}
+}
+
+// stalledFor returns for how long work has waited in the member's Host, if that is too long.
+func (r *Replica) stalledFor() time.Duration {
+	if r.links == nil || !r.links.Self().Stalled {
+		return 0
+	}
+	return r.links.Self().Lag
+}

@@ -1,0 +1,190 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// DeleteGroup does the work of node.Node.DeleteGroup, for a replica in a Host of many groups.
+func (r *Replica) DeleteGroup(ctx context.Context) error {
+	const op = "delete group"
+	h, id := r.host, r.opts.Group
+	if err := r.checkDeletion(ctx); err != nil {
+		return r.Wrap(op, raft.NotAppended, err)
+	}
+	c := r.view.Load().Configuration
+	d := notice.Deletion{Group: id, Life: r.GroupLife(), Seq: h.Board().Next()}
+	news := notice.Board{Deletions: []notice.Deletion{d}}
+	// The others come first, so that nothing is deleted if all of them refuse.
+	missed, refusals := r.announce(ctx, &c, news)
+	begun := len(missed) < len(c.Members())-1 || r.Deleted()
+	if !begun && anyMajority(&c, missed) {
+		return r.Wrap(op, raft.Unknown, fmt.Errorf("no other member has confirmed it: %w", refusals))
+	}
+	err := h.record(news)
+	if err != nil && !begun {
+		return r.Wrap(op, raft.Unknown, err)
+	}
+	if err == nil {
+		err = h.discard(ctx, id)
+	}
+	if err == nil && anyMajority(&c, missed) {
+		err = fmt.Errorf("a majority of the voters may serve until it learns of it: %w", refusals)
+	}
+	if err != nil {
+		return r.Wrap(op, raft.Committed, err)
+	}
+	return nil
+}
+
+// Deleted reports whether this member's Host knows that its group is deleted.
+func (r *Replica) Deleted() bool { return r.host.Board().Deleted(r.opts.Group, r.GroupLife()) }
+
+// checkDeletion returns why this member can't delete its group. The read proves that its life is
+// committed, and that it knows who the members are.
+func (r *Replica) checkDeletion(ctx context.Context) error {
+	if r.Deleted() {
+		return nil
+	}
+	_, err := r.Read(ctx, ReadOptions{})
+	switch c := &r.view.Load().Configuration; {
+	case r.Deleted(): // meanwhile, which may have ended the read
+		return nil
+	case err != nil:
+		return err
+	case !c.IsVoter(r.opts.ID):
+		return fmt.Errorf("%w: only a voter can delete its group", raft.ErrNotAllowed)
+	case c.Life == 0:
+		return fmt.Errorf("%w: the group has no life yet; upgrade all its members", errors.ErrUnsupported)
+	}
+	return nil
+}
+
+// announce tells the other members of the deletion, and returns who has not stored it, and why.
+func (r *Replica) announce(
+	ctx context.Context, c *raft.Configuration, news notice.Board,
+) (missed []raft.PeerID, why error) {
+	members := c.Members()
+	errs := make([]error, len(members))
+	var calls sync.WaitGroup
+	for i, p := range members {
+		if p.ID == r.opts.ID {
+			continue
+		}
+		calls.Go(func() {
+			stored, err := r.host.exchange(ctx, p, tellNotices, news)
+			if err == nil && !stored.Deleted(r.opts.Group, r.GroupLife()) {
+				err = errors.New("it does not run the group, or does not let this member delete it")
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", p.ID, err)
+			}
+		})
+	}
+	calls.Wait()
+	for i, p := range members {
+		if errs[i] != nil {
+			missed = append(missed, p.ID)
+		}
+	}
+	return missed, errors.Join(errs...)
+}
+
+// anyMajority reports whether some members are a majority of the voters, or of the outgoing ones.
+func anyMajority(c *raft.Configuration, ids []raft.PeerID) bool {
+	return slices.ContainsFunc([][]raft.Peer{c.Voters, c.Outgoing}, func(voters []raft.Peer) bool {
+		others := slices.DeleteFunc(slices.Clone(voters),
+			func(p raft.Peer) bool { return slices.Contains(ids, p.ID) })
+		return 2*len(others) < len(voters)
+	})
+}
+
+// discard deletes the replica of a group, if the board says that its life is deleted.
+func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
+	for {
+		if life := h.Life(id); !h.stores(id) || life != 0 && !h.Board().Deleted(id, life) {
+			return nil
+		}
+		err := h.withClaim(ctx, id, func(g hosted) error {
+			if !g.stored || !h.Board().Deleted(id, h.storedLife(id)) {
+				return nil
+			}
+			if r := g.replica; r != nil {
+				r.End(nil)
+				<-r.closed
+			}
+			h.log.Info("raft: the group was deleted, so this host deletes its replica", "group", string(id))
+			err := h.erase(id)
+			if !h.stores(id) {
+				h.free(id)
+			}
+			return err
+		})
+		if !errors.Is(err, ErrGroupInUse) {
+			return err
+		}
+		select {
+		case <-time.After(claimPause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+const claimPause = 10 * time.Millisecond
+
+// free tells the application that a claimed group is gone, or leaves that to the janitor.
+func (h *Host) free(id raft.GroupID) {
+	h.mu.Lock()
+	free := h.notices.free
+	if free == nil && len(h.notices.unfreed) < h.opts.MaxGroups {
+		h.notices.unfreed = append(h.notices.unfreed, id)
+	}
+	h.mu.Unlock()
+	if free == nil {
+		return
+	}
+	if err := free(id); err != nil {
+		h.log.Warn("raft: the program could not free the state machine of a deleted group",
+			"group", string(id), "error", err)
+	}
+}
+
+// dropDeleted returns the messages that are not from a deleted group. The core tells lives apart,
+// but a new member has none yet, and would follow a replica that has missed the deletion.
+func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
+	b := r.host.notices.stored.Load()
+	if b == nil || !b.Names(r.opts.Group) {
+		return msgs
+	}
+	deleted := func(life uint64) bool { return b.Deleted(r.opts.Group, life) }
+	stale := func(m raft.Message) bool {
+		if m.Envelope.Life != 0 {
+			return deleted(m.Envelope.Life)
+		}
+		// Entries may come without the life, but those that a new member could take begin with it.
+		entries, ok := m.Body.(*message.AppendEntries)
+		return ok && slices.ContainsFunc(entries.Entries, func(e raft.Entry) bool {
+			if e.Kind != raft.EntryConfiguration {
+				return false
+			}
+			c, err := raft.DecodeConfiguration(e.Index, e.Data)
+			return err == nil && deleted(c.Life)
+		})
+	}
+	if !slices.ContainsFunc(msgs, stale) {
+		return msgs
+	}
+	return slices.DeleteFunc(slices.Clone(msgs), stale)
+}
+
+// Deleted reports whether the group that the Host stores under a name is deleted.
+func (h *Host) Deleted(g raft.GroupID) bool { return h.Board().Deleted(g, h.Life(g)) }

@@ -1,0 +1,115 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// effects passes what the member wants done to the goroutine that does it.
+type effects struct{ *loop }
+
+// Write implements member.Host.
+func (e effects) Write(w logmanager.Write) {
+	e.noteConfigurations(w.Entries)
+	e.slot.Write(w)
+}
+
+// Send implements member.Host.
+func (e effects) Send(msgs []raft.Message) { e.slot.Send(msgs, e.member) }
+
+// Fetch implements member.Host.
+func (e effects) Fetch(f core.Fetch) { e.slot.Fetch(f) }
+
+// Apply implements member.Host.
+func (e effects) Apply(now time.Duration, w *apply.Work) {
+	if w.Restore != nil {
+		e.notable = true
+		meta := w.Restore.Reader.Meta()
+		e.replica.log.Info("raft: restoring the state from a snapshot", "last", meta.Last.String(),
+			"bytes", meta.Bytes)
+	}
+	e.noteConfigurations(w.Entries)
+	e.replica.metrics.noteCommitted(now, w)
+	e.memory.noteApplied()
+	e.replica.applier.Enqueue(w)
+}
+
+// Install implements member.Host.
+func (e effects) Install(i core.Install) {
+	e.replica.snapshotter.Install(raft.Peer{ID: i.From, Addr: i.Addr}, i.Meta)
+}
+
+// Restored implements member.Host.
+func (e effects) Restored(r snapshot.Reader) {
+	if last := r.Meta().Last; e.replica.applied.Load() >= last.Index {
+		e.replica.log.Info("raft: installed a snapshot", "last", last.String())
+	}
+	e.replica.closeSnapshot(r)
+}
+
+// Discard implements member.Host. Closing a snapshot may remove its files.
+func (e effects) Discard(r snapshot.Reader) {
+	e.replica.discarding.Go(func() {
+		defer e.replica.catch("store of snapshots")
+		e.replica.closeSnapshot(r)
+	})
+}
+
+func (r *Replica) closeSnapshot(s snapshot.Reader) {
+	if err := s.Close(); err != nil {
+		r.log.Warn("raft: closing a snapshot failed; nothing needs to be done",
+			"last", s.Meta().Last.String(), "error", err)
+	}
+}
+
+// Offer implements member.Host.
+func (e effects) Offer() { e.replica.snapshotter.Offer() }
+
+// MakeRoom implements member.Host.
+func (e effects) MakeRoom() { e.replica.snapshotter.Save() }
+
+// MadeRoom implements member.Host.
+func (e effects) MadeRoom(now time.Duration) {
+	e.replica.host.shedding.done(now, e.replica.opts.Group)
+}
+
+// SetTenure implements member.Host.
+func (e effects) SetTenure(t member.Tenure) {
+	e.replica.tenure.set(e.replica, t.Term, t.End, errTenureEnded)
+}
+
+// connectVoters asks the transport of a voter to stay connected to the other voters.
+func (l *loop) connectVoters() {
+	o, c := &l.replica.opts, &l.replica.view.Load().Configuration
+	t, ok := o.Transport.(transport.Connector)
+	if !ok {
+		return
+	}
+	others := make([]raft.Peer, 0, 8) // on the stack: mostly, nothing has changed
+	for _, voters := range [...][]raft.Peer{c.Voters, c.Outgoing} {
+		for _, p := range voters {
+			if p.ID != o.ID && c.IsVoter(o.ID) {
+				others = append(others, l.peer(c, p.ID))
+			}
+		}
+	}
+	if !slices.Equal(others, l.connected) {
+		l.connected = slices.Concat(others)
+		t.KeepConnected(o.Group, l.connected)
+	}
+}
+
+// noteConfigurations keeps the status prompt where others act on it: in who the members are.
+func (l *loop) noteConfigurations(entries []raft.Entry) {
+	for i := range entries {
+		l.notable = l.notable || entries[i].Kind == raft.EntryConfiguration
+	}
+}

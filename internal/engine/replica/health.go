@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Health returns the replica's verdict, see node.Health.
+func (r *Replica) Health() health.Verdict {
+	s := r.Status()
+	f, v := r.facts(s.View), s.View
+	f.Stopped, f.Fault, f.CertificateExpires = !r.Running(), r.Err(), s.CertificateExpires
+	if r.longLeaderless(v) || v.Superseded && v.leaderless != nil {
+		f.WhyNoLeader = r.whyNoLeader(v)
+	}
+	return health.Judge(f)
+}
+
+// facts returns what a view contributes to a verdict.
+func (r *Replica) facts(v *View) *health.Facts {
+	f := &health.Facts{
+		ID: r.opts.ID, ElectionTimeout: v.electionTimeout, Status: v.Status, Seen: v.Seen,
+		Age: r.now() - v.at, Now: time.Now(), HostStalled: r.stalledFor(),
+		ListenerError: ListenerError(r.opts.Transport), Unreachable: map[raft.PeerID]error{},
+	}
+	for i := range v.Peers {
+		f.Unreachable[v.Peers[i].ID] = v.Unreachable(i)
+	}
+	if v.Role != core.Leader {
+		for _, p := range v.connected {
+			f.Unreachable[p.ID] = r.peerError(p.Addr)
+		}
+	}
+	return f
+}
+
+// ListenerError returns why a transport accepts no more connections, if it tells.
+func ListenerError(t transport.Transport) error {
+	if l, ok := t.(interface{ ListenerError() error }); ok {
+		return l.ListenerError()
+	}
+	return nil
+}
+
+// A leader looks for wrong clocks every clockCheckInterval. When it has logged some, it pauses.
+const (
+	clockCheckInterval = time.Second
+	clockLogPause      = time.Hour
+)
+
+// checkClocks logs wrong clocks, and a time of entries that is ahead.
+func (l *loop) checkClocks(now time.Duration) {
+	if now < l.clockCheckAt {
+		return
+	}
+	if l.clockCheckAt = now + clockCheckInterval; !l.member.SeesWrongClock() {
+		return
+	}
+	for _, f := range health.Judge(l.replica.facts(l.newView(now))).Warnings {
+		if f.Kind != health.Clock && f.Kind != health.TimeAhead {
+			continue
+		}
+		if f.Member != "" {
+			f.Text = string(f.Member) + ": " + f.Text
+		}
+		l.replica.log.Warn("raft: " + f.Text)
+		l.clockCheckAt = now + clockLogPause
+	}
+}

@@ -1,0 +1,205 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Errors of [Host.Start] and [Host.Remove], which package node exports.
+var (
+	ErrTooManyGroups = errors.New("too many groups")
+	ErrGroupInUse    = errors.New("the group is in use")
+)
+
+// hosted is what a Host has of one group. Host.mu guards it.
+type hosted struct {
+	replica  *Replica // that runs or has failed; nil: none
+	stored   bool     // in the log, or on its way there
+	synced   bool     // see datadir.Dir.Synced
+	claimed  bool     // by a call of Start or Remove
+	takenOut bool     // the last member had Status.Removed when it ended
+	life     uint64   // of the last member's group; 0: unknown
+}
+
+// Start runs a replica that [Host.NewReplica] has made. node.Host.Start documents the errors.
+func (h *Host) Start(r *Replica) error {
+	o := &r.opts
+	before, err := h.claim(o.Group)
+	if err == nil {
+		defer h.unclaim(o.Group)
+		err = h.checkVacant(before)
+	}
+	if err == nil {
+		err = h.checkTombstone(o)
+	}
+	if err != nil {
+		return fmt.Errorf("raft: start group %s: %w", o.Group, err)
+	}
+	r.store = h.store
+	if !before.stored {
+		r.predecessors = h.Board().Lives(o.Group)
+	}
+	dir := r.dataDir()
+	dir.Files, dir.Hosted, dir.Synced = h.files, true, before.synced
+	if err := r.start(dir); err != nil {
+		return fmt.Errorf("%w (group %s)", err, o.Group)
+	}
+	return nil
+}
+
+// claim keeps other calls of Start and Remove away from a group, and returns what there is of it.
+func (h *Host) claim(id raft.GroupID) (hosted, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g := h.groups[id]
+	switch {
+	case h.refusal != nil:
+		return hosted{}, h.refusal
+	case g == nil:
+		g = &hosted{}
+		h.groups[id] = g
+	case g.claimed:
+		return hosted{}, fmt.Errorf("%w: another call is starting or removing it", ErrGroupInUse)
+	}
+	g.claimed = true
+	h.claims.Add(1)
+	return *g, nil
+}
+
+func (h *Host) unclaim(id raft.GroupID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g := h.groups[id]
+	if g.claimed = false; !g.stored {
+		delete(h.groups, id)
+	}
+	h.claims.Done()
+}
+
+// checkVacant returns why a claimed group can't get a new member. The former one gets a moment to
+// finish, so that Start may follow Node.Done at once.
+func (h *Host) checkVacant(g hosted) error {
+	h.mu.RLock()
+	groups := len(h.groups)
+	h.mu.RUnlock()
+	switch {
+	case !g.stored && h.Board().State(h.opts.ID) == notice.Retired:
+		return errRetired
+	case !g.stored && groups > h.opts.MaxGroups:
+		return fmt.Errorf("%w: HostOptions.MaxGroups is %d; remove a group, raise the limit, or use "+
+			"another process", ErrTooManyGroups, h.opts.MaxGroups)
+	case g.replica == nil:
+		return nil
+	case g.replica.ended() == nil:
+		return fmt.Errorf("%w: its member runs already, see Host.Group", ErrGroupInUse)
+	}
+	select {
+	case <-g.replica.closed:
+		return nil
+	case <-time.After(finishPatience):
+		return fmt.Errorf("%w: its former member still waits for the state machine or the disk",
+			ErrGroupInUse)
+	}
+}
+
+const finishPatience = 5 * time.Second
+
+// adopt makes r the member of its group, unless the Host has ended. It calls run under the lock, so
+// that whoever finds the member finds it running.
+func (h *Host) adopt(r *Replica, run func()) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.refusal != nil {
+		return h.refusal
+	}
+	g := h.groups[r.opts.Group]
+	g.replica, g.stored, g.synced = r, true, false
+	run()
+	return nil
+}
+
+// release is the last thing that a member does. One that has failed stays listed, so that it is
+// seen.
+func (h *Host) release(r *Replica) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g := h.groups[r.opts.Group]
+	g.takenOut, g.life = r.view.Load().Removed, r.GroupLife()
+	if r.fault == nil {
+		g.replica = nil
+	}
+	h.ended.include(&r.metrics)
+	close(r.closed)
+}
+
+// Group does the work of node.Host.Group, which documents it.
+func (h *Host) Group(g raft.GroupID) (*Replica, bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if found := h.groups[g]; found != nil && found.replica != nil {
+		return found.replica, true
+	}
+	return nil, false
+}
+
+// Groups does the work of node.Host.Groups, which documents it.
+func (h *Host) Groups() iter.Seq[*Replica] {
+	return func(yield func(*Replica) bool) {
+		all := h.members()
+		slices.SortFunc(all, func(a, b *Replica) int { return cmp.Compare(a.opts.Group, b.opts.Group) })
+		slices.Values(all)(yield)
+	}
+}
+
+func (h *Host) members() []*Replica {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	all := make([]*Replica, 0, len(h.groups))
+	for _, g := range h.groups {
+		if g.replica != nil {
+			all = append(all, g.replica)
+		}
+	}
+	return all
+}
+
+// Stored does the work of node.Host.Stored, which documents it.
+func (h *Host) Stored() iter.Seq[raft.GroupID] {
+	return func(yield func(raft.GroupID) bool) {
+		h.mu.RLock()
+		ids := make([]raft.GroupID, 0, len(h.groups))
+		for id, g := range h.groups {
+			if g.stored {
+				ids = append(ids, id)
+			}
+		}
+		h.mu.RUnlock()
+		slices.Sort(ids)
+		slices.Values(ids)(yield)
+	}
+}
+
+// Runs reports whether the Host has neither failed nor begun to stop.
+func (h *Host) Runs() bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.refusal == nil
+}
+
+// Every returns the groups in the order of their ids, with nil for one that was not started.
+func (h *Host) Every() iter.Seq2[raft.GroupID, *Replica] {
+	return func(yield func(raft.GroupID, *Replica) bool) {
+		for g := range h.Stored() {
+			if n, _ := h.Group(g); !yield(g, n) {
+				return
+			}
+		}
+	}
+}

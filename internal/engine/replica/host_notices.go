@@ -1,0 +1,149 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// notices is what operators have decided about the cluster, as far as a Host knows.
+type notices struct {
+	saving sync.Mutex
+	stored atomic.Pointer[notice.Board] // nil in the Host of a sole replica
+
+	// Host.mu guards these.
+	free    func(raft.GroupID) error // see notice.Keeper.OnDeletion
+	unfreed []raft.GroupID           // deleted before free was set
+}
+
+// Board returns the notices that are stored.
+func (h *Host) Board() notice.Board {
+	if b := h.notices.stored.Load(); b != nil {
+		return *b
+	}
+	return notice.Board{}
+}
+
+func (h *Host) loadNotices() error {
+	b, err := h.dataDir().LoadNotices()
+	h.notices.stored.Store(&b)
+	return err
+}
+
+// record merges notices into the board, and returns when they are durable.
+func (h *Host) record(news notice.Board) error {
+	h.mu.Lock()
+	refusal := h.refusal
+	if refusal == nil {
+		h.claims.Add(1) // the directory stays locked meanwhile
+		defer h.claims.Done()
+	}
+	h.mu.Unlock()
+	if refusal != nil {
+		return refusal
+	}
+	h.notices.saving.Lock()
+	defer h.notices.saving.Unlock()
+	before := h.Board()
+	after := before.Merge(news)
+	if after.Without(before).Empty() {
+		return nil
+	}
+	if err := h.dataDir().SaveNotices(after); err != nil {
+		return fmt.Errorf("store the notices: %w", err)
+	}
+	h.notices.stored.Store(&after)
+	if state := after.State(h.opts.ID); state != before.State(h.opts.ID) {
+		h.log.Info("raft: an operator has changed whether this host takes replicas", "state",
+			string(state))
+	}
+	return nil
+}
+
+// post records notices, and deletes the replicas that they end. What takes long, or fails, is left
+// to the janitor: the notice has cut the replica off already.
+func (h *Host) post(ctx context.Context, news notice.Board) error {
+	if err := h.record(news); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, noticePatience*h.opts.ElectionTimeout)
+	defer cancel()
+	for _, d := range news.Deletions {
+		_ = h.discard(ctx, d.Group)
+	}
+	return nil
+}
+
+// noticePatience is for how many election timeouts a Host waits for its own deletions, before it
+// answers whoever has brought the notice.
+const noticePatience = 2
+
+var errRetired = errors.New("this process is retired, and takes no new groups; use another one, " +
+	"or give the machine a new id and an empty directory")
+
+// keeper is the part of a Host that only package admin uses.
+type keeper struct{ *Host }
+
+// Keeper returns what lets package admin store drains and deletions.
+func (h *Host) Keeper() notice.Keeper { return keeper{h} }
+
+// Post implements notice.Keeper.
+func (k keeper) Post(ctx context.Context, b notice.Board) error { return k.post(ctx, b) }
+
+// MaxGroups implements notice.Keeper.
+func (k keeper) MaxGroups() int { return k.opts.MaxGroups }
+
+// Trace implements notice.Keeper.
+func (k keeper) Trace(id raft.GroupID) (life uint64, found bool) {
+	if r, ok := k.Group(id); ok {
+		return r.GroupLife(), true
+	}
+	if note, removed := k.store.Tombstone(id); removed {
+		return k.movedAway(id, note)
+	}
+	if !k.stores(id) {
+		return 0, false
+	}
+	if _, err := k.claim(id); err != nil {
+		return k.Life(id), true
+	}
+	defer k.unclaim(id)
+	return k.storedLife(id), true
+}
+
+// Expect implements notice.Keeper.
+func (k keeper) Expect(g raft.GroupID, life uint64) {
+	if r, ok := k.Group(g); ok {
+		r.expectedLife.Store(life)
+	}
+}
+
+// Succeeds implements notice.Keeper. A replica without a life does if it was made after the notice.
+func (k keeper) Succeeds(g raft.GroupID, deleted uint64) bool {
+	if life := k.Life(g); life != 0 {
+		return life != deleted && k.Board().Deleted(g, deleted)
+	}
+	r, ok := k.Group(g)
+	return ok && deleted != notice.NoLife && slices.Contains(r.predecessors, deleted)
+}
+
+// Restored implements notice.Keeper.
+func (k keeper) Restored(g raft.GroupID) int64 {
+	if r, ok := k.Group(g); ok {
+		return r.inbox.restored.Load()
+	}
+	return 0
+}
+
+// OnDeletion implements notice.Keeper.
+func (k keeper) OnDeletion(f func(raft.GroupID) error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.notices.free = f
+}

@@ -1,0 +1,179 @@
+package replica
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// leaderless is a time in which a member knows no leader. All voters then ask each other for votes,
+// so a voter that is not heard is down or can't be reached. Only two voters with NeverLeader have
+// nothing to say to each other.
+//
+// A copy is published, and not changed afterwards.
+type leaderless struct {
+	since  time.Duration
+	heard  map[raft.PeerID]time.Duration // when each member was last heard, if it was
+	logged int                           // how many lines
+}
+
+// leaderlessLines are the ages at which a time without a leader is logged. After the last one a
+// line follows each time that it has passed again.
+var leaderlessLines = [...]time.Duration{10 * time.Second, time.Minute, 10 * time.Minute}
+
+func newLeaderless(now time.Duration) *leaderless {
+	return &leaderless{since: now, heard: map[raft.PeerID]time.Duration{}}
+}
+
+// next returns when the next line is due.
+func (l *leaderless) next() time.Duration {
+	last := len(leaderlessLines) - 1
+	if l.logged <= last {
+		return l.since + leaderlessLines[l.logged]
+	}
+	return l.since + time.Duration(l.logged-last+1)*leaderlessLines[last]
+}
+
+// followLeader begins or ends a time without a leader.
+func (l *loop) followLeader(now time.Duration, leader raft.PeerID) {
+	switch {
+	case leader == "" && l.leaderless == nil:
+		l.leaderless = newLeaderless(now)
+	case leader != "" && l.leaderless != nil:
+		if l.leaderless.logged > 0 {
+			l.replica.log.Info("raft: there is a leader again", "leader", string(leader), "after",
+				(now - l.leaderless.since).Round(time.Second))
+		}
+		l.leaderless = nil
+	}
+}
+
+// noteHeard notes which members send messages while there is no leader.
+func (l *loop) noteHeard(now time.Duration) {
+	if l.leaderless == nil {
+		return
+	}
+	members := &l.replica.view.Load().Configuration
+	for i := range l.work.Messages {
+		from := l.work.Messages[i].From
+		if _, ok := members.Peer(from); ok {
+			l.leaderless.heard[from] = now
+		}
+	}
+}
+
+// reportLeaderless logs why there is no leader, if it has been long.
+func (l *loop) reportLeaderless(now time.Duration) {
+	if l.leaderless == nil || now < l.leaderless.next() {
+		return
+	}
+	l.leaderless.logged++
+	s := l.replica.view.Load()
+	if s.Removed || len(s.Configuration.Voters) == 0 {
+		return // it waits to be added
+	}
+	l.replica.log.Warn("raft: " + l.replica.whyNoLeader(s))
+}
+
+// leaderlessDeadline returns when reportLeaderless has something to do.
+func (l *loop) leaderlessDeadline() time.Duration {
+	if l.leaderless == nil {
+		return math.MaxInt64
+	}
+	return l.leaderless.next()
+}
+
+// explain adds to an error why there is no leader, unless there is one, or there soon will be.
+func (r *Replica) explain(err error) error {
+	s := r.view.Load()
+	if !r.longLeaderless(s) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, r.whyNoLeader(s))
+}
+
+// longLeaderless reports whether a running member has lacked a leader for longer than elections
+// take.
+func (r *Replica) longLeaderless(s *View) bool {
+	return s.leaderless != nil && r.now()-s.leaderless.since >= 4*r.ElectionTimeout() &&
+		!s.Removed && r.life.Err() == nil
+}
+
+// whyNoLeader says for how long there has been no leader, and which voters don't answer.
+func (r *Replica) whyNoLeader(s *View) string {
+	without, now := s.leaderless, r.now()
+	var b strings.Builder
+	fmt.Fprintf(&b, "no leader for %v", (now - without.since).Round(time.Second))
+	switch givenUp := health.WhyGivenUp(s.Status); {
+	case givenUp != "":
+		return b.String() + "; " + givenUp
+	case s.Superseded:
+		return b.String() + "; " + whySuperseded
+	case len(s.MismatchedPeers) > 0:
+		return fmt.Sprintf("%s; %v belong to another group of the same name, see the log", &b,
+			s.MismatchedPeers)
+	case s.Doubting:
+		b.WriteString(" (" + r.whyDoubting() + ")")
+	case s.Last.Index == 0 && r.opts.NeverFounds:
+		return b.String() + "; this member has no data, and Options.Bootstrap is BootstrapNever"
+	}
+	voters := s.Configuration.Voters
+	if !slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == r.opts.ID }) {
+		return b.String() + "; this member has no vote, look at one that has"
+	}
+	up, sep, waits := 0, ": ", s.neverLeads(r.opts.ID)
+	for _, p := range voters {
+		if waits && p.Priority == raft.NeverLeader {
+			continue
+		}
+		at, heard := without.heard[p.ID]
+		if p.ID == r.opts.ID || heard && now-at < 4*r.ElectionTimeout() && r.peerError(p.Addr) == nil {
+			up++
+			continue
+		}
+		fmt.Fprintf(&b, "%s%s at %s ", sep, p.ID, p.Addr)
+		sep = ", "
+		switch err := r.peerError(p.Addr); {
+		case err != nil:
+			fmt.Fprintf(&b, "can't be reached (%v)", err)
+		case heard:
+			fmt.Fprintf(&b, "was last heard %v ago", (now - at).Round(time.Second))
+		default:
+			b.WriteString("does not answer")
+		}
+	}
+	switch {
+	case waits && up == 0:
+		return fmt.Sprintf("%s; start one of them, because all other voters have the priority "+
+			"NeverLeader. A leader also needs %d of the %d voters", &b, len(voters)/2+1, len(voters))
+	case waits:
+		return b.String() + "; this member has the priority NeverLeader, look at one that may lead"
+	}
+	fmt.Fprintf(&b, "; %d of %d voters are up, a leader needs %d", up, len(voters), len(voters)/2+1)
+	if s.AwaitsAll {
+		b.WriteString(", but " + whyAwaitsAll)
+	}
+	if s.Configuration.Joint() {
+		b.WriteString(", and a majority of the voters before the membership change")
+	}
+	return b.String()
+}
+
+// neverLeads reports whether a member has the priority NeverLeader.
+func (s *View) neverLeads(id raft.PeerID) bool {
+	self, _ := s.Configuration.Peer(id)
+	return self.Priority == raft.NeverLeader
+}
+
+func (r *Replica) peerError(addr string) error {
+	if d, ok := r.opts.Transport.(transport.Diagnoser); ok {
+		return d.PeerError(addr)
+	}
+	return nil
+}

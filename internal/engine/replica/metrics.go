@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Metrics is what node.Metrics documents.
+type Metrics struct {
+	Sync, Commit, Apply, Read, Snapshot Histogram
+
+	Elections, LeaderChanges, AppliedBytes uint64
+	FailedCommands                         map[string]uint64
+	SinceSnapshot, LogRoom                 int64
+}
+
+// Histogram says how long things took.
+type Histogram struct {
+	Count   uint64
+	Sum     time.Duration
+	Buckets [len(bucketBounds)]Bucket
+}
+
+// Bucket counts everything that took at most Max.
+type Bucket struct {
+	Max   time.Duration
+	Count uint64
+}
+
+// Metrics does the work of node.Node.Metrics, which documents it.
+func (r *Replica) Metrics() Metrics {
+	out := r.metrics.load(r.host)
+	out.SinceSnapshot = r.snapshotter.Uncovered()
+	return out
+}
+
+func (m *metrics) load(h *Host) Metrics {
+	out := Metrics{
+		Sync: h.syncs.load(), Commit: m.commit.load(), Apply: m.apply.load(), Read: m.read.load(),
+		Snapshot:  m.snapshot.load(),
+		Elections: m.elections.Load(), LeaderChanges: m.leaderChanges.Load(),
+		AppliedBytes:   m.appliedBytes.Load(),
+		FailedCommands: make(map[string]uint64, len(m.failed)),
+		LogRoom:        h.engine.Room(),
+	}
+	for i := range m.failed {
+		out.FailedCommands[failureCauses[i].name] = m.failed[i].Load()
+	}
+	if out.LogRoom == math.MaxInt64 {
+		out.LogRoom = -1
+	}
+	return out
+}
+
+// metrics is what [Replica.Metrics] reads. Each field is written by one goroutine, except failed.
+type metrics struct {
+	commit, apply, read, snapshot histogram
+
+	elections     atomic.Uint64
+	leaderChanges atomic.Uint64
+	led           raft.Term // the last term whose leader was counted; only the loop uses it
+	appliedBytes  atomic.Uint64
+	failed        [len(failureCauses)]atomic.Uint64
+}
+
+// bucketBounds are the limits of the buckets. They reach from the sync of a fast disk to the
+// snapshot of a large state.
+var bucketBounds = [...]time.Duration{
+	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
+	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
+	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
+	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
+	time.Second, 2500 * time.Millisecond, 5 * time.Second,
+	10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute,
+}
+
+// histogram counts durations without a lock.
+type histogram struct {
+	sum    atomic.Int64                         // nanoseconds
+	counts [len(bucketBounds) + 1]atomic.Uint64 // not cumulative; the last one is for longer times
+}
+
+// add counts things that took the same time.
+func (h *histogram) add(took time.Duration, times int) {
+	i := 0
+	for i < len(bucketBounds) && took > bucketBounds[i] {
+		i++
+	}
+	h.sum.Add(int64(took) * int64(times))
+	h.counts[i].Add(uint64(times))
+}
+
+func (h *histogram) load() Histogram {
+	out := Histogram{Sum: time.Duration(h.sum.Load())}
+	for i := range h.counts {
+		out.Count += h.counts[i].Load()
+		if i < len(bucketBounds) {
+			out.Buckets[i] = Bucket{bucketBounds[i], out.Count}
+		}
+	}
+	return out
+}
+
+// noteCommitted counts the commands of callers whose entries are committed. Commands that were
+// taken up together are mostly committed together, and counted at once.
+func (m *metrics) noteCommitted(now time.Duration, w *apply.Work) {
+	since, times := time.Duration(0), 0
+	note := func(one apply.Waiter) {
+		w, ok := one.(*waiter)
+		if !ok { // nobody waits for the entry
+			return
+		}
+		if w.since != since && times > 0 {
+			m.commit.add(now-since, times)
+			times = 0
+		}
+		since = w.since
+		times++
+	}
+	for _, one := range w.Waiters {
+		note(one)
+	}
+	for i := range w.Late {
+		note(w.Late[i].Waiter)
+	}
+	if times > 0 {
+		m.commit.add(now-since, times)
+	}
+}
+
+// noteSituation counts elections and leaders.
+func (m *metrics) noteSituation(s *core.Situation) {
+	if s.Role == core.Candidate {
+		m.elections.Add(1)
+	}
+	if s.Leader != "" && s.Term != m.led {
+		m.led = s.Term
+		m.leaderChanges.Add(1)
+	}
+}
+
+// failureCauses are the keys of node.Metrics.FailedCommands. An error belongs to the first that it
+// wraps one of, so a timeout while there was no leader counts as the latter.
+var failureCauses = [...]struct {
+	name string
+	errs []error
+}{
+	{"busy", []error{raft.ErrBusy}}, // first: an overloaded member refuses more than it applies
+	{"disk-full", []error{raft.ErrDiskFull}},
+	{"too-large", []error{raft.ErrTooLarge}},
+	{"not-leader", []error{raft.ErrNotLeader}},
+	{"no-leader", []error{raft.ErrNoLeader, raft.ErrTransferring}},
+	{"leadership-lost", []error{raft.ErrLeadershipLost, raft.ErrTermChanged}},
+	{"timeout", []error{context.DeadlineExceeded}},
+	{"canceled", []error{context.Canceled}},
+	{"stopped", []error{raft.ErrStopped, raft.ErrFailed, raft.ErrRemoved}},
+	{"other", nil},
+}
+
+// noteFailed counts a command that ended with an error.
+func (m *metrics) noteFailed(err error) {
+	for i := range failureCauses {
+		for _, cause := range failureCauses[i].errs {
+			if errors.Is(err, cause) {
+				m.failed[i].Add(1)
+				return
+			}
+		}
+	}
+	m.failed[len(m.failed)-1].Add(1)
+}
+
+// Counted returns what it is given, and counts the error if there is one.
+func (r *Replica) Counted(result Result, err error) (Result, error) {
+	if err != nil {
+		r.metrics.noteFailed(err)
+	}
+	return result, err
+}
+
+// Metrics does the work of node.Host.Metrics, which documents it.
+func (h *Host) Metrics() Metrics {
+	var sum metrics
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	sum.include(&h.ended)
+	for _, g := range h.groups {
+		if g.replica == nil {
+			continue
+		}
+		select {
+		case <-g.replica.closed: // it is in h.ended
+		default:
+			sum.include(&g.replica.metrics)
+		}
+	}
+	return sum.load(h)
+}
+
+func (m *metrics) include(other *metrics) {
+	m.commit.include(&other.commit)
+	m.apply.include(&other.apply)
+	m.read.include(&other.read)
+	m.snapshot.include(&other.snapshot)
+	m.elections.Add(other.elections.Load())
+	m.leaderChanges.Add(other.leaderChanges.Load())
+	m.appliedBytes.Add(other.appliedBytes.Load())
+	for i := range m.failed {
+		m.failed[i].Add(other.failed[i].Load())
+	}
+}
+
+func (h *histogram) include(other *histogram) {
+	h.sum.Add(other.sum.Load())
+	for i := range h.counts {
+		if n := other.counts[i].Load(); n > 0 {
+			h.counts[i].Add(n)
+		}
+	}
+}

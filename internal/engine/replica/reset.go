@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ResetPeers replaces the members with the voters of next, see node.Node.ResetPeers.
+func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
+	s, err := r.viewAfterTurn(ctx)
+	if err != nil {
+		return r.Wrap("reset peers", raft.NotAppended, err)
+	}
+	next.Origin = s.Configuration.Origin
+	log := r.log.With("from", s.Configuration.String(), "to", next.String(), "last", s.Last.String())
+	if dryRun {
+		log.Info("raft: ResetPeers would succeed; nothing was changed")
+		return nil
+	}
+	record := datadir.AuditRecord{
+		What: "reset peers", Term: s.Term, Last: s.Last, Before: s.Configuration, After: next,
+	}
+	outcome := raft.NotAppended
+	err = r.dataDir().Audit(record, func() (err error) {
+		outcome, err = r.resetNow(ctx, next.Voters)
+		return err
+	})
+	if err != nil {
+		return r.Wrap("reset peers", outcome, err)
+	}
+	log.Warn("raft: ResetPeers has replaced the members of the group")
+	return nil
+}
+
+// resetNow returns when the new configuration is durable.
+func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome, error) {
+	type answer struct {
+		outcome raft.Outcome
+		err     error
+	}
+	done := make(chan answer, 1)
+	reset := member.Reset{Voters: voters, Done: func(o raft.Outcome, err error) {
+		if err == nil { // in a turn; the status must not be older than the result
+			r.loop.publish(r.loop.turnAt)
+		}
+		done <- answer{o, err}
+	}}
+	if err := r.inbox.accept(func(w *work) { w.Resets = append(w.Resets, reset) }); err != nil {
+		return raft.NotAppended, err
+	}
+	select {
+	case a := <-done:
+		return a.outcome, a.err
+	case <-ctx.Done():
+		return raft.Unknown, ctx.Err()
+	}
+}
+
+// viewAfterTurn gets the member a turn, and returns a view that is not older.
+func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
+	published := make(chan struct{})
+	err := r.inbox.accept(func(w *work) { w.viewers = append(w.viewers, published) })
+	if err == nil {
+		err = r.receive(ctx, published)
+	}
+	return r.View(), err
+}
+
+// answerViewers ends the calls of viewAfterTurn.
+func (l *loop) answerViewers(now time.Duration) {
+	if len(l.work.viewers) == 0 {
+		return
+	}
+	l.publish(now)
+	for _, published := range l.work.viewers {
+		close(published)
+	}
+	l.work.viewers = nil
+}
+
+// CheckNoLeader returns nil once no leader has been known for two election timeouts. It waits for
+// three if there is one, because a leader that died just before the call is still known for a
+// while.
+func (r *Replica) CheckNoLeader(ctx context.Context) error {
+	t := r.ElectionTimeout()
+	leader, err := r.awaitNoLeader(ctx, 3*t, 2*t)
+	if err == nil && leader.ID != "" {
+		err = fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, leader.ID)
+	}
+	return err
+}

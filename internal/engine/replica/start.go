@@ -1,0 +1,265 @@
+package replica
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/engine/snapshotter"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	cacheBytes    = 4 << 20 // of entries kept in memory for followers that lag a little
+	maxApplyBytes = 4 << 20 // of entries that the applier has at a time
+	maxReadGroups = 4096
+)
+
+// NewSole returns a replica with a Host of its own, for [StartSole].
+func NewSole(o Options, t Tuned) *Replica {
+	h := newHost(HostOptions{Transport: o.Transport, SnapshotBytesPerSecond: -1})
+	r := h.NewReplica(o, t)
+	h.tenancy, h.log, h.groups[o.Group] = sole{h}, r.log, &hosted{}
+	return r
+}
+
+// StartSole runs a replica that [NewSole] has made. node.Start documents the errors.
+func StartSole(r *Replica) error {
+	err := r.start(r.dataDir())
+	if closeLog := r.host.closeLog; err != nil && closeLog != nil {
+		return errors.Join(err, closeLog())
+	}
+	return err
+}
+
+// NewReplica returns a replica for [Host.Start]. No other method may be called before that.
+func (h *Host) NewReplica(o Options, t Tuned) *Replica {
+	r := &Replica{
+		host: h, opts: o, epoch: h.epoch, store: o.Store, snapshots: o.Snapshots,
+		log:   o.Logger.With("group", string(o.Group), "peer", string(o.ID)),
+		inbox: inbox{budget: h.inboxes}, line: newLine(),
+		ending: make(chan struct{}), done: make(chan struct{}), closed: make(chan struct{}),
+	}
+	r.life, r.cancel = context.WithCancelCause(context.Background())
+	r.tuned.Store(&t)
+	r.leader.start()
+	return r
+}
+
+func (r *Replica) dataDir() datadir.Dir {
+	return datadir.Dir{
+		Path: r.opts.Dir, Member: r.opts.member(), Keep: r.tuned.Load().Snapshot.Keep, Logger: r.log,
+	}
+}
+
+// start opens the stores and runs the member.
+func (r *Replica) start(dir datadir.Dir) error {
+	r.links = r.host.tenancy.links(r.opts.Group)
+	err := r.openStores(dir)
+	if err == nil {
+		err = r.boot()
+	}
+	if err != nil {
+		r.cancel(err)
+		r.closeLinks()
+		return errors.Join(err, r.closeStores())
+	}
+	return nil
+}
+
+func (r *Replica) openStores(dir datadir.Dir) error {
+	dir.Covered = func(id raft.GroupID) raft.Index { return r.covered(dir, id) }
+	if r.store == nil {
+		s, err := dir.OpenLog()
+		if err != nil {
+			return fmt.Errorf("raft: %w", err)
+		}
+		r.store, r.host.closeLog = s, s.Close
+	}
+	return r.openSnapshots(dir)
+}
+
+// openSnapshots opens the store of snapshots, unless it is open or came with the options.
+func (r *Replica) openSnapshots(dir datadir.Dir) error {
+	if r.snapshots != nil {
+		return nil
+	}
+	s, err := dir.OpenSnapshots()
+	if err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	r.snapshots, r.closeSnapshots = s, s.Close
+	return nil
+}
+
+// covered returns the last index of the newest undamaged snapshot. A damaged log asks for it while
+// it is being opened, because it can do without the entries up to there.
+func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
+	if id != r.opts.Group || r.openSnapshots(dir) != nil { // openStores will return the error
+		return 0
+	}
+	return datadir.Covered(r.snapshots)
+}
+
+// closeStores waits for readers of the log, which the Host closes, and closes the snapshots unless
+// they came with the options.
+func (r *Replica) closeStores() error {
+	r.storeInUse.Lock()
+	defer r.storeInUse.Unlock()
+	if r.closeSnapshots == nil {
+		return nil
+	}
+	return r.closeSnapshots()
+}
+
+// boot restores the state, makes the member, and hands it to the Host.
+func (r *Replica) boot() error {
+	stored, initial, err := r.loadLog()
+	if err != nil {
+		return err
+	}
+	a := apply.New(r.opts.StateMachine, 0)
+	r.ledger = a.Ledger()
+	a.Version, a.Compare = r.opts.Version, r.beginDigest
+	state, err := member.Recover(a, r.snapshots, &stored, r.passOver)
+	if err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	meta := state.Snapshot
+	if stored.Base.Index > meta.Last.Index {
+		r.log.Error("raft: the newest snapshot is damaged or missing, and the log begins after older "+
+			"ones; this member votes, but serves no reads until it has installed the leader's snapshot, "+
+			"which happens by itself; check the disk",
+			"state", meta.Last.String(), "log", stored.Base.String())
+	}
+	l, err := r.newLoop(stored, state, a)
+	if err != nil {
+		return fmt.Errorf("raft: recover from the log: %w", err)
+	}
+	l.initial = initial
+	r.reportStrangers(l.member.Status().Configuration)
+	r.applied, r.readables = &l.member.Applied, &l.member.Readable
+	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
+		Member: r.opts.member(), Store: r.snapshots, Transport: r.opts.Transport,
+		Policy: r.tuned.Load().Snapshot, Marks: r.durable(), Seed: random(), Logger: r.log,
+		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
+		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
+		Propose: r.proposeRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
+		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) },
+	}, meta)
+	l.updateStatus(r.now()) // first: requests may arrive at once, and are authorized by it
+	if err := r.opts.Transport.Register(r.opts.member(), r.handler()); err != nil {
+		return fmt.Errorf("raft: register with the transport: %w", err)
+	}
+	l.connectVoters()
+	applied := a.Applied()
+	if err := r.host.adopt(r, func() { r.run(l, a) }); err != nil {
+		r.opts.Transport.Unregister(r.opts.Group)
+		return fmt.Errorf("raft: the host has ended: %w", err)
+	}
+	r.log.Info("raft: member has started", "applied", uint64(applied))
+	return nil
+}
+
+func (r *Replica) newLoop(
+	stored logmanager.Stored, state member.Recovered, a *apply.Applier,
+) (*loop, error) {
+	r.loop = loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
+	l := &r.loop
+	m, err := member.New[*waiter](r.now(), member.Options{
+		Core: r.coreOptions(), Log: stored, State: state, Applier: a,
+		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.tenancy.terms().sharedLog,
+		MinApplyBytes: minApplyBytes,
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.member = m
+	return l, r.checkStateExists(l.member.Status())
+}
+
+func (r *Replica) coreOptions() core.Options {
+	t := r.tuned.Load()
+	return core.Options{
+		Cluster: r.opts.Cluster, Group: r.opts.Group, ID: r.opts.ID, Addr: r.opts.Transport.Addr(),
+		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
+		SuspicionTimeout: t.SuspicionTimeout, Links: r.links,
+		Foreign: r.opts.foreign() != nil, CheckPeer: r.opts.checkPeer(),
+		Revision:   r.opts.revision(),
+		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift,
+		Origin: r.opts.Origin,
+		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds,
+		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
+		StrictMembership: r.opts.StrictMembership,
+		Seed:             random(), Sender: random(),
+		Replication:     r.opts.Replication,
+		MaxCommandBytes: r.opts.MaxCommandBytes, MaxPendingBytes: r.opts.MaxPendingBytes,
+		MaxApplyBytes: maxApplyBytes, MaxPendingReads: maxReadGroups, CacheBytes: cacheBytes,
+		TrailingEntries: t.Snapshot.TrailingEntries,
+		TrailingBytes:   t.Snapshot.TrailingBytes,
+		CatchUpBytes:    t.Snapshot.CatchUpBytes,
+		CatchUpScales:   t.catchUpScales(),
+		MaxEntryBytes:   r.opts.MaxEntryBytes,
+		BoundsBacklog:   r.host.tenancy.terms().sharedLog,
+		KeepSnapshots:   t.Snapshot.Keep,
+		DurableState:    r.durable(),
+	}
+}
+
+// durable reports whether the state machine keeps its state itself.
+func (r *Replica) durable() bool {
+	_, ok := r.opts.StateMachine.(fsm.Durable)
+	return ok
+}
+
+// checkStateExists refuses to start a member that lacks state if no other member is known that
+// could have it: no snapshot says who the members are, and the group began with this one alone.
+func (r *Replica) checkStateExists(s core.Status) error {
+	peers := r.opts.First.Voters
+	if !s.LacksState || s.Configuration.Index > 0 || len(peers) != 1 || peers[0].ID != r.opts.ID {
+		return nil
+	}
+	return fmt.Errorf("%w: the log begins after entry %d and there is no snapshot, so the state "+
+		"before that is lost. Copy the snapshots back from a backup of the directory, or create a new "+
+		"group with Import. If the group has other members, start without Options.Peers: this one then "+
+		"gets the state from them", raft.ErrCorrupt, s.First-1)
+}
+
+// run starts the applier and the snapshotter, and gets the member its first turn.
+func (r *Replica) run(l *loop, a *apply.Applier) {
+	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
+	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
+	r.applier = r.host.tenancy.moveIn(r, a, func() {
+		r.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
+		r.appliedTime.Store(raft.EncodeTime(a.Time()))
+		r.snapshotter.Applied(a.Applied(), a.AppliedBytes())
+		if l.awaitsApplied() {
+			r.inbox.poke()
+		}
+	})
+	r.snapshotter.Run(r.applier)
+	l.slot = r.host.engine.Add(r.opts.Group, l)
+	r.inbox.open(l.slot)
+}
+
+// passOver reports a snapshot that can't be used.
+func (r *Replica) passOver(meta raft.SnapshotMeta, err error) {
+	r.log.Warn("raft: a snapshot can't be used; the state comes from an older one, the log or "+
+		"another member; check the disk", "last", meta.Last.String(), "error", err)
+}
+
+// random returns a number that nobody can guess.
+func random() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return binary.LittleEndian.Uint64(b[:])
+}

@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// tenancy is all that differs between a Host of many groups and that of one replica. It is chosen
+// when the Host is made.
+type tenancy interface {
+	terms() *terms
+	// links returns a replica's view of the beat; nil: there is no beat.
+	links(g raft.GroupID) *beat.Links
+	// beginLog takes the first write of a log. It returns what the log holds after it, and the write
+	// if that is left to the replica's first turn.
+	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
+		logmanager.Stored, *logmanager.Write, error)
+	// moveIn starts what a replica needs for its turns, and returns its running applier.
+	moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner
+	// tendCache ends each turn.
+	tendCache(l *loop)
+	// moveOut is told that a replica has ended, and completed its calls.
+	moveOut(r *Replica)
+	// vacated returns a channel that is closed when nothing works for the replica any longer.
+	vacated(r *Replica) <-chan struct{}
+	// silence and close are the first and the last step of the Host's end, after its replicas.
+	silence()
+	close()
+}
+
+// terms are the constants of a tenancy.
+type terms struct {
+	sharedLog bool // other groups write to the log, and need its room
+	// onDemand: a calm replica leaves it to readers to build its view (see view_demand.go), and gets
+	// no turn for news that changes only that view (see [member.Awaits]).
+	onDemand bool
+	// shrinkAfter is for how long a replica that does not sleep keeps its buffers when it applies
+	// nothing.
+	shrinkAfter time.Duration
+	// expectsJoiners: replicas are moved here all the time, so one without data is no cause to warn.
+	expectsJoiners bool
+	emptying       string // tells an operator how to delete a replica's data
+}
+
+func (r *Replica) onDemand() bool { return r.host.tenancy.terms().onDemand }
+
+// sole is the tenancy of a replica that has a Host to itself. The Host starts and ends with it.
+type sole struct{ *Host }
+
+var soleTerms = terms{shrinkAfter: time.Minute, emptying: "empty the whole data directory"}
+
+func (sole) terms() *terms                      { return &soleTerms }
+func (sole) links(raft.GroupID) *beat.Links     { return nil }
+func (sole) tendCache(*loop)                    {}
+func (s sole) moveOut(r *Replica)               { s.End(r.fault) }
+func (s sole) vacated(*Replica) <-chan struct{} { return s.Closed() }
+func (sole) silence()                           {}
+func (sole) close()                             {}
+
+func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
+	logmanager.Stored, *logmanager.Write, error,
+) {
+	err := r.store.Write([]logmanager.Write{*w})
+	if err == nil {
+		s, err = r.store.Load(r.opts.Group)
+	}
+	if err != nil {
+		return s, nil, fmt.Errorf("raft: begin the log: %w", err)
+	}
+	return s, nil, nil
+}
+
+func (s sole) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner {
+	s.run(r.store, 1, 1, r.inbox.poke)
+	return apply.Start(a, report, r.End) // the state machine is promised one goroutine
+}
+
+// shared is the tenancy of a Host of many groups.
+type shared struct{ *Host }
+
+var sharedTerms = terms{
+	sharedLog: true, onDemand: true, shrinkAfter: 5 * time.Second, expectsJoiners: true,
+	emptying: "call Host.Remove for the group",
+}
+
+func (shared) terms() *terms                      { return &sharedTerms }
+func (s shared) links(g raft.GroupID) *beat.Links { return s.beater.table.Join(g) }
+func (shared) tendCache(l *loop)                  { l.member.TrimCache(l.affordCache) }
+func (shared) moveOut(*Replica)                   {}
+func (shared) vacated(r *Replica) <-chan struct{} { return r.closed }
+func (s shared) silence()                         { s.beater.stop() }
+
+// beginLog lets many groups share the sync.
+func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (
+	logmanager.Stored, *logmanager.Write, error,
+) {
+	return afterInitial(s, w), w, nil
+}
+
+func (s shared) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner {
+	return s.appliers.Start(a, report, r.End)
+}
+
+func (s shared) close() {
+	s.upgrades.giveUp.Stop()
+	s.appliers.Close()
+	s.reportEnd()
+	s.lines.Close()
+}

@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Verify asks for a comparison at a later index, and waits for the result. A comparison advances
+// with the heartbeats, so it looks at their pace.
+func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verification, error) {
+	r.verifier.update(r, func(v *member.Verifying) { v.After = max(v.After, after) })
+	tick := time.NewTicker(r.heartbeatInterval())
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-r.ending:
+			return raft.Verification{}, r.ended()
+		case <-ctx.Done():
+			return raft.Verification{}, ctx.Err()
+		}
+		switch s := r.View(); {
+		case s.Configuration.Verification.Index > after:
+			return s.Configuration.Clone().Verification, nil
+		case s.Removed:
+			return raft.Verification{}, raft.ErrRemoved
+		case s.Configuration.Life == 0:
+			return raft.Verification{}, fmt.Errorf("%w: some members run an earlier release of this "+
+				"library; upgrade them first", errors.ErrUnsupported)
+		}
+	}
+}
+
+// maxDigests is how many states may be pinned for digests: one, and one that is being cancelled.
+const maxDigests = 2
+
+// verifier computes the digests of this member's state, each in a goroutine of its own.
+type verifier struct {
+	mu    sync.Mutex // for changing level
+	level atomic.Pointer[member.Verifying]
+
+	// compared is the index of the last result in the log. A comparison up to there is only being
+	// replayed.
+	compared atomic.Uint64
+
+	cancel  context.CancelFunc // of the newest digest; only the applier uses it
+	pinned  atomic.Int32
+	running sync.WaitGroup
+}
+
+func (v *verifier) load() member.Verifying {
+	if level := v.level.Load(); level != nil {
+		return *level
+	}
+	return member.Verifying{}
+}
+
+func (v *verifier) update(r *Replica, change func(*member.Verifying)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	level := v.load()
+	change(&level)
+	v.level.Store(&level)
+	r.inbox.poke()
+}
+
+// beginDigest is called by the applier, see [apply.Applier].Compare.
+func (r *Replica) beginDigest(at raft.Index, pin apply.PinDigest) {
+	v := &r.verifier
+	if v.cancel != nil {
+		v.cancel()
+	}
+	if pin == nil || v.pinned.Load() >= maxDigests || raft.Index(v.compared.Load()) >= at {
+		r.endDigest(message.Digest{Index: at}, nil)
+		return
+	}
+	budget := &r.host.comparisons
+	if !budget.pin() {
+		r.log.Warn("raft: too many states of this host are being compared, so this member's is left "+
+			"out; compare fewer groups at a time", "index", uint64(at))
+		r.endDigest(message.Digest{Index: at}, nil)
+		return
+	}
+	state, err := pin()
+	if err != nil {
+		budget.unpin()
+		r.endDigest(message.Digest{Index: at}, err)
+		return
+	}
+	ctx, cancel := context.WithCancel(r.life)
+	v.cancel = cancel
+	v.pinned.Add(1)
+	v.running.Go(func() {
+		defer v.pinned.Add(-1)
+		defer budget.unpin()
+		defer r.catch("digest of the state machine")
+		if sum, err := apply.Sum(ctx, state); ctx.Err() == nil {
+			r.endDigest(message.Digest{Index: at, Sum: sum}, err)
+		}
+	})
+}
+
+func (r *Replica) endDigest(d message.Digest, err error) {
+	if err != nil {
+		r.log.Warn("raft: Digest of the state machine failed, so this member's state is not compared",
+			"index", uint64(d.Index), "error", err)
+	}
+	r.verifier.update(r, func(v *member.Verifying) {
+		if d.Index > v.Digest.Index {
+			v.Digest = d
+		}
+	})
+}
+
+// reportNotes logs a new version of the group, and a change in whose state differs.
+func (r *Replica) reportNotes(before *View, now *raft.Configuration) {
+	var old raft.Configuration
+	if before != nil {
+		old = before.Configuration
+	}
+	if now.Version > old.Version {
+		r.log.Info("raft: all members have reached a version; earlier programs can no longer take part",
+			"version", now.Version)
+	}
+	switch v, was := &now.Verification, &old.Verification; {
+	case slices.Equal(v.Diverged, was.Diverged) && slices.Equal(v.Disputed, was.Disputed):
+	case len(v.Diverged)+len(v.Disputed) == 0:
+		r.log.Info("raft: no member's state is known to differ any longer", "index", uint64(v.Index))
+	default:
+		r.log.Error("raft: the states of members differ after the same commands; rebuild the wrong "+
+			"ones, see docs/RUNBOOK.md", "index", uint64(v.Index), "diverged", v.Diverged,
+			"disputed", v.Disputed)
+	}
+}

@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// waiter is a command and the caller who waits for its result. At any time it is in one place only:
+// the inbox, the member, or the applier's queue.
+type waiter struct {
+	call
+	replica *Replica
+	command []byte        // a copy; may be dropped once the core has its own
+	since   time.Duration // when the loop took it up
+	size    int64         // what it counts in Replica.pendingBytes; 0: it was not admitted
+	options CommandOptions
+	done    Callback // from Submit; nil: a caller of Apply waits on call
+
+	result Result
+	err    error
+}
+
+// maxKeptCommand is the largest command buffer that a waiter keeps for its next use.
+const maxKeptCommand = 16 << 10
+
+// newWaiter returns a waiter with a copy of the command.
+func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
+	w, ok := r.host.memory.waiters.Get().(*waiter)
+	if !ok {
+		w = &waiter{call: newCall()}
+	}
+	w.replica, w.command = r, w.command[:0]
+	if options.Session != nil {
+		w.command = options.Session.Append(w.command)
+	}
+	w.command = append(w.command, cmd...)
+	w.size = int64(raft.FrameHead + len(w.command))
+	w.options = options
+	return w
+}
+
+// recycle takes back a waiter whose answer was used.
+func (r *Replica) recycle(w *waiter) {
+	w.dropLarge()
+	w.reset()
+	w.replica, w.options, w.done, w.result, w.err = nil, CommandOptions{}, nil, Result{}, nil
+	r.host.memory.waiters.Put(w)
+}
+
+func (w *waiter) dropLarge() {
+	if cap(w.command) > maxKeptCommand {
+		w.command = nil
+	}
+}
+
+// Proposal implements member.Proposer.
+func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
+	data := w.command
+	w.since = now
+	w.dropLarge() // the core makes a copy
+	return core.Proposal{
+		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
+		Version:    w.options.Version,
+		ExpectTerm: w.options.ExpectTerm, NoForward: w.options.NoForward,
+	}, !w.Abandoned()
+}
+
+// Applied implements apply.Waiter. It runs in the applying goroutine.
+func (w *waiter) Applied(at raft.LogID, value any, err error) {
+	if e, ok := err.(*raft.Error); ok {
+		err = w.replica.Wrap(e.Op, w.outcome(e.Outcome, e.Err), e.Err)
+	}
+	if err != nil {
+		w.err = err
+	} else {
+		w.result = Result{Index: at.Index, Term: at.Term, Value: value}
+	}
+	if w.done != nil {
+		r, done, result, err, size := w.replica, w.done, w.result, w.err, w.size
+		r.recycle(w)
+		r.callBack(done, result, err, size)
+		return
+	}
+	w.replica.release(w.size)
+	w.complete()
+}
+
+// Refused implements member.Command.
+func (w *waiter) Refused(o raft.Outcome, cause error) { w.replica.refuse(w, o, cause) }
+
+// outcome returns what is known about the command. For a command of a session it is not enough that
+// the entry is committed: the session may have expired before.
+func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
+	if w.options.Session != nil && o == raft.Committed && !errors.Is(cause, apply.ErrNoResult) {
+		return raft.Unknown
+	}
+	return o
+}
+
+// refuse completes w with an error, from any goroutine but the applier's. A function given to
+// Submit is called in a goroutine of its own, because user code must not delay the loop.
+func (r *Replica) refuse(w *waiter, outcome raft.Outcome, cause error) {
+	err := r.Wrap("apply", w.outcome(outcome, cause), cause)
+	if w.done != nil {
+		f := refusal{w.done, err, w.size}
+		r.recycle(w)
+		r.callbacks.add(r, f)
+		return
+	}
+	w.err = err
+	r.release(w.size)
+	w.complete()
+}

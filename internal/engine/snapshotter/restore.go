@@ -1,0 +1,184 @@
+package snapshotter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// restoreChunkBytes is the size of the chunks in which a backup travels through the log.
+const restoreChunkBytes = 512 << 10
+
+// Propose proposes an entry of a restore, without blocking. It calls done once, with the entry's
+// result or a [*raft.Error].
+type Propose func(data []byte, done func(result any, err error))
+
+// Restore replaces the state of the whole group by the backup in r. It verifies and tries it first,
+// so that a damaged or unreadable one changes nothing. Then it sends it through the log in chunks.
+//
+// An error comes with the outcome: with [raft.NotAppended] all members keep their state.
+func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Outcome, err error) {
+	chunk := min(restoreChunkBytes, s.o.MaxCommandBytes-message.RestoreHead)
+	if chunk <= 0 {
+		return raft.NotAppended, fmt.Errorf("%w: a restore needs commands of more than %d bytes, and "+
+			"MaxCommandBytes is %d", raft.ErrTooLarge, message.RestoreHead, s.o.MaxCommandBytes)
+	}
+	backup, err := s.o.Store.Stage()
+	if err != nil {
+		return raft.NotAppended, err
+	}
+	call, cancel := context.WithCancel(s.life)
+	c := &candidate{ctx: call, backup: backup}
+	defer s.discard(c)
+	defer cancel()
+	b := &sender{snapshotter: s, backup: backup, buffer: make([]byte, chunk)}
+	if err := b.read(ctx, r); err != nil {
+		return raft.NotAppended, err
+	}
+	if err := backup.Verify(); err != nil {
+		return raft.NotAppended, err
+	}
+	log := s.log.With("last", backup.Meta().Last.String(), "bytes", b.size)
+	log.Info("raft: restoring a backup")
+	restore := member.NewRestore(rand.Uint64(), b.size, b.sum, chunk)
+	s.trials.waiting.Store(restore.TrialID(), c)
+	defer s.trials.waiting.Delete(restore.TrialID())
+	if outcome, err = b.run(ctx, restore); err != nil {
+		s.abandon(restore.Pending())
+		log.Warn("raft: restoring a backup failed", "outcome", outcome.String(), "error", err)
+		return outcome, err
+	}
+	log.Info("raft: restored a backup")
+	return raft.Committed, nil
+}
+
+// abandon makes members discard what they have staged of a restore. If the proposal is lost, a
+// member that wants to take a snapshot proposes it again, see [member.SaveSchedule.End].
+func (s *Snapshotter) abandon(id uint64) {
+	end := message.RestoreChunk{ID: id, Abandon: true}
+	s.o.Propose(end.Encode(), func(any, error) {})
+}
+
+// sender sends one backup through the log.
+type sender struct {
+	snapshotter *Snapshotter
+	backup      snapshot.Staged
+	size        int64
+	sum         uint32
+	buffer      []byte
+}
+
+// read copies the backup to disk, because all of it has to be verified before the first chunk is
+// sent.
+func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
+	sum := raft.NewChecksum()
+	r = io.TeeReader(r, backupWriter{ctx, b.snapshotter.life, sum})
+	if to, ok := b.backup.(receiver); ok {
+		b.size, err = to.Receive(r)
+	} else {
+		b.size, err = io.CopyBuffer(b.backup, r, b.buffer)
+	}
+	if err = cmp.Or(b.stopCause(ctx), err); err != nil {
+		return fmt.Errorf("read the backup: %w", err)
+	}
+	b.sum = sum.Sum32()
+	return nil
+}
+
+// receiver is a [snapshot.Staged] that refuses a wrong file by its head. Only a store knows the
+// format of its backups.
+type receiver interface {
+	Receive(r io.Reader) (int64, error)
+}
+
+// stopCause returns why the restore has to stop: the caller's context or the member has ended.
+func (b *sender) stopCause(ctx context.Context) error {
+	return errors.Join(context.Cause(b.snapshotter.life), ctx.Err())
+}
+
+// settled is the outcome of a chunk.
+type settled struct {
+	number uint32
+	result any
+	err    error
+}
+
+// run carries out a [member.Restore].
+func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, error) {
+	now, life := b.snapshotter.o.Now, b.snapshotter.life
+	outcomes := make(chan settled, member.RestoreWindow)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		for {
+			p, ok := r.Next(now())
+			if !ok {
+				break
+			}
+			if err := b.propose(&p, outcomes); err != nil {
+				r.End(err)
+			}
+		}
+		if outcome, err, over := r.Outcome(); over {
+			return outcome, err
+		}
+		if at, ok := r.Deadline(); ok {
+			timer.Reset(at - now())
+		}
+		select {
+		case o := <-outcomes:
+			r.Settled(now(), o.number, o.result, o.err)
+		case <-timer.C:
+		case <-ctx.Done():
+			r.End(b.stopCause(ctx))
+		case <-life.Done():
+			r.End(b.stopCause(ctx))
+		}
+	}
+}
+
+func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- settled) error {
+	p.Chunk.Data = b.buffer[:p.Length]
+	// This reads nothing for the entries of the trial, which may be using the backup.
+	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
+	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
+		return fmt.Errorf("read the local copy of the backup: %w", err)
+	}
+	number := p.Chunk.Number
+	b.snapshotter.o.Propose(p.Chunk.Encode(), func(result any, err error) {
+		outcomes <- settled{number, result, err}
+	})
+	return nil
+}
+
+// Stage makes room for a backup that arrives in entries. Reading it ends when the member does.
+func (s *Snapshotter) Stage() (apply.Staged, error) {
+	backup, err := s.o.Store.Stage()
+	if err != nil {
+		return nil, err
+	}
+	return staged{backup, s.life}, nil
+}
+
+type staged struct {
+	snapshot.Staged
+	life context.Context
+}
+
+// Read implements io.Reader.
+func (s staged) Read(p []byte) (int, error) { return stoppable{s.Staged, s.life}.Read(p) }
+
+// OpenFile implements fsm.SnapshotReader.
+func (s staged) OpenFile(name string) (io.ReadCloser, error) {
+	return stoppable{s.Staged, s.life}.OpenFile(name)
+}

@@ -1,0 +1,160 @@
+package snapshotter
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// trials are the backups that wait for an [apply.Trial], and what keeps readers out during one.
+type trials struct {
+	waiting sync.Map                      // *candidate by [apply.Trial].ID, one for each Restore
+	barrier atomic.Pointer[chan struct{}] // closed when the state may be read again; nil: it may
+	holders atomic.Int64                  // see [Snapshotter.HoldState]
+	saving  atomic.Bool                   // the applier waits for a snapshot
+}
+
+// candidate is the local copy of a backup.
+type candidate struct {
+	ctx context.Context // ends with the call of Restore, or with the member
+
+	mu      sync.Mutex // held during a trial
+	backup  snapshot.Staged
+	verdict *apply.Verdict // kept, because the entries of a trial may be repeated
+	retries int            // of the trial, because readers held the state
+}
+
+// discard removes a candidate whose context has ended. It does not wait for a trial that is in
+// progress, because the state machine may take long.
+func (s *Snapshotter) discard(c *candidate) {
+	remove := func() {
+		defer c.mu.Unlock()
+		if err := c.backup.Close(); err != nil {
+			s.log.Warn("raft: removing the local copy of a backup failed", "error", err)
+		}
+	}
+	if c.mu.TryLock() {
+		remove()
+		return
+	}
+	go func() {
+		c.mu.Lock()
+		remove()
+	}()
+}
+
+// Try carries out a trial if this member has asked for it. The applying goroutine calls it.
+func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
+	found, _ := s.trials.waiting.Load(t.ID)
+	c, ok := found.(*candidate)
+	if !ok {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.verdict == nil && c.ctx.Err() == nil {
+		c.verdict = s.try(c, t)
+	}
+	if c.ctx.Err() != nil {
+		return nil // an error of the state machine says nothing about the backup
+	}
+	return c.verdict
+}
+
+func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
+	b := stoppable{c.backup, c.ctx}
+	return member.Trial{
+		Store: s.o.Store, Damaged: s.replaceDamaged,
+		Save: func() (meta raft.SnapshotMeta, err error) {
+			s.trials.saving.Store(true)
+			defer s.trials.saving.Store(false)
+			s.applier.PinDuring(func() { meta, err = s.Snapshot(c.ctx, s.o.Applied(), true) })
+			return meta, err
+		},
+		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(c, t, b, own) },
+	}.Try(t, b)
+}
+
+// runTrial keeps readers out while the state machine holds the backup.
+func (s *Snapshotter) runTrial(
+	c *candidate, t apply.Trial, b apply.Snapshot, own snapshot.Reader,
+) *apply.Verdict {
+	defer s.close(own)
+	s.log.Info("raft: trying a backup; reads on this member wait")
+	over := make(chan struct{})
+	s.trials.barrier.Store(&over)
+	var v *apply.Verdict
+	if s.awaitReaders(c) {
+		if v = t.Run(b, own); v == nil {
+			return nil // the member fails, and the readers with it
+		}
+	}
+	s.trials.barrier.Store(nil)
+	close(over)
+	return v
+}
+
+// readerPatience is how many times Options.ReadGrace the first attempt waits for readers.
+const readerPatience = 10
+
+// awaitReaders reports whether the reads that had begun are over. One of them may wait for a
+// command or another read, and so for the trial. Therefore the trial gives way, and waits twice as
+// long the next time.
+func (s *Snapshotter) awaitReaders(c *candidate) bool {
+	for range readerPatience << min(c.retries, 16) {
+		select {
+		case <-time.After(s.o.ReadGrace):
+		case <-c.ctx.Done():
+			return false
+		case <-s.life.Done():
+			return false
+		}
+		if s.trials.holders.Load() == 0 {
+			return true
+		}
+	}
+	c.retries++
+	s.log.Info("raft: a Query still runs, so the backup is tried later")
+	return false
+}
+
+// AwaitState waits while the state machine holds a backup on trial.
+func (s *Snapshotter) AwaitState(ctx context.Context) error {
+	for {
+		over := s.trials.barrier.Load()
+		if over == nil {
+			return nil
+		}
+		select {
+		case <-*over:
+		case <-ctx.Done():
+			return fmt.Errorf("%w: this member is trying a backup", ctx.Err())
+		case <-s.life.Done():
+			return context.Cause(s.life)
+		}
+	}
+}
+
+// HoldState is AwaitState, and keeps the next trial from beginning until ReleaseState is called.
+func (s *Snapshotter) HoldState(ctx context.Context) error {
+	for {
+		s.trials.holders.Add(1) // first: a trial sets the barrier, and then counts
+		if s.trials.barrier.Load() == nil {
+			return nil
+		}
+		s.ReleaseState()
+		if err := s.AwaitState(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// ReleaseState ends a successful call of HoldState.
+func (s *Snapshotter) ReleaseState() { s.trials.holders.Add(-1) }

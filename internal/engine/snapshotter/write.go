@@ -1,0 +1,123 @@
+package snapshotter
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+const (
+	// machinePatience is how long a save keeps its slot while the state machine delivers nothing.
+	machinePatience = time.Second
+	// busyBytes is the log that puts a group's snapshot before those that are due only by their age.
+	busyBytes = 1 << 20
+)
+
+// save takes one snapshot of everything that is applied, when it is this member's turn.
+func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
+	s.saver.savesState.Store(withState)
+	defer s.saver.savesState.Store(false)
+	slot := &s.saver.slot
+	defer slot.release()
+	if s.Uncovered() >= busyBytes {
+		slot.hurry()
+	}
+	if err := slot.hold(s.life, machinePatience); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	begun := s.o.Now()
+	cut, err := s.pin(withState)
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	p := s.newPace(&cut)
+	meta, err := s.write(&cut, p, withState)
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	s.log.Info("raft: took a snapshot", "last", meta.Last.String(), "bytes", meta.Bytes,
+		"files", meta.Files)
+	if withState {
+		s.o.Took(s.o.Now() - begun)
+	}
+	s.saver.covered(meta, cut.Bytes)
+	s.o.Listener.SnapshotSaved(meta)
+	s.collect(p.freed)
+	return meta, nil
+}
+
+// write stores a cut as a snapshot, and releases it.
+func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.SnapshotMeta, error) {
+	release := sync.OnceFunc(cut.Saver.Release)
+	defer release()
+	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	w, err := s.o.Store.Create(cut.Meta())
+	if err != nil {
+		s.saver.slot.release() // before Release, which is user code
+		return raft.SnapshotMeta{}, err
+	}
+	defer w.Abort() // does nothing after Commit
+	if withState {
+		s.log.Info("raft: taking a snapshot", "last", cut.Last.String())
+	}
+	if err := s.fill(w, cut, p); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	release() // Commit may take long, and the state machine may hold much memory for the saver
+	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	return w.Commit()
+}
+
+// fill writes the sessions and the state.
+func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
+	if err := s.saver.slot.hold(s.life, machinePatience); err != nil {
+		return err
+	}
+	if paced, ok := w.(pacedWriter); ok {
+		paced.Pace(p.wrote)
+		defer paced.Pace(nil)
+	}
+	if len(cut.Sessions) > 0 {
+		if err := w.AddSessions(cut.Sessions); err != nil {
+			return err
+		}
+	}
+	err := cut.Saver.Save(s.life, w)
+	if err == nil {
+		err = s.life.Err() // an interrupted Save may have returned early, without an error
+	}
+	if err != nil {
+		return fmt.Errorf("the state machine failed to save its state at %v: %w", cut.Last, err)
+	}
+	return nil
+}
+
+// pin waits until the applier has made a cut, or has ended. It does not stop waiting earlier,
+// because whoever receives the cut must release it.
+func (s *Snapshotter) pin(withState bool) (cut apply.Cut, err error) {
+	taken := make(chan struct{})
+	s.applier.Pin(withState, func(c apply.Cut, e error) {
+		cut, err = c, e
+		close(taken)
+	})
+	select {
+	case <-taken:
+		return cut, err
+	case <-s.applier.Ended():
+	}
+	select {
+	case <-taken:
+		return cut, err
+	default:
+		return apply.Cut{}, context.Cause(s.life)
+	}
+}

@@ -1,0 +1,73 @@
+package mesh
+
+import (
+	"crypto/x509"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/certs"
+)
+
+// CertificateExpires implements [transport.Diagnoser]. It knows the certificates that stand in the
+// configuration, and not what GetCertificate would return.
+func (t *Transport) CertificateExpires() time.Time {
+	if at := t.expires.Load(); at != 0 {
+		return time.Unix(at, 0)
+	}
+	return time.Time{}
+}
+
+// watchCertificate logs when the certificate of this process, or an authority in its chain, is
+// about to expire, and when it has. Nothing else shows it in time: all goes well until the last
+// moment.
+func (t *Transport) watchCertificate() {
+	for told := ""; ; {
+		problem, expires := "", int64(0)
+		if chain, roots := ownChain(t.o.TLS); chain != nil {
+			limit := chain.Limit(roots, time.Now())
+			if problem = expiryProblem(chain[0], limit); problem != "" {
+				expires = limit.NotAfter.Unix()
+			}
+			if problem != told && problem != "" {
+				t.o.Logger.Warn(t.o.name+": "+problem, "expires", limit.NotAfter,
+					"subject", limit.Subject.String())
+			}
+		}
+		told = problem
+		t.expires.Store(expires)
+		select {
+		case <-t.ctx.Done():
+			return
+		case <-time.After(t.o.Times.Certificate):
+		}
+	}
+}
+
+// expiryProblem is empty while the first certificate to expire has a quarter of its time left.
+func expiryProblem(own, limit *x509.Certificate) string {
+	which := "the certificate of this process"
+	if !limit.Equal(own) {
+		which = "an authority of " + which
+	}
+	switch left := time.Until(limit.NotAfter); {
+	case left <= 0:
+		return which + " has expired, so peers refuse it: renew it"
+	case left <= limit.NotAfter.Sub(limit.NotBefore)/4:
+		return which + " expires soon: renew it"
+	}
+	return ""
+}
+
+// ownChain returns the certificates that peers see, or nil if they are not known, and the
+// authorities that this process trusts.
+func ownChain(source TLSSource) (certs.Chain, *x509.CertPool) {
+	config, err := source.Client()
+	if err != nil || len(config.Certificates) == 0 {
+		return nil, nil
+	}
+	chain, err := x509.ParseCertificates(slices.Concat(config.Certificates[0].Certificate...))
+	if err != nil {
+		return nil, nil
+	}
+	return chain, config.RootCAs
+}

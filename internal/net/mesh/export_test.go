@@ -1,0 +1,28 @@
+package mesh
+
+import "github.com/jraft-go/jraft/internal/core/envelope"
+
+// What the tests with real carriers need. They are of another package, because carriers import this
+// one.
+
+const (
+	MaxPeers      = maxPeers
+	UnprovenBytes = unprovenBytes
+)
+
+var ErrSilent, ErrNoConfig = errSilent, errNoConfig
+
+func WithRevision(r envelope.Revision) Option { return func(o *Options) { o.revision = r } }
+
+func (t *Transport) Options() *Options           { return t.o }
+func (t *Transport) Revision() envelope.Revision { return t.o.revision }
+func (t *Transport) IsIdle(addr string) bool     { return t.peer(addr).isIdle() }
+func (t *Transport) HasQueued(addr string) bool  { return !t.peer(addr).control.queue.empty() }
+func (t *Transport) Disconnect(addr string)      { t.peer(addr).onSilence(t.peer(addr).control) }
+
+// Connections is how many connections others have to the transport.
+func (t *Transport) Connections() int {
+	t.connections.mu.Lock()
+	defer t.connections.mu.Unlock()
+	return len(t.connections.open)
+}

@@ -1,0 +1,205 @@
+package mesh
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/certs"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// tlsFiles are the files of [WithTLSFiles].
+type tlsFiles struct {
+	o     *Options
+	paths [3]string // certificate, key, authorities
+
+	mu      sync.Mutex
+	used    *fileSet
+	cluster string
+	groups  map[raft.GroupID]raft.PeerID
+	ids     map[raft.PeerID]int // whom the certificate has to name, and in how many groups
+	host    string              // of [Transport.Addr]
+	told    string              // the problem that was logged last
+}
+
+// fileSet is what the files held at one time.
+type fileSet struct {
+	files   [3]certs.File
+	chain   certs.Chain
+	config  *tls.Config
+	skipped []error // one for each block that can't be read
+	passed  bool    // it was checked for the present members
+}
+
+// WatchCertificate returns a tls.Config.GetCertificate for another server of the process, which
+// clients reach at host. It follows the files by the rules of [WithTLSFiles]. Errors and log lines
+// begin with name.
+func WatchCertificate(
+	name string, log *slog.Logger, host, certificate, key, authorities string,
+) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+	o := &Options{name: name, Logger: log}
+	WithTLSFiles(certificate, key, authorities)(o)
+	o.files.host = host
+	return func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &o.files.current().Certificates[0], nil
+	}, errors.Join(o.errs...)
+}
+
+// register adds a member that peers reach at addr, and logs if they will refuse it. f may be nil.
+func (f *tlsFiles) register(m transport.Member, addr string) {
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.groups[m.Group] = m.ID
+	if f.ids[m.ID]++; f.ids[m.ID] > 1 {
+		return
+	}
+	f.cluster, f.used.passed = m.Cluster, false
+	f.host, _, _ = net.SplitHostPort(addr)
+	f.refresh()
+}
+
+// unregister undoes register. f may be nil.
+func (f *tlsFiles) unregister(group raft.GroupID) {
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	id := f.groups[group]
+	delete(f.groups, group)
+	if f.ids[id]--; f.ids[id] <= 0 {
+		delete(f.ids, id)
+	}
+}
+
+func (f *tlsFiles) current() *tls.Config {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.refresh()
+	return f.used.config
+}
+
+// refresh switches to the files on disk, unless they are worse than those in use.
+func (f *tlsFiles) refresh() {
+	next, err := f.read()
+	if err == nil && !next.passed {
+		err = f.check(next)
+		next.passed = err == nil
+	}
+	switch {
+	case err == nil && len(next.skipped) > 0:
+		f.used = next
+		f.warn("unreadable blocks in the certificate files are skipped, and peers that need them are "+
+			"refused: repair or remove them", errors.Join(next.skipped...))
+	case err == nil:
+		f.used, f.told = next, ""
+	case next == nil || next != f.used && f.check(f.used) == nil:
+		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
+	default: // there is nothing to lose, and peers may trust more than this process does
+		f.used = next
+		f.warn("peers are likely to refuse the certificate of this process: replace it", err)
+	}
+}
+
+func (f *tlsFiles) warn(message string, err error) {
+	if problem := message + err.Error(); problem != f.told {
+		f.told = problem
+		f.o.Logger.Warn(f.o.name+": "+message, "certificate", f.paths[0], "error", err.Error())
+	}
+}
+
+// read returns what the files hold: f.used, if they have not changed.
+func (f *tlsFiles) read() (_ *fileSet, err error) {
+	var files [3]certs.File
+	same := f.used != nil
+	for i, path := range f.paths {
+		if files[i], err = certs.ReadFile(path); err != nil {
+			return nil, fmt.Errorf("read the certificates: %w", err)
+		}
+		same = same && bytes.Equal(files[i].Text, f.used.files[i].Text)
+	}
+	if same {
+		return f.used, nil
+	}
+	var readable [3]certs.File
+	var skipped []error
+	for i, file := range files {
+		rest, errs := file.Readable()
+		readable[i], skipped = rest, append(skipped, errs...)
+	}
+	s, err := parseFiles(readable)
+	if len(skipped) > 0 && (err != nil || !f.maySkip(len(skipped), s)) {
+		return nil, errors.Join(skipped...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.files, s.skipped = files, skipped
+	return s, nil
+}
+
+// maySkip reports whether the rest of files with unreadable blocks may be used. A group may have
+// run with such blocks for years, so they stop neither a start nor a renewal. But a new one may be
+// part of a file that is half written.
+func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
+	if f.used != nil {
+		return blocks <= len(f.used.skipped)
+	}
+	_, err := rest.chain.Verify(rest.config.RootCAs, time.Now())
+	return !errors.Is(err, certs.ErrUntrusted)
+}
+
+func parseFiles(files [3]certs.File) (*fileSet, error) {
+	own, chain, err := certs.KeyPair(files[0], files[1])
+	if err != nil {
+		return nil, err
+	}
+	authorities, err := files[2].Certificates()
+	if err != nil {
+		return nil, err
+	}
+	trusted := certs.Pool(authorities)
+	return &fileSet{chain: chain, config: &tls.Config{
+		Certificates: []tls.Certificate{own},
+		RootCAs:      trusted, // for members that this one dials
+		ClientCAs:    trusted, // for members that dial this one
+		MinVersion:   tls.VersionTLS13,
+	}}, nil
+}
+
+// check returns why a peer with the same authorities and options would refuse the certificate.
+func (f *tlsFiles) check(s *fileSet) error {
+	paths, err := s.chain.Verify(s.config.RootCAs, time.Now())
+	if err != nil {
+		return err
+	}
+	state := tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true,
+		PeerCertificates: s.chain, VerifiedChains: paths}
+	for _, id := range slices.Sorted(maps.Keys(f.ids)) {
+		ids, err := f.o.namedIn(state, f.cluster)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(ids, id) {
+			return fmt.Errorf("the certificate is for %v, and this member is %s", ids, id)
+		}
+	}
+	// Peers may dial another name than the one that this process knows. So the host counts only if
+	// the certificate in use has it.
+	if f.used.chain[0].VerifyHostname(f.host) != nil {
+		return nil
+	}
+	return s.chain[0].VerifyHostname(f.host)
+}

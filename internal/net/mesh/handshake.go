@@ -1,0 +1,137 @@
+package mesh
+
+import (
+	"crypto/tls"
+	"fmt"
+	"strconv"
+
+	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Header has the fields of a handshake. Both sides send their wire version and their cluster, and
+// the one that dialed also sends its own address. Unknown fields are ignored.
+type Header map[string][]string
+
+// Greeting is what the other end has shown in a handshake. Nothing in it has been checked.
+type Greeting struct {
+	Header Header
+	TLS    *tls.ConnectionState // nil: no TLS
+}
+
+// IsHello reports whether the header is that of a handshake.
+func (h Header) IsHello() bool { return len(h[keyVersion]) > 0 }
+
+// IsForStream reports whether the header opens a stream of messages, and not calls.
+func (h Header) IsForStream() bool { return len(h[keyLane]) > 0 }
+
+func (h Header) set(key, value string) { h[key] = []string{value} }
+
+const (
+	keyVersion  = "jraft-wire"
+	keyCluster  = "jraft-cluster"
+	keyAddr     = "jraft-addr"
+	keyExpires  = "jraft-expires"  // milliseconds until the dialing side's certificate expires
+	keyRevision = "jraft-revision" // the newest that the receiving side of a stream understands
+	keyLane     = "jraft-lane"
+
+	laneControl = "control"
+	laneBulk    = "bulk"
+
+	maxAddrBytes = 256
+)
+
+func newHello(cluster, addr string) Header {
+	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyCluster: {cluster}}
+	if addr != "" {
+		h.set(keyAddr, addr)
+	}
+	return h
+}
+
+// verifyHello checks the version and the cluster that the peer sent.
+func verifyHello(h Header, cluster string) error {
+	version, theirs := single(h, keyVersion), single(h, keyCluster)
+	if own := strconv.Itoa(transport.WireVersion); version != own {
+		return fmt.Errorf("%w: the peer uses version %.20q, this process %q; upgrade the older one",
+			transport.ErrWireVersion, version, own)
+	}
+	if theirs != cluster {
+		return fmt.Errorf("%w: the peer belongs to %.64q, this process to %q", raft.ErrWrongCluster,
+			theirs, cluster)
+	}
+	return nil
+}
+
+// revisionOf returns the newest revision that both the peer and this release understand.
+func revisionOf(header Header) envelope.Revision {
+	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8) // 0 if there is none
+	return min(envelope.Revision(r), envelope.Newest)
+}
+
+// single returns the value of a header that must come once, or "".
+func single(h Header, key string) string {
+	if v := h[key]; len(v) == 1 {
+		return v[0]
+	}
+	return ""
+}
+
+// Remote is the authenticated process at the other end of an incoming stream or call.
+type Remote struct {
+	identity
+	cluster string
+	lane    string
+	conn    *Conn // may be nil
+	peer    *peer // for the address that it names as its own; may be nil
+}
+
+// Authenticate checks the peer's certificate, and then its header. conn is nil if the connection
+// is not from [Transport.Limit].
+func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) {
+	cluster, ok := t.registry.Cluster()
+	if !ok {
+		return nil, ErrNoCluster
+	}
+	r = &Remote{cluster: cluster, lane: single(g.Header, keyLane), conn: conn}
+	if r.identity, err = t.o.identify(g.TLS, cluster); err == nil {
+		err = verifyHello(g.Header, cluster)
+	}
+	if err != nil {
+		t.CountRefusal(err)
+		return nil, err
+	}
+	conn.setMember(t.o.maxPendingBytes())
+	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
+		if r.peer = t.peer(addr); r.peer != nil {
+			r.peer.retryNow() // it is up
+		}
+	}
+	return r, nil
+}
+
+// CheckCertificate returns an error unless a client's certificate names a member.
+func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
+	cluster, ok := t.registry.Cluster()
+	if !ok {
+		return ErrNoCluster
+	}
+	_, err := t.o.identify(state, cluster)
+	if err != nil {
+		t.CountRefusal(err)
+	}
+	return err
+}
+
+// Welcome returns the header that answers that of an authenticated peer.
+func (t *Transport) Welcome(r *Remote) Header {
+	h := newHello(r.cluster, "")
+	if r.ids != nil {
+		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))
+	}
+	if r.lane != "" {
+		h.set(keyRevision, strconv.Itoa(int(t.o.revision)))
+	}
+	return h
+}

@@ -1,0 +1,127 @@
+package mesh
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/certs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ErrIdentity: a certificate is missing, has expired, or names other members.
+var ErrIdentity = errors.New("certificate rejected")
+
+// identity is what a certificate proves. The zero value is for a connection without TLS, which may
+// send for any member.
+type identity struct {
+	ids     map[raft.PeerID]bool // nil: any
+	expires time.Time
+}
+
+func (i *identity) allows(id raft.PeerID) bool { return i.ids == nil || i.ids[id] }
+
+// remaining returns the time until the certificate expires: forever if there is none.
+func (i *identity) remaining() time.Duration {
+	if i.ids == nil {
+		return forever
+	}
+	return time.Until(i.expires)
+}
+
+const (
+	forever    = 100 * 365 * 24 * time.Hour
+	renewPause = 500 * time.Millisecond // the shortest, between two attempts to replace a connection
+)
+
+// identify returns the members of the cluster that the peer's certificate names.
+func (o *Options) identify(state *tls.ConnectionState, cluster string) (identity, error) {
+	if o.TLS == nil {
+		return identity{}, nil
+	}
+	if state == nil || len(state.PeerCertificates) == 0 {
+		return identity{}, fmt.Errorf("%w: the peer sent none", ErrIdentity)
+	}
+	i := identity{ids: make(map[raft.PeerID]bool), expires: expiry(state)}
+	if left := i.remaining(); left <= 0 {
+		return identity{}, fmt.Errorf("%w: it expired %v ago", ErrIdentity, -left.Round(time.Second))
+	}
+	ids, err := o.namedIn(*state, cluster)
+	if err != nil {
+		return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
+	}
+	for _, id := range ids {
+		if err := id.Validate(); err != nil {
+			return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
+		}
+		i.ids[id] = true
+	}
+	if len(ids) == 0 {
+		return identity{}, fmt.Errorf("%w: it names no member", ErrIdentity)
+	}
+	return i, nil
+}
+
+// namedIn returns the members of the cluster that the certificate of a connection is for.
+func (o *Options) namedIn(s tls.ConnectionState, cluster string) ([]raft.PeerID, error) {
+	if o.names == nil {
+		return uriNames(&s, cluster)
+	}
+	return callNames(o.names, s)
+}
+
+// callNames calls the application's function. It gets certificates of anybody who connects, and
+// must not crash the process if it does not expect one.
+func callNames(names func(tls.ConnectionState) ([]raft.PeerID, error), s tls.ConnectionState) (
+	ids []raft.PeerID, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			ids, err = nil, fmt.Errorf("the function given to WithIdentity panicked: %v", p)
+		}
+	}()
+	return names(s)
+}
+
+// uriNames returns the peer ids in the URI names raft://<cluster>/<peer id>.
+func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err error) {
+	if len(s.VerifiedChains) == 0 {
+		return nil, errors.New("crypto/tls did not verify it; use WithIdentity for certificates that " +
+			"the application verifies itself")
+	}
+	for _, u := range s.PeerCertificates[0].URIs {
+		if u.Scheme == "raft" && u.Host == cluster && len(u.Path) > 1 {
+			ids = append(ids, raft.PeerID(u.Path[1:]))
+		}
+	}
+	if len(ids) == 0 { // the peer may see this text, so it does not contain the cluster
+		return nil, fmt.Errorf("need a URI name raft://<this cluster>/<peer id>, has %v",
+			s.PeerCertificates[0].URIs)
+	}
+	return ids, nil
+}
+
+// expiry returns when the certificate is no longer valid: when the last of its chains expires.
+func expiry(s *tls.ConnectionState) time.Time {
+	if len(s.VerifiedChains) == 0 {
+		return s.PeerCertificates[0].NotAfter
+	}
+	return certs.Limit(s.VerifiedChains).NotAfter
+}
+
+// firstExpiry returns when the first of the two certificates of a connection expires. The peer's
+// header has the time for that of this process.
+func firstExpiry(header Header, peer *identity) time.Time {
+	left := peer.remaining()
+	if ms, err := strconv.ParseInt(single(header, keyExpires), 10, 64); err == nil && ms >= 0 {
+		left = min(left, time.Duration(min(ms, forever.Milliseconds()))*time.Millisecond)
+	}
+	return time.Now().Add(left)
+}
+
+// renewalDelay returns how long to wait before a connection is replaced: three quarters of its
+// time, which leaves time for more attempts.
+func renewalDelay(expires time.Time) time.Duration {
+	return max(time.Until(expires)/4*3, renewPause)
+}

@@ -1,0 +1,129 @@
+package mesh
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// maxSenders is how many ids are remembered for a stream.
+const maxSenders = 64
+
+// inbound is a stream that a peer sends over.
+type inbound struct {
+	t      *Transport
+	stream InStream
+	*Remote
+	counters *counters
+	pingTime *time.Timer // ends the stream when nothing arrives
+	pongedAt time.Time
+	warned   bool
+	senders  map[raft.PeerID]raft.GroupID // who sent over it; only for the receiving goroutine
+}
+
+// ServeStream receives messages until the stream ends or falls silent, or the transport is closed.
+// The carrier must then end the stream, and tell the peer the error.
+func (t *Transport) ServeStream(r *Remote, stream InStream) error {
+	in := &inbound{t: t, stream: stream, Remote: r, counters: new(counters),
+		senders: make(map[raft.PeerID]raft.GroupID)}
+	if r.peer != nil { // otherwise there is no address to count the messages under
+		in.counters = &r.peer.counters
+	}
+	done := make(chan error, 1)
+	in.pingTime = time.NewTimer(t.o.Times.Orphan)
+	defer in.pingTime.Stop()
+	// The goroutine ends a little after this function: the carrier has to end its Receive first. Close
+	// waits for it.
+	if !t.Spawn(func() { done <- in.receive() }) {
+		return ErrShutdown
+	}
+	expired := time.NewTimer(in.remaining())
+	defer expired.Stop()
+	select {
+	case err := <-done:
+		return err
+	case <-in.pingTime.C:
+		return ErrNoPing
+	case <-expired.C:
+		return fmt.Errorf("%w: the certificate has expired", ErrIdentity)
+	case <-t.serving.Done():
+		return ErrShutdown
+	}
+}
+
+func (in *inbound) receive() error {
+	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry}
+	finished := false
+	defer func() { in.onEnd(finished) }()
+	for {
+		clear(f.Msgs)
+		f.Msgs, f.unknown, f.malformed, f.Flags = f.Msgs[:0], 0, 0, 0
+		partial, err := in.stream.Receive(&f)
+		if errors.Is(err, io.EOF) {
+			finished = true
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("%s: receive: %w", in.t.o.name, err)
+		}
+		if !partial {
+			in.conn.Consumed(f.Bytes)
+			in.deliver(&f)
+		}
+		if err := in.confirm(&f, partial); err != nil {
+			return err
+		}
+	}
+}
+
+// confirm answers a ping. On a slow link pings wait behind data, so data gets a pong, too, a few
+// times between two pings.
+func (in *inbound) confirm(f *Incoming, partial bool) error {
+	o := in.t.o
+	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&
+		time.Since(in.pongedAt) >= o.Times.Ping/4
+	if f.Flags&flagPing == 0 && !unasked {
+		return nil
+	}
+	in.pongedAt = time.Now()
+	in.pingTime.Reset(o.Times.Orphan)
+	pong := Outgoing{Flags: flagPong}
+	if partial {
+		pong.Flags |= flagPartial
+	}
+	return in.stream.Send(&pong)
+}
+
+// deliver hands the messages of a frame to the members here, except those whose sender the peer's
+// certificate does not name.
+func (in *inbound) deliver(f *Incoming) {
+	msgs, refused := f.Msgs, f.malformed
+	if in.ids != nil {
+		msgs = f.Msgs[:0]
+		for _, m := range f.Msgs {
+			if in.allows(m.From) {
+				msgs = append(msgs, m)
+			}
+		}
+		if forged := len(f.Msgs) - len(msgs); forged > 0 {
+			refused += forged
+			f.malformedErr = fmt.Errorf("%w: it does not name the sender", ErrIdentity)
+		}
+	}
+	for i := range msgs {
+		in.addSender(msgs[i].Group, msgs[i].From)
+	}
+	misaddressed := in.t.registry.Deliver(msgs)
+	in.counters.received.Add(uint64(len(msgs) - misaddressed))
+	in.counters.receivedBytes.Add(uint64(f.Bytes))
+	in.counters.refused.Add(uint64(refused + misaddressed + f.unknown))
+	if refused > 0 && !in.warned {
+		in.warned = true
+		in.t.o.Logger.Warn(in.t.o.name+": refused a message; further ones on this stream are counted "+
+			"in Stats", "error", f.malformedErr)
+	}
+}

@@ -1,0 +1,215 @@
+package mesh
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/logs"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Option changes Options. The public packages have the full documentation of each.
+type Option func(*Options)
+
+// Options are the settings that all transports have.
+type Options struct {
+	name            string // of the public package; errors and log lines begin with it
+	cluster         string
+	pinned          bool
+	advertise       string
+	TLS             TLSSource // nil: no TLS
+	files           *tlsFiles // nil: TLS does not come from files
+	names           func(tls.ConnectionState) ([]raft.PeerID, error)
+	MaxConnections  int // 0: derived from the descriptor limit
+	dialer          func(ctx context.Context, addr string) (net.Conn, error)
+	lookup          func(ctx context.Context, host string) ([]net.IPAddr, error)
+	revision        envelope.Revision
+	listener        net.Listener // nil: a TCP port
+	MaxMessageBytes int
+	queueBytes      int
+	Logger          *slog.Logger
+	Times           Times
+	errs            []error // of wrong options; Listen returns them
+}
+
+// Require adds an error unless ok.
+func (o *Options) Require(ok bool, problem string) {
+	if !ok {
+		o.errs = append(o.errs, errors.New(o.name+": "+problem))
+	}
+}
+
+// Times are the time limits of streams.
+type Times struct {
+	Connect     time.Duration // for dialing, TLS and the handshake
+	BackoffMin  time.Duration // before the second attempt in a row; doubles
+	BackoffMax  time.Duration
+	Ping        time.Duration // between two pings of a stream
+	Silence     time.Duration // without a pong, until a stream is closed
+	Idle        time.Duration // without a message, until a stream that nobody keeps is closed
+	Orphan      time.Duration // without a frame, until the receiving side closes a stream
+	Call        time.Duration // for one call, until its reply has been read
+	Request     time.Duration // from the headers of a request to its end
+	Write       time.Duration // for one write to a connection, if the peer does not read
+	Certificate time.Duration // between two looks at the certificate of this process
+}
+
+// Defaults returns the default options of the public package with that name.
+func Defaults(name string) *Options {
+	return &Options{
+		name:            name,
+		MaxMessageBytes: DefaultMaxMessageBytes,
+		queueBytes:      DefaultQueueBytes,
+		Logger:          logs.Default(),
+		lookup:          lookupIP,
+		revision:        envelope.Newest,
+		Times: Times{
+			Connect:     2 * time.Second,
+			BackoffMin:  50 * time.Millisecond,
+			BackoffMax:  500 * time.Millisecond,
+			Ping:        time.Second,
+			Silence:     3 * time.Second,
+			Idle:        time.Minute,
+			Orphan:      20 * time.Second,
+			Call:        transport.MaxCallTime,
+			Request:     5 * time.Second,
+			Write:       20 * time.Second,
+			Certificate: time.Minute,
+		},
+	}
+}
+
+// Defaults and bounds.
+const (
+	// DefaultMaxMessageBytes has room for the largest command that a member accepts by default, 4 MiB.
+	DefaultMaxMessageBytes = 8 << 20
+	// DefaultQueueBytes is the default of [WithQueueBytes].
+	DefaultQueueBytes = 64 << 20
+
+	maxPings          = 4096     // unanswered, on one stream
+	controlQueueBytes = 16 << 20 // of waiting control messages: several rounds of 10,000 groups
+	frameBytes        = 1 << 20  // messages are sent together up to this size
+	maxPeers          = 1024     // addresses
+
+	// WindowBytes is how much a carrier may let be in flight on a stream.
+	WindowBytes = 8 << 20
+)
+
+func (o *Options) validate() error {
+	o.Require(o.MaxMessageBytes >= 1<<10 && o.MaxMessageBytes <= 1<<30,
+		fmt.Sprintf("MaxMessageBytes is %d, need 1 KiB to 1 GiB", o.MaxMessageBytes))
+	o.Require(o.queueBytes >= o.MaxMessageBytes, fmt.Sprintf(
+		"QueueBytes is %d, need at least MaxMessageBytes, %d", o.queueBytes, o.MaxMessageBytes))
+	o.Require(o.names == nil || o.TLS != nil, "WithIdentity needs WithTLS")
+	return errors.Join(append(o.errs, raft.ValidateCluster(o.cluster))...)
+}
+
+// WithCluster sets the cluster id.
+func WithCluster(id string) Option {
+	return func(o *Options) { o.cluster, o.pinned = id, true }
+}
+
+// WithTLS makes peers authenticate each other by certificates.
+func WithTLS(server, client *tls.Config) Option {
+	return func(o *Options) {
+		o.Require(server != nil && client != nil,
+			"WithTLS needs a server and a client configuration; leave the option out to go without TLS")
+		forServer, forClient := server.Clone(), client.Clone() // nil stays nil
+		o.TLS = func() (*tls.Config, *tls.Config, error) { return forServer, forClient, nil }
+	}
+}
+
+// WithTLSFunc is [WithTLS] with configurations that may change, roots included.
+func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option {
+	return func(o *Options) {
+		o.Require(current != nil, "WithTLSFunc needs a function; leave the option out to go without TLS")
+		o.TLS = current
+	}
+}
+
+// WithIdentity sets the function that returns which members a certificate is for, in place of the
+// URI names of [WithTLS].
+func WithIdentity(names func(tls.ConnectionState) ([]raft.PeerID, error)) Option {
+	return func(o *Options) {
+		o.Require(names != nil, "WithIdentity needs a function; leave the option out to use URI names")
+		o.names = names
+	}
+}
+
+// WithMaxConnections limits the incoming connections.
+func WithMaxConnections(n int) Option {
+	return func(o *Options) {
+		o.Require(n > 0, "WithMaxConnections needs a positive number")
+		o.MaxConnections = n
+	}
+}
+
+// WithDialer sets the function that connects to peers, instead of TCP.
+func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
+	return func(o *Options) {
+		o.Require(dial != nil, "WithDialer needs a function; leave the option out to dial TCP")
+		o.dialer = dial
+	}
+}
+
+// WithAdvertise sets the address that [Transport.Addr] returns, under which peers reach this
+// process.
+func WithAdvertise(addr string) Option {
+	return func(o *Options) { o.advertise = addr }
+}
+
+// WithMaxMessageBytes limits one message, in both directions.
+func WithMaxMessageBytes(n int) Option {
+	return func(o *Options) { o.MaxMessageBytes = n }
+}
+
+// WithQueueBytes limits the entries and commands that wait for one peer.
+func WithQueueBytes(n int) Option {
+	return func(o *Options) { o.queueBytes = n }
+}
+
+// WithLogger sets the logger.
+func WithLogger(l *slog.Logger) Option {
+	if l == nil {
+		l = slog.New(slog.DiscardHandler)
+	}
+	return func(o *Options) { o.Logger = l }
+}
+
+// MaxFrameBytes returns the size of the largest frame: several messages of up to frameBytes
+// together, or one large message.
+func MaxFrameBytes(maxMessageBytes int) int {
+	return FrameHeadBytes + max(frameBytes, lengthBytes+maxMessageBytes)
+}
+
+// WithTLSFiles is [WithTLS] with PEM files.
+func WithTLSFiles(certificate, key, authorities string) Option {
+	return func(o *Options) {
+		f := &tlsFiles{o: o, paths: [3]string{certificate, key, authorities},
+			groups: map[raft.GroupID]raft.PeerID{}, ids: map[raft.PeerID]int{}}
+		var err error
+		if f.used, err = f.read(); err != nil {
+			o.errs = append(o.errs, fmt.Errorf("%s: %w", o.name, err))
+		}
+		o.files = f
+		o.TLS = func() (server, client *tls.Config, err error) {
+			c := f.current()
+			return c, c, nil
+		}
+	}
+}
+
+// WithListener accepts connections from l instead of opening a port.
+func WithListener(l net.Listener) Option {
+	return func(o *Options) {
+		o.Require(l != nil, "WithListener needs a listener; leave the option out to open a TCP port")
+		o.listener = l
+	}
+}

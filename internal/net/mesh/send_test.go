@@ -1,0 +1,101 @@
+package mesh_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// receiverFunc is a handler that calls a function for each batch.
+type receiverFunc func([]raft.Message)
+
+func (f receiverFunc) Receive(msgs []raft.Message) { f(msgs) }
+
+// roundTrips returns a function that sends a heartbeat and waits for its reply.
+func (via carrier) roundTrips(t testing.TB, opts ...mesh.Option) func() {
+	a, b := via.open(t, local, opts...), via.open(t, local, opts...)
+	ask := meshtest.Heartbeat(1)
+	answer := []raft.Message{meshtest.MessageTo("g", &message.HeartbeatReply{Round: 1})}
+	answer[0].From, answer[0].To = "B", "A"
+	back := make(chan struct{}, 1)
+	require.NoError(t, a.Register(transport.Member{Cluster: "c", Group: "g", ID: "A"},
+		receiverFunc(func([]raft.Message) { back <- struct{}{} })))
+	require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"},
+		receiverFunc(func([]raft.Message) { b.Send(a.Addr(), answer) })))
+	return func() {
+		a.Send(b.Addr(), ask)
+		<-back
+	}
+}
+
+func TestAHeartbeatOverTCPAllocatesLittle(t *testing.T) {
+	// Two bodies. Under the race detector, pools lose some of their buffers.
+	require.LessOrEqual(t, testing.AllocsPerRun(500, overTCP.roundTrips(t)), 4.0)
+}
+
+func BenchmarkRoundTrip(b *testing.B) {
+	secure := mesh.WithTLS(meshtest.TLS(b, "c", "A", "B").Both())
+	for _, via := range carriers {
+		for i, opts := range [][]mesh.Option{nil, {secure}} {
+			b.Run(via.name+[]string{"", "+tls"}[i], func(b *testing.B) {
+				trip := via.roundTrips(b, opts...)
+				trip()
+				b.ReportAllocs()
+				for b.Loop() {
+					trip()
+				}
+			})
+		}
+	}
+}
+
+// The receiver reads nothing until all is sent, which is more than the sockets hold. So a write by
+// the caller of Send is cut short, and the lane's goroutine has to go on with it.
+func TestAFullSocketBlocksNoSenderAndLosesNothing(t *testing.T) {
+	const senders, each = 4, 200
+	patient := func(o *mesh.Options) { o.Times.Silence = time.Minute }
+	secure := mesh.WithTLS(meshtest.TLS(t, "c", "A", "B").Both())
+	onBoth(t, func(t *testing.T, via carrier) {
+		for _, opts := range [][]mesh.Option{nil, {secure}} {
+			a := via.openWith(t, patient, append(opts, mesh.WithCluster("c"))...)
+			b, in := via.open(t, local, opts...), new(meshtest.Inbox)
+			var sending sync.WaitGroup
+			sent := make(chan struct{})
+			require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"},
+				receiverFunc(func(msgs []raft.Message) {
+					in.Receive(msgs)
+					<-sent
+				})))
+			send := func(sender, n uint64) {
+				commands := []message.Command{{Data: make([]byte, 12_345)}}
+				for seq := range n {
+					body := &message.Propose{Sender: sender, Seq: seq + 1, Commands: commands}
+					a.Send(b.Addr(), []raft.Message{meshtest.MessageTo("g", body)})
+				}
+			}
+			send(100, 1)
+			meshtest.Until(t, func() bool { return len(in.Messages()) == 1 }, "the stream is open")
+			send(101, senders*each)
+			close(sent)
+			for sender := range uint64(senders) {
+				sending.Go(func() { send(sender+1, each) })
+			}
+			sending.Wait()
+			meshtest.Until(t, func() bool { return len(in.Messages()) == 1+2*senders*each }, "all arrive")
+			last := make(map[uint64]uint64)
+			for _, m := range in.Messages() {
+				p := m.Body.(*message.Propose)
+				last[p.Sender]++
+				require.Equal(t, last[p.Sender], p.Seq)
+			}
+		}
+	})
+}

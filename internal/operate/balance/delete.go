@@ -1,0 +1,187 @@
+package balance
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ErrNoGroup is the objection to a plan for a group of which no process knows.
+var ErrNoGroup = errors.New("no process that answers has the group")
+
+// DeleteGroup deletes a group for good, or finishes doing so. The notice comes first: from then on
+// the group ends by itself, however the rest goes.
+func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
+	p, notices := c.newPlanner(), c.Notices()
+	p.deleted = filter(p.deleted, func(s Step) bool { return s.Group == id })
+	p.purge("")
+	lives, holders := c.lives(id, notices)
+	g := p.find(id)
+	switch {
+	case len(lives) > 1 && len(holders) > 0, g != nil && g.forked:
+		return Plan{}, errForked
+	case len(lives) == 0 && !notices.Names(id):
+		return Plan{}, ErrNoGroup
+	case len(lives) > 0 && len(holders) == 0:
+		if err := p.checkVanished(); err != nil {
+			return Plan{}, err
+		}
+	}
+	for _, life := range lives {
+		if err := c.CheckDeletion(id, life, c.TakesDeletions); err != nil {
+			return Plan{}, err
+		}
+		p.first = append(p.first, Step{Kind: StepDeleteGroup, Group: id, Life: life})
+	}
+	for _, holder := range holders {
+		if !c[holder].Managed {
+			g.skipped = fmt.Errorf("%s does not use admin.WithReplicas, so its replica may stay", holder)
+			continue
+		}
+		p.first = append(p.first, Step{Kind: StepPurge, Group: id, From: holder, Life: lives[0]})
+	}
+	if g != nil {
+		p.lead(g, "")
+		for _, m := range filter(g.Members, func(m Member) bool { return !m.Incoming() }) {
+			p.replicas[m.ID]--
+		}
+	}
+	return p.plan(), nil
+}
+
+// lives returns the lives of a group that are not deleted yet, and who has a replica of them. If
+// nobody has, the tombstones of replicas that moved away name them.
+func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders []raft.PeerID) {
+	var moved []uint64
+	for _, p := range slices.Sorted(maps.Keys(c)) {
+		own := c[p].view(id)
+		switch known := cmp.Or(c[p].Trace, own); {
+		case known == nil || b.Deleted(id, known.Life):
+		case own != nil:
+			lives, holders = append(lives, known.Life), append(holders, p)
+		default:
+			moved = append(moved, known.Life)
+		}
+	}
+	if len(holders) == 0 {
+		lives = moved
+	}
+	slices.Sort(lives)
+	switch lives = slices.Compact(lives); {
+	case len(lives) == 0 || lives[0] != 0:
+		return lives, holders
+	case len(lives) == 1:
+		return []uint64{notice.NoLife}, holders
+	}
+	return lives[1:], holders // a replica without a life is new to the group
+}
+
+// checkVanished returns an error if a group that is known only from the processes that it has left
+// may run on others. It would go on there, until some later run brings the notice.
+func (p *planner) checkVanished() error {
+	const advice = "name the addresses of all processes, and drain those that are gone for good"
+	for _, l := range p.loads {
+		if p.Cluster[l.ID] == nil {
+			return fmt.Errorf("it has moved away, and may run on %s, which has not answered: %s", l.ID,
+				advice)
+		}
+	}
+	if !slices.ContainsFunc(p.ids, func(q raft.PeerID) bool { return p.Cluster[q].Trace == nil }) {
+		return errors.New("it has moved away from all processes that answer: " + advice)
+	}
+	return nil
+}
+
+// assignOrphans counts an empty replica as part of a deleted group of its name, unless a new group
+// has that name. A move leaves such a replica if its target restarts before the first entry. It has
+// no life that a notice could end, and no voters to ask.
+func (c Cluster) assignOrphans(b notice.Board) {
+	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
+	for _, p := range c { // order: this only collects
+		for i := range p.Groups {
+			switch view := &p.Groups[i]; {
+			case !b.Names(view.ID) || b.Deleted(view.ID, view.Life):
+			case view.Empty && view.Life == 0:
+				orphans[view] = p
+			default:
+				used[view.ID] = true
+			}
+		}
+	}
+	for view, p := range orphans { // order: each is changed by itself
+		if used[view.ID] {
+			continue
+		}
+		named := func(d notice.Deletion) bool { return d.Group == view.ID }
+		view.Life = b.Deletions[slices.IndexFunc(b.Deletions, named)].Life
+		if p.Trace != nil && p.Trace.ID == view.ID {
+			p.Trace.Life = view.Life
+		}
+	}
+}
+
+func (p *Process) view(id raft.GroupID) *Group {
+	if i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.ID == id }); i >= 0 {
+		return &p.Groups[i]
+	}
+	return nil
+}
+
+func (p *planner) find(id raft.GroupID) *group {
+	if i := slices.IndexFunc(p.groups, func(g *group) bool { return g.ID == id }); i >= 0 {
+		return p.groups[i]
+	}
+	return nil
+}
+
+// TakesDeletions reports whether a process answers, and can store the deletion of a group.
+func (c Cluster) TakesDeletions(id raft.PeerID) bool {
+	return c[id] != nil && c[id].Notices != nil && c[id].Managed
+}
+
+// CheckDeletion returns an error unless the processes that store the notice are enough to end a
+// life of a group: the other voters must be no majority.
+func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.PeerID) bool) error {
+	const needs = "they must answer, use admin.WithReplicas, and run a release that deletes groups"
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(c)), stores) {
+		return errors.New("no process stores the deletion: " + needs)
+	}
+	newest := &Group{}
+	for _, p := range slices.Sorted(maps.Keys(c)) {
+		view := c[p].view(id)
+		if view != nil && cmp.Or(view.Life, notice.NoLife) == life && view.Index > newest.Index {
+			newest = view
+		}
+	}
+	var others []raft.PeerID
+	for _, m := range filter(newest.Voters(), func(m Member) bool { return !stores(m.ID) }) {
+		others = append(others, m.ID)
+	}
+	// During a change the voters are those of two configurations, and two may be a majority of one.
+	if 2*len(others) > len(newest.Voters()) || newest.Changing && len(others) > 1 {
+		return fmt.Errorf("the voters %v could go on without the others: %s", others, needs)
+	}
+	return nil
+}
+
+// purge plans to delete the replicas of deleted groups: on one process, or on all.
+func (p *planner) purge(only raft.PeerID) {
+	p.first = append(p.first, filter(p.deleted, func(s Step) bool {
+		return p.Cluster[s.From].Managed && (only == "" || s.From == only)
+	})...)
+}
+
+// abandoned reports whether too few voters have a replica for a majority, although their processes
+// answer. Somebody may have called Host.Remove for them, or they have lost their disks. Only an
+// operator can tell, and what is left may be the last copy.
+func (p *planner) abandoned(g *group) bool {
+	lost := p.missing(g)
+	voters := g.Voters()
+	left := filter(voters, func(m Member) bool { return !slices.Contains(lost, m.ID) })
+	return len(voters) > 0 && 2*len(left) <= len(voters)
+}

@@ -1,0 +1,64 @@
+package balance
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Drain takes all replicas off a process, and leaves it in a state: drained or retired. The notice
+// comes first, so that nothing arrives while the rest leaves.
+func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
+	p := c.newPlanner()
+	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
+		p.first = []Step{{Kind: StepDrain, From: id}}
+		if state == notice.Retired {
+			p.first[0].Kind = StepRetire
+		}
+	}
+	groups := p.admit(filter(p.groups, func(g *group) bool {
+		return g.Has(id) || !g.certain() && slices.Contains(g.holders, id)
+	}), id)
+	groups = filter(groups, func(g *group) bool { return p.evict(g, id) })
+	for _, g := range p.groups {
+		p.tidy(g, id)
+	}
+	p.purge(id)
+	p.spreadLeaders(filter(groups, func(g *group) bool { return g.firstLeader == id }), id)
+	plan := p.plan()
+	if len(plan.Steps) > 0 && len(plan.Skipped) == 0 {
+		plan.Steps = append(plan.Steps, Step{Kind: StepConfirm, From: id})
+	}
+	return plan
+}
+
+// resume ends the drain of a process, if there is one.
+func (p *planner) resume(id raft.PeerID) {
+	if was := p.Cluster[id]; was != nil && was.State == notice.Drained {
+		active := *was
+		active.State, p.Cluster[id] = notice.Active, &active
+		p.first = append(p.first, Step{Kind: StepResume, To: id})
+	}
+}
+
+// Remaining returns the groups that count on a process, or whose data it could delete.
+func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
+	p := c.newPlanner()
+	p.purge(id)
+	for _, s := range p.first {
+		ids = append(ids, s.Group)
+	}
+	for _, g := range p.groups {
+		if _, member := g.Member(id); member || slices.Contains(g.holders, id) && c[id].Managed {
+			ids = append(ids, g.ID)
+		}
+	}
+	return ids
+}
+
+// Knows reports whether anything refers to a process: its answer, a group or a notice.
+func (c Cluster) Knows(id raft.PeerID) bool {
+	return id != "" &&
+		(c[id] != nil || c.Notices().State(id) != notice.Active || len(c.Remaining(id)) > 0)
+}

@@ -1,0 +1,377 @@
+// Package policy is the autopilot's judgment: [Policy.Plan] is a pure function from the leader's
+// view of its group to the next membership change. Package autopilot and the simulator carry it
+// out.
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Policy is documented at autopilot.Options.
+type Policy struct {
+	Voters      int
+	StableAfter time.Duration
+	UnfitAfter  time.Duration // a voter that is not healthy for so long may lose its vote
+	DeadAfter   time.Duration // 0: nobody is taken for dead
+}
+
+// Group is what a leader knows while it can commit, and no change is in progress.
+type Group struct {
+	Leader     raft.PeerID
+	Members    []Member
+	Applicants []raft.Peer // admitted, and not in the group at that address; the oldest first
+}
+
+// Member is one member of a [Group].
+type Member struct {
+	raft.Peer
+	FoundAt    string // where it answers, if not at Addr
+	Voter      bool
+	Zone       string
+	Rank       int
+	Ineligible bool          // it must not be promoted
+	HealthyFor time.Duration // 0: it is not healthy
+	AilingFor  time.Duration // 0: it is healthy
+	SilentFor  time.Duration // 0: it is heard
+}
+
+// Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
+type Step struct {
+	Add, Move, Promote, Demote, Remove []raft.Peer
+	Why                                string
+}
+
+// Peers returns those that the step affects.
+func (s *Step) Peers() []raft.Peer {
+	return slices.Concat(s.Add, s.Move, s.Promote, s.Demote, s.Remove)
+}
+
+// String says what is done, and why.
+func (s Step) String() string {
+	verbs, text := [...]string{"add learner", "move", "promote", "demote", "remove"}, ""
+	for i, list := range [...][]raft.Peer{s.Add, s.Move, s.Promote, s.Demote, s.Remove} {
+		for _, p := range list {
+			text += fmt.Sprintf(", %s %s", verbs[i], p.ID)
+		}
+	}
+	if text == "" {
+		return s.Why
+	}
+	return text[2:] + ": " + s.Why
+}
+
+// fewestVoters is where the removal of dead voters stops. Two voters tolerate no more failures than
+// three with a dead one, and that one may yet come back.
+const fewestVoters = 3
+
+type planner struct {
+	Policy
+	*Group
+	voters     []Member
+	candidates []Member // learners that may be promoted now
+}
+
+// Plan returns the most urgent step that does not lower the number of failures that the group
+// tolerates. The rules only suggest steps, so that this is checked in one place.
+func (p Policy) Plan(g *Group) Step {
+	pl := planner{Policy: p, Group: g}
+	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
+	pl.candidates = filter(g.Members, func(m Member) bool {
+		return !m.Voter && !m.Ineligible && pl.stable(m)
+	})
+	for _, rule := range []func() []Step{
+		pl.replace, pl.relieve, pl.grow, pl.prune, pl.follow, pl.admit, pl.retreat, pl.shrink,
+		pl.swap,
+	} {
+		safe := filter(rule(), func(s Step) bool { return spare(pl.after(s)) >= spare(pl.voters) })
+		if len(safe) > 0 {
+			return slices.MinFunc(safe, pl.compare)
+		}
+	}
+	return Step{Why: pl.waiting()}
+}
+
+func (p *planner) stable(m Member) bool { return m.HealthyFor > 0 && m.HealthyFor >= p.StableAfter }
+func (p *planner) dead(m Member) bool   { return p.DeadAfter > 0 && m.SilentFor >= p.DeadAfter }
+
+// unfit reports whether a member's vote is better held by another one, or by nobody. A leader that
+// is of no use makes way by itself first.
+func (p *planner) unfit(m Member) bool {
+	return m.AilingFor > 0 && m.AilingFor >= p.UnfitAfter && m.ID != p.Leader
+}
+
+// calm reports whether changes that can wait may be made.
+func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
+
+// replace gives the vote of a dead member to a learner, in one change.
+func (p *planner) replace() (steps []Step) {
+	for _, out := range filter(p.voters, p.dead) {
+		for _, in := range p.candidates {
+			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: silence(out)})
+		}
+	}
+	return steps
+}
+
+// relieve gives the vote of an unfit member to a learner. The member keeps its place and its data,
+// so this need not wait until it counts as dead.
+func (p *planner) relieve() (steps []Step) {
+	for _, out := range filter(p.voters, p.unfit) {
+		for _, in := range p.candidates {
+			steps = append(steps, Step{Promote: peers(in), Demote: peers(out), Why: ailment(out)})
+		}
+	}
+	return steps
+}
+
+// retreat demotes unfit voters that no learner can relieve, if that makes the quorum smaller.
+func (p *planner) retreat() []Step {
+	unfit, need := filter(p.voters, p.unfit), 1+len(p.voters)%2
+	if len(unfit) < need || len(p.voters)-need < fewestVoters {
+		return nil
+	}
+	s := Step{Why: ailment(unfit[0]) + ", and fewer voters need a smaller quorum"}
+	for _, out := range unfit[:need] {
+		s.Demote = append(s.Demote, out.Peer)
+	}
+	return []Step{s}
+}
+
+// grow goes to the next odd number of voters. An even one needs a larger quorum and gains nothing.
+func (p *planner) grow() []Step {
+	need := 1 + len(p.voters)%2
+	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
+		return nil
+	}
+	best := Step{Why: p.census()}
+	for range need {
+		var steps []Step
+		for _, in := range p.candidates {
+			if !slices.Contains(best.Promote, in.Peer) {
+				steps = append(steps, Step{Promote: slices.Concat(best.Promote, peers(in)), Why: best.Why})
+			}
+		}
+		best = slices.MinFunc(steps, p.compare)
+	}
+	return []Step{best}
+}
+
+// follow stores the addresses at which members have been found. It takes all in one change, because
+// they may have each other's. An address that another member still has in the log must wait.
+func (p *planner) follow() []Step {
+	movers := filter(p.Members, func(m Member) bool {
+		return m.FoundAt != "" && m.FoundAt != m.Addr && m.SilentFor == 0
+	})
+	free := func(m Member) bool {
+		return !slices.ContainsFunc(p.Members, func(other Member) bool {
+			if slices.Contains(movers, other) {
+				return other.ID != m.ID && other.FoundAt == m.FoundAt
+			}
+			return other.Addr == m.FoundAt
+		})
+	}
+	for len(filter(movers, free)) < len(movers) {
+		movers = filter(movers, free)
+	}
+	if len(movers) == 0 {
+		return nil
+	}
+	var s Step
+	for _, m := range movers {
+		s.Move = append(s.Move, raft.Peer{ID: m.ID, Addr: m.FoundAt})
+		s.Why += fmt.Sprintf(", %s answers at %s", m.ID, m.FoundAt)
+	}
+	s.Why = s.Why[2:]
+	return []Step{s}
+}
+
+// admit adds applicants. None takes the id of a member, or the address of one that is not dead.
+func (p *planner) admit() (steps []Step) {
+	for _, a := range p.Applicants {
+		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
+		tenant := filter(p.Members, func(m Member) bool { return m.Addr == a.Addr })
+		switch {
+		case len(tenant) > 0:
+			if t := tenant[0]; t.ID != a.ID && p.dead(t) {
+				why := fmt.Sprintf("%s, and %s runs at its address", silence(t), a.ID)
+				steps = append(steps, Step{Remove: peers(t), Why: why})
+			}
+		case len(namesake) == 0:
+			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
+		}
+	}
+	return steps
+}
+
+// prune removes dead members that nobody replaces.
+func (p *planner) prune() (steps []Step) {
+	for _, m := range filter(p.Members, p.dead) {
+		if !m.Voter || len(p.voters) > fewestVoters {
+			steps = append(steps, Step{Remove: peers(m), Why: silence(m)})
+		}
+	}
+	return steps
+}
+
+// shrink demotes a voter if there are too many, or an even number.
+func (p *planner) shrink() (steps []Step) {
+	n, why := len(p.voters), p.census()
+	if n%2 == 0 && n > fewestVoters {
+		why = fmt.Sprintf("%d voters tolerate as many failures as %d", n-1, n)
+	} else if n <= p.Voters {
+		return nil
+	}
+	if !p.calm() {
+		return nil
+	}
+	for _, out := range p.voters {
+		steps = append(steps, Step{Demote: peers(out), Why: why})
+	}
+	return steps
+}
+
+// swap moves a vote to a better place. Each swap lowers the cost, so they come to an end.
+func (p *planner) swap() (steps []Step) {
+	if !p.calm() {
+		return nil
+	}
+	now := costOf(p.voters)
+	for _, out := range p.voters {
+		for _, in := range p.candidates {
+			s := Step{Promote: peers(in), Demote: peers(out)}
+			switch next := costOf(p.after(s)); {
+			case next.compare(now) >= 0:
+				continue
+			case next.crowding < now.crowding:
+				s.Why = fmt.Sprintf("zone %q has fewer votes than zone %q", in.Zone, out.Zone)
+			default:
+				s.Why = fmt.Sprintf("%s comes before %s by priority or rank", in.ID, out.ID)
+			}
+			steps = append(steps, s)
+		}
+	}
+	return steps
+}
+
+// waiting says why the group is not as it should be; empty: it is. It names no elapsed time, so the
+// text changes only when the reason does.
+func (p *planner) waiting() string {
+	for _, m := range p.voters {
+		switch {
+		case p.dead(m):
+			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
+		case p.unfit(m):
+			return fmt.Sprintf("voter %s is %s, and no stable learner can take its vote: repair it, or "+
+				"start another member", m.ID, condition(m))
+		case m.SilentFor > 0:
+			return fmt.Sprintf("voter %s is silent, and may lose its vote after %v", m.ID, p.UnfitAfter)
+		}
+	}
+	for _, mover := range p.Members {
+		for _, m := range p.Members {
+			if m.Addr == mover.FoundAt && m.ID != mover.ID {
+				return fmt.Sprintf("%s answers at %s, which can't be stored while it is the address of %s",
+					mover.ID, m.Addr, m.ID)
+			}
+		}
+	}
+	for _, a := range p.Applicants {
+		for _, m := range p.Members {
+			if (m.ID == a.ID) != (m.Addr == a.Addr) {
+				return fmt.Sprintf("%s at %s can't join while %s at %s is a member", a.ID, a.Addr, m.ID,
+					m.Addr)
+			}
+		}
+	}
+	switch n := len(p.voters); {
+	case n < p.Voters:
+		return fmt.Sprintf("%s; the next promotion needs %d stable learners", p.census(), 1+n%2)
+	case n > p.Voters && p.calm():
+		return p.census() + ", but fewer would tolerate fewer failures: demote them yourself"
+	}
+	for _, m := range p.Members {
+		if m.SilentFor > 0 && p.DeadAfter > 0 {
+			return fmt.Sprintf("learner %s is silent, and is removed after %v", m.ID, p.DeadAfter)
+		}
+	}
+	return ""
+}
+
+func (p *planner) census() string {
+	return fmt.Sprintf("the group has %d voters and should have %d", len(p.voters), p.Voters)
+}
+
+func silence(m Member) string { return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor) }
+
+func ailment(m Member) string {
+	return fmt.Sprintf("%s has been %s for %v", m.ID, condition(m), cmp.Or(m.SilentFor, m.AilingFor))
+}
+
+func condition(m Member) string {
+	if m.SilentFor > 0 {
+		return "silent"
+	}
+	return "unhealthy"
+}
+
+// after returns the voters after a step.
+func (p *planner) after(s Step) []Member {
+	next := filter(p.voters, func(m Member) bool {
+		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
+	})
+	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }
+	return append(next, filter(p.candidates, promoted)...)
+}
+
+// compare puts the step with the better voters first, and then one that keeps the leader.
+func (p *planner) compare(a, b Step) int {
+	leads := func(m raft.Peer) bool { return m.ID == p.Leader }
+	return cmp.Or(costOf(p.after(a)).compare(costOf(p.after(b))),
+		len(filter(a.Demote, leads))-len(filter(b.Demote, leads)))
+}
+
+// spare is node.Health.Spare for these voters, but negative if too few are healthy.
+func spare(voters []Member) int {
+	var h health.Headcount
+	for _, m := range voters {
+		h.Add(m.Priority, m.HealthyFor > 0)
+	}
+	return h.Spare()
+}
+
+// cost rates a set of voters.
+type cost struct {
+	crowding       int   // pairs of voters that share a zone
+	priority, rank int64 // sums
+}
+
+func costOf(voters []Member) (c cost) {
+	for i, m := range voters {
+		c.crowding += len(filter(voters[:i], func(other Member) bool { return other.Zone == m.Zone }))
+		c.priority += int64(m.Priority)
+		c.rank += int64(m.Rank)
+	}
+	return c
+}
+
+func (c cost) compare(d cost) int {
+	return cmp.Or(c.crowding-d.crowding, cmp.Compare(d.priority, c.priority),
+		cmp.Compare(c.rank, d.rank))
+}
+
+func peers(m Member) []raft.Peer { return []raft.Peer{m.Peer} }
+
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
+	for _, x := range all {
+		if keep(x) {
+			kept = append(kept, x)
+		}
+	}
+	return kept
+}

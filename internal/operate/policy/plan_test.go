@@ -1,0 +1,128 @@
+package policy
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// group reads members such as "A B,dead c,west +d@B". Capitals vote, A leads, and + applies.
+func group(text string) *Group {
+	g := &Group{Leader: "A"}
+	for _, word := range strings.Fields(text) {
+		if id, addr, ok := strings.Cut(word[1:], "@"); ok {
+			g.Applicants = append(g.Applicants, raft.Peer{ID: raft.PeerID(id), Addr: addr})
+			continue
+		}
+		m := Member{Voter: word < "a", HealthyFor: time.Hour}
+		m.ID, m.Addr = raft.PeerID(word[:1]), word[:1]
+		for _, trait := range strings.Split(word, ",")[1:] {
+			switch trait {
+			case "dead":
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, time.Hour, time.Hour
+			case "gone":
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, 20*time.Second, 20*time.Second
+			case "stalled":
+				m.HealthyFor, m.AilingFor = 0, time.Hour
+			case "silent":
+				m.HealthyFor, m.AilingFor, m.SilentFor = 0, time.Second, time.Second
+			case "new":
+				m.HealthyFor = time.Second
+			case "reader":
+				m.Ineligible = true
+			case "meek":
+				m.Priority = raft.NeverLeader
+			case "last":
+				m.Rank = 9
+			default:
+				if addr, found := strings.CutPrefix(trait, "at:"); found {
+					m.FoundAt = addr
+				} else {
+					m.Zone = trait
+				}
+			}
+		}
+		g.Members = append(g.Members, m)
+	}
+	return g
+}
+
+func TestPlan(t *testing.T) {
+	for _, c := range []struct {
+		voters      int
+		group, want string
+	}{
+		{3, "A B C d", "^$"},
+		{3, "A B C +d@d", "^add learner d:"},
+		{3, "A B C +C@x", "^C at x can't join"},
+		{3, "A B C +d@C +e@e", "^add learner e:"},
+		{3, "A B C,silent +C@x", "^voter C is silent"}, // a claim is not enough
+		{3, "A B C,at:x +C@x", "^move C: C answers at x$"},
+		{3, "A,at:B B,at:C C,at:A", "^move A, move B, move C:"},
+		{3, "A,at:B B,at:C C d,at:x", "^move d:"},
+		{3, "A B,at:d C d,gone", "^B answers at d, which can't be stored"},
+		{3, "A B,at:x C,at:x", "^$"},
+		{3, "A B C d,silent,at:x", "^learner d is silent"},
+		{3, "A B C,dead +d@C", "^remove C:"},
+		{3, "A b", "needs 2 stable learners"},
+		{3, "A b c", "^promote b, promote c:"},
+		{3, "A B c,new d,reader e", "^promote e:"},
+		{3, "A b,east c,east d,west", "^promote b, promote d:"},
+		{3, "A B C,silent d", "^voter C is silent"},
+		{3, "A B C,dead d,new", "^voter C is dead"},
+		{3, "A B C,dead d e,west", "^promote e, remove C: C has been silent for 1h"},
+		{3, "A B C,gone d e,west", "^promote e, demote C: C has been silent for 20s"},
+		{3, "A B C,stalled d", "^promote d, demote C: C has been unhealthy for 1h"},
+		{3, "A,stalled B C d", "^$"},
+		{3, "A B C,gone d,new e,reader", "^voter C is silent, and no stable learner"},
+		{3, "A B C d,gone", "^learner d is silent"},
+		{5, "A B C D,gone E,gone", "^demote D, demote E:"},
+		{5, "A B C D,gone E,gone f", "^promote f, demote D:"},
+		{5, "A B C D E,gone", "^voter E is silent"},
+		{5, "A B C D,gone", "^demote D:"},
+		{3, "A B C d,dead", "^remove d:"},
+		{5, "A B C D,dead E,dead", "^remove D:"},
+		{5, "A B C D,last", "^demote D:"},
+		{3, "A B C D,silent", "^voter D is silent"},
+		{3, "A B C D E", "fewer would tolerate fewer failures"},
+		{3, "A B C,east d,west", "^promote d, demote B: zone"},
+		{3, "A B C,east,new d,west", "^$"},
+		{3, "A B C,east,meek d,west,meek", "^$"}, // only one could lead
+		{3, "A,last B C d", "^promote d, demote A:"},
+		{3, "A B C,last,west d", "^$"},
+	} {
+		p := Policy{Voters: c.voters, StableAfter: time.Minute, DeadAfter: time.Minute}
+		p.UnfitAfter = 10 * time.Second
+		require.Regexp(t, c.want, p.Plan(group(c.group)).String(), c.group)
+	}
+}
+
+func TestNobodyIsDeadByDefault(t *testing.T) {
+	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C d,dead")))
+	require.Empty(t, Policy{Voters: 3}.Plan(group("A B C,dead d")).Remove)
+}
+
+func TestWatchStartsOver(t *testing.T) {
+	silent := Look{Term: 1, Configuration: raft.Configuration{Voters: []raft.Peer{{ID: "b"}}}}
+	silent.Verdict.CanCommit = true
+	silent.Verdict.Problems = []health.Finding{{Member: "b", Kind: health.Silent}}
+	for name, interrupt := range map[string]func(*Look){
+		"another term":        func(l *Look) { l.Term++ },
+		"the leader is stuck": func(l *Look) { l.Verdict.CanCommit = false },
+		"the member answers":  func(l *Look) { l.Verdict.Problems = nil },
+	} {
+		w, other := Watch{Interval: time.Second}, silent
+		w.See(&silent)
+		g, _ := w.See(&silent)
+		require.Equal(t, 2*time.Second, g.Members[0].SilentFor)
+		interrupt(&other)
+		w.See(&other)
+		g, _ = w.See(&silent)
+		require.Equal(t, time.Second, g.Members[0].SilentFor, name)
+	}
+}

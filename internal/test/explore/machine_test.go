@@ -1,0 +1,220 @@
+package explore
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/membertest"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This is the only file that calls the member.
+
+const group = "g"
+
+// machine is a running member with its host, which carries out every output at once, except for the
+// writes to a disk that hangs.
+type machine struct {
+	id      raft.PeerID
+	options *options
+	member  *membertest.Member
+	now     time.Duration
+	waits   int // how often the time of all members has moved on
+
+	disk    disk
+	hangs   bool               // the disk
+	writes  []logmanager.Write // that are not finished, oldest first
+	written uint64             // the number of the last one that is
+
+	situation core.Situation
+	applied   raft.LogID
+	leaseEnd  time.Duration
+	changing  bool // a change of the membership was asked for, and has not ended
+
+	// requests are those of the last round of votes or pre-votes. They stay in the network, and may
+	// arrive at any time and repeatedly, until that election is over for this member.
+	requests []raft.Message
+
+	// What the inputs have led to. Whoever needs it takes it.
+	sent      []raft.Message
+	placed    raft.LogID // the last command
+	readIndex raft.Index // of the last read
+}
+
+// options are what a member is started with.
+type options struct {
+	peers       raft.Configuration
+	neverFounds bool
+	leases      bool
+}
+
+// start starts the member from its disk. Unfinished writes are lost.
+func (m *machine) start() {
+	*m = machine{id: m.id, options: m.options, now: m.now, waits: m.waits, disk: m.disk}
+	m.applied = m.disk.newest.Last
+	m.member = must(membertest.Start(core.Options{
+		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, Sender: 1,
+		Revision: envelope.Newest,
+		Peers:    m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
+		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
+		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message
+		MaxCommandBytes: 1 << 10, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 9,
+		CacheBytes: 1 << 20, KeepSnapshots: 1, Damaged: m.disk.damaged,
+	}, m.now, m.disk.stored(), m.disk.newest))
+	m.drawFrom(fixedDraw(1<<32 + m.disk.hard.Incarnation<<4))
+	m.carryOut()
+}
+
+// fixedDraw makes what a member draws depend on its directory alone, and not on how often it has
+// drawn. The number is small, so timers have next to no jitter.
+type fixedDraw uint64
+
+func (d fixedDraw) Uint64() uint64 { return uint64(d) }
+
+// drawFrom replaces the core's source of randomness, for which it has no option.
+func (m *machine) drawFrom(source rand.Source) {
+	field := coreOf(reflect.ValueOf(m.member)).Elem().FieldByName("rand")
+	writable(field).Set(reflect.ValueOf(rand.New(source)))
+}
+
+// coreOf returns the pointer to the core, given one to a [membertest.Member].
+func coreOf(m reflect.Value) reflect.Value {
+	return m.Elem().FieldByIndex(coreField.Index)
+}
+
+var coreField, _ = reflect.TypeFor[membertest.Member]().FieldByName("core")
+
+// carryOut does what the member asks for, until it asks for nothing.
+func (m *machine) carryOut() {
+	for o := (core.Output{}); m.member.Take(m.now, &o); {
+		m.situation, m.leaseEnd = o.Situation, o.Readable.LeaseEnd
+		m.post(o.Messages)
+		if o.Write.Seq != 0 {
+			m.writes = append(m.writes, o.Write)
+		}
+		for _, f := range o.Fetches {
+			m.member.Fetched(m.now, f, m.disk.between(f.Lo, f.Hi))
+		}
+		if n := len(o.Apply); n > 0 {
+			m.apply(o.Apply[n-1].ID())
+		}
+		if o.Restore != nil {
+			m.apply(o.Restore.Last)
+		}
+		if o.Install != nil && o.Install.From != "" {
+			m.disk.publish(o.Install.Meta)
+			m.member.Installed(m.now, o.Install.Meta, true)
+		}
+		if o.Save {
+			m.save()
+		}
+		m.changing = m.changing && len(o.Changes) == 0
+		for _, p := range o.Placed {
+			m.placed = p.At
+		}
+		for _, r := range o.Reads {
+			m.readIndex = r.Index
+		}
+		for !m.hangs && len(m.writes) > 0 {
+			m.completeWrite()
+		}
+	}
+	if len(m.requests) > 0 && m.requests[0].Term <= m.situation.Term &&
+		m.situation.Role != core.Candidate {
+		m.requests = nil
+	}
+}
+
+// post sends the messages whose receiver's address is known.
+func (m *machine) post(messages []raft.Message) {
+	var requests []raft.Message
+	for _, msg := range messages {
+		if addr, _ := m.member.Destination(&msg); addr != peer(msg.To).Addr {
+			continue
+		}
+		m.sent = append(m.sent, msg)
+		if _, asks := msg.Body.(*message.RequestVote); asks {
+			requests = append(requests, msg)
+		}
+	}
+	if requests != nil {
+		m.requests = requests
+	}
+}
+
+func (m *machine) apply(last raft.LogID) {
+	m.applied = last
+	m.member.AppliedUpTo(last.Index)
+}
+
+func (m *machine) completeWrite() {
+	w := m.writes[0]
+	m.writes, m.written = m.writes[1:], w.Seq
+	m.disk.write(w)
+	m.member.Written(w.Seq)
+}
+
+// log returns the disk as it is once all writes are finished.
+func (m *machine) log() disk {
+	d := m.disk
+	for _, w := range m.writes {
+		d.write(w)
+	}
+	return d
+}
+
+// save takes a snapshot of what is applied.
+func (m *machine) save() {
+	log, s := m.log(), m.disk.newest
+	if list := configurations(log.between(s.Last.Index+1, m.applied.Index)); len(list) > 0 {
+		s.Configuration = list[len(list)-1]
+	}
+	s.Last = m.applied
+	m.disk.publish(s)
+	m.member.Saved(m.now, s)
+}
+
+func (m *machine) status() core.Status     { return m.member.Status() }
+func (m *machine) leads() bool             { return m.situation.Role == core.Leader }
+func (m *machine) deadline() time.Duration { return m.member.Deadline() }
+
+// The inputs. Each is followed by carryOut.
+
+func (m *machine) tick()                    { m.member.Tick(m.now) }
+func (m *machine) receive(msg raft.Message) { m.member.Receive(m.now, msg) }
+func (m *machine) read()                    { m.member.Read(m.now) }
+func (m *machine) transfer(to raft.PeerID)  { m.member.Transfer(m.now, to) }
+func (m *machine) loseStream()              { m.member.StreamBroken(m.now, m.situation.Leader) }
+
+func (m *machine) propose() {
+	m.member.Propose(m.now, core.Proposal{Data: []byte("x")})
+}
+
+func (m *machine) change(edits []message.Edit) {
+	m.changing = true
+	m.member.Change(m.now, 0, edits...)
+}
+
+func (m *machine) setHeartbeat(interval time.Duration) {
+	t := m.member.Timeouts()
+	t.Heartbeat = interval
+	m.member.Tune(m.now, member.Tuning{Timeouts: t})
+}
+
+// keepLeading lets an election timeout pass at a leader, which does not check its quorum for
+// another one. A leader puts that check off whenever its timeout is lowered.
+func (m *machine) keepLeading() {
+	m.now += electionTimeout
+	usual := m.member.Timeouts()
+	longer := usual
+	longer.Election++
+	m.member.Tune(m.now, member.Tuning{Timeouts: longer})
+	m.member.Tune(m.now, member.Tuning{Timeouts: usual})
+}
