@@ -61,6 +61,30 @@ type callConn struct {
 	inProgress  int          // calls; guarded by calls.mu
 	unreachable atomic.Bool  // says the last call; State may tell only later
 	renewAt     atomic.Int64 // when new calls need a new connection, in Unix nanoseconds; 0: unknown
+
+	// See awaitTurn.
+	turn     chan struct{} // holds one while a large request is in progress
+	answered context.Context
+	answer   context.CancelFunc
+}
+
+// smallRequestBytes is so little that MaxCalls such requests and one of any size fit in
+// unprovenBytes.
+const smallRequestBytes = 512
+
+// awaitTurn lets large requests go one at a time until the peer has answered any. Before it has
+// authenticated this process, it would close a connection that brings more than unprovenBytes.
+func (cc *callConn) awaitTurn(ctx context.Context, bytes int) (done func(), err error) {
+	if bytes > smallRequestBytes && cc.answered.Err() == nil {
+		select {
+		case cc.turn <- struct{}{}:
+			return func() { <-cc.turn }, nil
+		case <-cc.answered.Done():
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return func() {}, nil
 }
 
 // isExpiring reports whether a certificate is about to expire.
@@ -146,10 +170,16 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 // names the receiving member, if the request has one.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
+	done, err := cc.awaitTurn(ctx, len(wire))
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	reply, g, err := cc.Call(ctx, wire, r.ReplyBuffer)
 	if err != nil {
 		return nil, err
 	}
+	cc.answer()
 	if err := verifyHello(g.Header, r.Cluster); err != nil {
 		return nil, err
 	}
@@ -185,7 +215,8 @@ func (c *calls) acquire(cluster string) (*callConn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.conn = &callConn{Caller: cc}
+		c.conn = &callConn{Caller: cc, turn: make(chan struct{}, 1)}
+		c.conn.answered, c.conn.answer = context.WithCancel(context.Background())
 		c.conn.ctx, c.conn.cancel = context.WithCancelCause(context.Background())
 	}
 	c.conn.inProgress++
