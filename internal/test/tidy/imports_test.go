@@ -52,6 +52,10 @@ var mayImport = map[string][]string{
 	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
 	"transport/tcptransport":     {"raft", "transport", "internal/net/mesh"},
 	"internal/net/mesh/meshtest": {"raft", "transport"},
+	"internal/net/rpc": {
+		"raft", "transport",
+		"transport/grpctransport", "transport/tcptransport", // only in tests
+	},
 	"internal/net/mesh": {
 		"raft", "transport", "internal/address", "internal/net/certs", "internal/logs",
 		// only in tests

@@ -1,0 +1,187 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// maxCalls is how many calls of one service of one peer are in progress at most.
+const maxCalls = 8192
+
+// call is a request of this process that waits for its reply.
+type call struct {
+	outgoing
+	link    *link
+	beganAt int
+	reply   assembly
+	failed  bool          // the reply is an encoded error
+	err     error         // why there is no reply
+	done    chan struct{} // closed when it has left Endpoint.calls
+}
+
+// Call has a service of a process answer a request. That may be this process. It waits until ctx
+// ends, or the peer has been silent for [Options].Patience. It does not keep the body.
+//
+// An error of the service keeps its text, its sentinels and the fields of its [raft.Error]. Any
+// other error wraps [ErrNotServed] or [ErrNoAnswer].
+func (e *Endpoint) Call(
+	ctx context.Context, to raft.Peer, service string, body []byte,
+) ([]byte, error) {
+	switch {
+	case ctx.Err() != nil:
+		return nil, callError(to, ErrNotServed, ctx.Err())
+	case len(body) > MaxBytes || len(service) > maxServiceBytes:
+		return nil, callError(to, ErrNotServed, fmt.Errorf("%w: it has %d bytes, at most %d are allowed",
+			raft.ErrTooLarge, len(body), MaxBytes))
+	case to.ID == e.opts.ID:
+		return e.callSelf(ctx, to, service, body)
+	}
+	c, err := e.begin(to, service, body)
+	if err != nil {
+		return nil, callError(to, ErrNotServed, err)
+	}
+	select {
+	case <-c.done:
+	case <-ctx.Done():
+		e.mu.Lock()
+		e.giveUp(c, ctx.Err())
+		e.mu.Unlock()
+	}
+	switch {
+	case c.err != nil:
+		return nil, c.err
+	case c.failed:
+		return nil, e.errors.decode(c.reply.body)
+	}
+	return c.reply.body, nil
+}
+
+func callError(to raft.Peer, outcome, cause error) error {
+	return fmt.Errorf("process %s: %w: %w", to.ID, outcome, cause)
+}
+
+// Silent reports whether the last attempt to reach a peer has failed. It does not wait. If so, it
+// tries again in the background, so that a later answer is up to date.
+func (e *Endpoint) Silent(peer raft.Peer) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l := e.links[raft.Peer{ID: peer.ID, Addr: peer.Addr}]
+	if l == nil || !l.failed {
+		return false
+	}
+	if l.usedAt < e.now {
+		l.usedAt = e.now
+		l.greet()
+	}
+	return true
+}
+
+func (e *Endpoint) callSelf(
+	ctx context.Context, self raft.Peer, name string, body []byte,
+) ([]byte, error) {
+	e.mu.Lock()
+	s, err := e.admit(self.ID, []byte(name), len(body))
+	if err != nil {
+		e.mu.Unlock()
+		return nil, callError(self, ErrNotServed, err)
+	}
+	e.wg.Add(1)
+	e.mu.Unlock()
+	defer func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		s.release(len(body))
+		e.wg.Done()
+	}()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.ctx, cancel)()
+	reply, err := s.serve(ctx, self.ID, bytes.Clone(body))
+	if err != nil {
+		return nil, e.errors.decode(e.errors.encode(err)) // as from any other process
+	}
+	return reply, nil
+}
+
+func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, error) {
+	c := &call{done: make(chan struct{})}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l, err := e.link(to)
+	if err != nil {
+		return nil, err
+	}
+	q := l.queue(service, true)
+	if q.calls >= maxCalls {
+		return nil, fmt.Errorf("%w: %d requests wait for it", raft.ErrBusy, q.calls)
+	}
+	q.calls++
+	e.lastID++
+	c.outgoing = outgoing{kind: kindRequest, id: e.lastID, body: body, queue: q}
+	c.link, c.beganAt = l, e.now
+	e.calls[c.id] = c
+	l.push(&c.outgoing)
+	return c, nil
+}
+
+// end wakes the caller.
+func (e *Endpoint) end(c *call, err error) {
+	delete(e.calls, c.id)
+	c.queue.calls--
+	c.drop()
+	c.err = err
+	close(c.done)
+}
+
+// failCall ends a call without a reply. The peer serves a request only if it has all of its parts.
+func (e *Endpoint) failCall(c *call, cause error) {
+	outcome := ErrNotServed
+	if c.allTaken && !c.refused {
+		outcome = ErrNoAnswer
+	}
+	e.end(c, callError(c.link.peer, outcome, cause))
+}
+
+// giveUp fails a call, unless it has ended, and tells the peer.
+func (e *Endpoint) giveUp(c *call, cause error) {
+	if e.calls[c.id] != c {
+		return
+	}
+	if c.taken > 0 || c.allTaken {
+		c.link.notify(kindCancel, c.id)
+	}
+	e.failCall(c, cause)
+}
+
+// callOf returns the call that a frame of a peer is about, or nil.
+func (e *Endpoint) callOf(from raft.PeerID, f *frame) *call {
+	if c := e.calls[f.id]; c != nil && c.link.peer.ID == from {
+		return c
+	}
+	return nil
+}
+
+func (e *Endpoint) takeReply(from raft.PeerID, f *frame) {
+	if c := e.callOf(from, f); c != nil && c.reply.add(f) {
+		c.failed = f.kind == kindFailure
+		e.end(c, nil)
+	}
+}
+
+var errForgotten = errors.New("it has restarted, or can't reach this process")
+
+// takeAck handles a frame of an acknowledgement.
+func (e *Endpoint) takeAck(from raft.PeerID, f *frame) {
+	switch c := e.callOf(from, f); {
+	case c == nil:
+	case f.kind == kindRefusal:
+		c.refused = true
+		e.giveUp(c, e.errors.decode(f.data))
+	case f.kind == kindUnknown:
+		e.failCall(c, errForgotten)
+	}
+}

@@ -1,0 +1,199 @@
+// Package rpc lets a process send a request to another process of its cluster, and get the reply.
+//
+// It needs nothing but Call of the members' transport, whose mutual TLS proves the sender. But Call
+// alone would not do: its bodies are small, few may be in progress, and each is expensive. So a
+// call of the transport carries a batch of frames, and is acknowledged at once. Many small requests
+// share a batch, and a large one takes many. Replies return in batches of the other process, each
+// when it is ready.
+//
+// Nothing is ever sent twice, so a request is served at most once. Because acknowledgements don't
+// wait for any handler, they tell a peer that is frozen from a request that takes long.
+//
+// The format is in docs/internals/FORMAT.md.
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// Group is the name under which an endpoint registers with its transport.
+const Group raft.GroupID = "jraft.rpc"
+
+// MaxBytes is the size of the largest request, and of the largest reply.
+const MaxBytes = 64 << 20
+
+// Every error of [Endpoint.Call] wraps one of these, unless the service has returned it.
+var (
+	ErrNotServed = errors.New("the request was not served")
+	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
+)
+
+// Time is counted in ticks, so that a process that was frozen itself does not blame its peers.
+const (
+	patienceTicks = 4                  // Options.Patience
+	lostTicks     = 4 * patienceTicks  // for one batch, while others are acknowledged
+	orphanTicks   = 8 * patienceTicks  // until a request ends whose caller no longer asks for it
+	idleTicks     = 60 * patienceTicks // until a link without traffic is forgotten
+)
+
+// Options are the settings of an [Endpoint].
+type Options struct {
+	Transport transport.Transport
+	Cluster   string
+	ID        raft.PeerID
+	// Patience is how long a peer may acknowledge nothing before the calls to it fail. The default is
+	// one second.
+	Patience time.Duration
+	// Errors are sentinels that keep their identity on the way to the caller, as those of package raft
+	// do. Their names are part of the wire format.
+	Errors map[string]error
+}
+
+// Endpoint sends and serves the requests of one process. Its methods may be called concurrently.
+type Endpoint struct {
+	opts   Options
+	errors errorCodec
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // goroutines begin with mu held, while ctx has not ended
+
+	mu       sync.Mutex
+	now      int    // ticks
+	lastID   uint64 // begins at random, so that no reply to an earlier run is taken for a new one
+	services map[string]*service
+	links    map[raft.Peer]*link
+	calls    map[uint64]*call
+	requests map[requestKey]*request
+}
+
+// New registers an endpoint with the transport.
+func New(o Options) (*Endpoint, error) {
+	if o.Patience <= 0 {
+		o.Patience = time.Second
+	}
+	e := &Endpoint{
+		opts: o, errors: newErrorCodec(o.Errors), lastID: rand.Uint64(),
+		services: map[string]*service{}, links: map[raft.Peer]*link{},
+		calls: map[uint64]*call{}, requests: map[requestKey]*request{},
+	}
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	member := transport.Member{Cluster: o.Cluster, Group: Group, ID: o.ID}
+	if err := o.Transport.Register(member, receiver{e}); err != nil {
+		e.cancel()
+		return nil, fmt.Errorf("register for requests of other processes: %w", err)
+	}
+	e.wg.Go(e.keepTime)
+	return e, nil
+}
+
+// Close fails the calls in progress, ends the contexts of the requests that are being served, and
+// waits for their handlers. The transport stays open.
+func (e *Endpoint) Close() {
+	e.mu.Lock()
+	first := e.ctx.Err() == nil
+	e.cancel()
+	for _, l := range e.links {
+		l.fail(raft.ErrStopped)
+	}
+	for _, r := range e.requests {
+		e.abandon(r)
+	}
+	e.mu.Unlock()
+	if first {
+		e.opts.Transport.Unregister(Group)
+	}
+	e.wg.Wait()
+}
+
+func (e *Endpoint) keepTime() {
+	for {
+		select {
+		case <-e.ctx.Done():
+			return
+		case <-time.After(e.opts.Patience / patienceTicks):
+			e.tick()
+		}
+	}
+}
+
+func (e *Endpoint) tick() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.now++
+	for _, r := range e.requests {
+		if e.now-r.askedAt > orphanTicks {
+			e.abandon(r)
+		}
+	}
+	for _, c := range e.calls {
+		c.link.await(c)
+	}
+	for peer, l := range e.links {
+		if l.tick(); e.now-l.usedAt > idleTicks {
+			delete(e.links, peer)
+		}
+	}
+}
+
+// receiver is what the transport calls.
+type receiver struct{ e *Endpoint }
+
+// Receive implements transport.Handler. An endpoint gets no messages.
+func (receiver) Receive([]raft.Message) {}
+
+// StreamBroken implements transport.BreakWatcher. The peer is probably gone, so the next request
+// waits for a sign of life: if none comes, its caller knows that it was not served.
+func (r receiver) StreamBroken(from raft.PeerID) {
+	r.e.mu.Lock()
+	defer r.e.mu.Unlock()
+	for peer, l := range r.e.links {
+		if peer.ID == from {
+			l.proven = false
+			l.greet()
+		}
+	}
+}
+
+// Serve implements transport.Server. It takes a batch, and returns the acknowledgement. After an
+// error, nothing of the batch has had any effect.
+func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func(), error) {
+	b, err := decodeBatch(req.Body)
+	if err != nil {
+		return nil, nil, err
+	}
+	e, from := r.e, raft.Peer{ID: req.From, Addr: b.addr}
+	ack := appendHead(nil, "")
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.ctx.Err() != nil {
+		return nil, nil, errors.New("the process is stopping")
+	}
+	for i := range b.frames {
+		f := &b.frames[i]
+		switch key := (requestKey{from.ID, f.id}); f.kind {
+		case kindRequest:
+			if err := e.takeRequest(from, f); err != nil {
+				ack = whole(kindRefusal, f.id, e.errors.encode(err)).append(ack)
+			}
+		case kindReply, kindFailure:
+			e.takeReply(from.ID, f)
+		case kindCancel:
+			if r := e.requests[key]; r != nil {
+				e.abandon(r)
+			}
+		case kindProbe:
+			if !e.takeProbe(key) {
+				ack = whole(kindUnknown, f.id, nil).append(ack)
+			}
+		}
+	}
+	return ack, nil, nil
+}

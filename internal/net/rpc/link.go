@@ -1,0 +1,305 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+const (
+	// window is how many batches are on their way to one peer. It leaves three quarters of the room
+	// that the transports have for such calls to the members' own requests.
+	window = 8
+	// partBytes is how much of one body is sent before the next one has its turn.
+	partBytes = 16 << 10
+	maxLinks  = 4096
+	// maxNotes bounds the probes and cancellations that wait. The peer does without one that is lost.
+	maxNotes = 4 * maxCalls
+)
+
+// link sends batches to one peer. Endpoint.mu guards it.
+type link struct {
+	e      *Endpoint
+	peer   raft.Peer
+	usedAt int
+	// Requests wait until the peer has acknowledged something. So those for a peer that is gone,
+	// refuses this process or is of an earlier release are known not to be served.
+	proven   bool
+	provenAt int
+	failed   bool // and nothing was acknowledged since
+
+	greeting bool // a batch is due, even an empty one
+	notes    []frame
+	queues   []*queue
+	turn     int // among the queues
+	flights  map[*flight]bool
+	starting bool // a goroutine is about to fill a batch
+}
+
+// queue has the requests for one service, or the replies of one.
+type queue struct {
+	service  []byte
+	requests bool
+	calls    int // in progress
+	waiting  []*outgoing
+}
+
+// outgoing is a request or a reply that is being sent.
+type outgoing struct {
+	kind     byte
+	id       uint64
+	body     []byte
+	queue    *queue
+	of       *request // if it is a reply
+	taken    int      // bytes that were put into batches
+	allTaken bool
+	inFlight int  // parts
+	refused  bool // the peer has not taken some part
+	dropped  bool
+}
+
+func (o *outgoing) drop()           { o.body, o.dropped = nil, true }
+func (o *outgoing) delivered() bool { return o.allTaken && o.inFlight == 0 }
+
+// flight is a batch that is not acknowledged yet.
+type flight struct {
+	sentAt int
+	parts  []*outgoing
+	cancel context.CancelFunc
+}
+
+func (e *Endpoint) link(to raft.Peer) (*link, error) {
+	to = raft.Peer{ID: to.ID, Addr: to.Addr}
+	l := e.links[to]
+	switch {
+	case e.ctx.Err() != nil:
+		return nil, raft.ErrStopped
+	case l == nil && len(e.links) >= maxLinks:
+		return nil, fmt.Errorf("%w: this process talks to %d others", raft.ErrBusy, maxLinks)
+	case l == nil:
+		l = &link{e: e, peer: to, flights: map[*flight]bool{}}
+		e.links[to] = l
+	}
+	l.usedAt = e.now
+	return l, nil
+}
+
+func (l *link) queue(service string, requests bool) *queue {
+	for _, q := range l.queues {
+		if string(q.service) == service && q.requests == requests {
+			return q
+		}
+	}
+	q := &queue{service: []byte(service), requests: requests}
+	l.queues = append(l.queues, q)
+	return q
+}
+
+func (l *link) push(o *outgoing) {
+	o.queue.waiting = append(o.queue.waiting, o)
+	if !l.proven {
+		l.greet()
+	}
+	l.wake()
+}
+
+func (l *link) notify(kind byte, id uint64) {
+	if len(l.notes) < maxNotes {
+		l.notes = append(l.notes, whole(kind, id, nil))
+		l.wake()
+	}
+}
+
+// greet makes sure that something is on its way, which the peer must acknowledge.
+func (l *link) greet() {
+	if len(l.flights) == 0 {
+		l.greeting = true
+		l.wake()
+	}
+}
+
+// await is called in each tick for a call in progress. It keeps the request alive at the peer, and
+// finds out if the peer is gone or the reply is lost.
+func (l *link) await(c *call) {
+	l.usedAt = l.e.now
+	age := l.e.now - c.beganAt
+	if age%patienceTicks == 2 && c.delivered() {
+		l.notify(kindProbe, c.id)
+	}
+	if age >= 2 {
+		l.greet()
+	}
+}
+
+func (l *link) tick() {
+	now := l.e.now
+	for f := range l.flights {
+		if now-max(f.sentAt, l.provenAt) > patienceTicks || now-f.sentAt > lostTicks {
+			l.fail(fmt.Errorf("%w: it has not answered for %v", transport.ErrUnreachable,
+				l.e.opts.Patience))
+			return
+		}
+	}
+}
+
+// fail ends everything that is in progress, like a connection that breaks.
+func (l *link) fail(cause error) {
+	e := l.e
+	for _, c := range e.calls {
+		if c.link == l {
+			e.failCall(c, cause)
+		}
+	}
+	for _, r := range e.requests {
+		if r.reply.of != nil && r.from == l.peer {
+			e.abandon(r)
+		}
+	}
+	for f := range l.flights {
+		f.cancel()
+	}
+	clear(l.flights)
+	l.proven, l.failed, l.greeting, l.notes, l.queues = false, true, false, nil, nil
+}
+
+func (l *link) ready(q *queue) bool { return len(q.waiting) > 0 && (l.proven || !q.requests) }
+
+func (l *link) hasWork() bool {
+	for _, q := range l.queues {
+		if l.ready(q) {
+			return true
+		}
+	}
+	return l.greeting || len(l.notes) > 0
+}
+
+func (l *link) canSend() bool {
+	return !l.starting && len(l.flights) < window && l.hasWork() && l.e.ctx.Err() == nil
+}
+
+func (l *link) wake() {
+	if l.canSend() {
+		l.starting = true
+		l.e.wg.Go(l.send)
+	}
+}
+
+// send sends batches, one at a time, while there is something to send.
+func (l *link) send() {
+	e := l.e
+	var body []byte
+	for again := true; again; {
+		runtime.Gosched() // callers that are about to run join this batch
+		ctx, cancel := context.WithCancel(context.Background())
+		f := &flight{cancel: cancel}
+		e.mu.Lock()
+		if l.starting = false; !l.canSend() {
+			e.mu.Unlock()
+			cancel()
+			return
+		}
+		f.sentAt, l.flights[f] = e.now, true
+		body = l.fill(f, appendHead(body[:0], e.opts.Transport.Addr()))
+		l.wake()
+		e.mu.Unlock()
+
+		ack, err := l.transmit(ctx, body)
+		cancel()
+
+		e.mu.Lock()
+		if l.flights[f] {
+			l.land(f, ack, err)
+		}
+		if again = l.canSend(); again {
+			l.starting = true
+		}
+		e.mu.Unlock()
+	}
+}
+
+// fill appends frames to a batch. The queues take turns, and so do the bodies in each.
+func (l *link) fill(f *flight, b []byte) []byte {
+	room := func() int { return transport.MaxRequestBytes - frameOverhead - len(b) }
+	l.greeting = false
+	for ; len(l.notes) > 0 && room() > 0; l.notes = l.notes[1:] {
+		b = l.notes[0].append(b)
+	}
+	for idle := 0; idle < len(l.queues) && room() > 0; idle++ {
+		l.turn = (l.turn + 1) % len(l.queues)
+		q := l.queues[l.turn]
+		if !l.ready(q) {
+			continue
+		}
+		o := q.waiting[0]
+		q.waiting[0], q.waiting, idle = nil, q.waiting[1:], -1
+		if o.dropped {
+			continue
+		}
+		part := frame{kind: o.kind, id: o.id, total: len(o.body), offset: o.taken}
+		if q.requests {
+			part.service = q.service
+		}
+		o.taken += min(len(o.body)-o.taken, partBytes, room())
+		part.data = o.body[part.offset:o.taken]
+		b = part.append(b)
+		o.inFlight++
+		f.parts = append(f.parts, o)
+		if o.allTaken = o.taken == len(o.body); !o.allTaken {
+			q.waiting = append(q.waiting, o)
+		}
+	}
+	return b
+}
+
+// transmit returns the acknowledgement of a batch.
+func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
+	o := &l.e.opts
+	r := transport.Request{Cluster: o.Cluster, Group: Group, From: o.ID, To: l.peer.ID,
+		Kind: transport.AdminRequest, Body: body}
+	for pause := 100 * time.Microsecond; ; pause = min(2*pause, o.Patience/16) {
+		ack, err := o.Transport.Call(ctx, l.peer.Addr, &r)
+		if err == nil {
+			return decodeBatch(ack)
+		}
+		if !errors.Is(err, raft.ErrBusy) { // which means that the peer has not seen it
+			return batch{}, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return batch{}, err
+		}
+	}
+}
+
+// land handles the end of a flight.
+func (l *link) land(f *flight, ack batch, err error) {
+	e := l.e
+	delete(l.flights, f)
+	if err != nil {
+		absent := errors.Is(err, transport.ErrNoMember)
+		if absent {
+			err = fmt.Errorf("it takes no requests: it is starting or stopping, is not part of a "+
+				"cluster, or runs an earlier release: %w", err)
+		}
+		for _, o := range f.parts {
+			o.refused = o.refused || absent || errors.Is(err, transport.ErrServe)
+		}
+		l.fail(err)
+		return
+	}
+	l.proven, l.provenAt, l.failed = true, e.now, false
+	for _, o := range f.parts {
+		if o.inFlight--; o.of != nil && o.delivered() {
+			e.abandon(o.of)
+		}
+	}
+	for i := range ack.frames {
+		e.takeAck(l.peer.ID, &ack.frames[i])
+	}
+}

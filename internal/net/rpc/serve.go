@@ -1,0 +1,176 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Service answers one kind of requests. Each has its own limits, so that none crowds out another.
+type Service struct {
+	// Allow returns why a process may not use the service, or nil. It is asked before a request takes
+	// any memory. It must not block, nor call the endpoint. If it is nil, every process that the
+	// transport lets in may use the service.
+	Allow func(from raft.PeerID) error
+	// Serve runs in a goroutine of its own, and may keep the body. It must return soon after ctx ends,
+	// which happens when the caller gives up or is gone. The reply must not change afterwards.
+	Serve func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error)
+	// MaxRequests and MaxBytes bound the requests in progress, with their replies. Further requests
+	// are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
+	MaxRequests, MaxBytes int
+}
+
+// ErrReplyDropped means that a request was served, but its reply was too large, or found no room.
+var ErrReplyDropped = errors.New("the request was served, but its reply was dropped")
+
+type service struct {
+	Service
+	name            string
+	requests, bytes int // in progress
+}
+
+// Handle offers a service under a name of up to 64 bytes, which is part of the wire format. Until
+// then, requests for it are refused with errors.ErrUnsupported.
+func (e *Endpoint) Handle(name string, s Service) {
+	s.MaxRequests, s.MaxBytes = cmp.Or(s.MaxRequests, 4096), cmp.Or(s.MaxBytes, 2*MaxBytes)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.services[name] = &service{Service: s, name: name}
+}
+
+// admit makes room for a request, until release.
+func (e *Endpoint) admit(from raft.PeerID, name []byte, bytes int) (*service, error) {
+	s := e.services[string(name)]
+	switch {
+	case e.ctx.Err() != nil:
+		return nil, raft.ErrStopped
+	case s == nil:
+		return nil, fmt.Errorf("%w: it has no service %.64q: it is starting, or runs an earlier release",
+			errors.ErrUnsupported, name)
+	case s.Allow != nil:
+		if err := s.Allow(from); err != nil {
+			return nil, err
+		}
+	}
+	if s.requests >= s.MaxRequests || s.bytes+bytes > s.MaxBytes {
+		return nil, s.busy()
+	}
+	s.requests++
+	s.bytes += bytes
+	return s, nil
+}
+
+func (s *service) release(bytes int) {
+	s.requests--
+	s.bytes -= bytes
+}
+
+func (s *service) busy() error {
+	return fmt.Errorf("%w: service %q has %d requests with %d bytes in progress", raft.ErrBusy,
+		s.name, s.requests, s.bytes)
+}
+
+// serve calls the handler. Another process's request must not end this one by a panic.
+func (s *service) serve(
+	ctx context.Context, from raft.PeerID, body []byte,
+) (reply []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			reply, err = nil, fmt.Errorf("service %q panicked: %v", s.name, p)
+		}
+	}()
+	if reply, err = s.Serve(ctx, from, body); len(reply) > MaxBytes {
+		return nil, fmt.Errorf("%w: %w: it has %d bytes, at most %d are allowed", ErrReplyDropped,
+			raft.ErrTooLarge, len(reply), MaxBytes)
+	}
+	return reply, err
+}
+
+type requestKey struct {
+	from raft.PeerID
+	id   uint64
+}
+
+// request is a request of a peer, from its first part until the peer has the reply.
+type request struct {
+	assembly
+	key     requestKey
+	from    raft.Peer
+	service *service
+	bytes   int // counted by the service
+	askedAt int // when the caller last showed that it waits
+	cancel  context.CancelFunc
+	running bool
+	reply   outgoing
+}
+
+// takeRequest takes a part of a request. After an error, the request will never be complete.
+func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
+	key := requestKey{from.ID, f.id}
+	r := e.requests[key]
+	if r == nil {
+		s, err := e.admit(from.ID, f.service, f.total)
+		if err != nil {
+			return err
+		}
+		r = &request{key: key, from: from, service: s, bytes: f.total}
+		e.requests[key] = r
+	}
+	if r.askedAt = e.now; r.cancel == nil && r.add(f) {
+		var ctx context.Context
+		ctx, r.cancel = context.WithCancel(context.Background())
+		r.running = true
+		e.wg.Go(func() { e.answer(ctx, r) })
+	}
+	return nil
+}
+
+// takeProbe reports whether a reply will come. The caller has delivered all parts, so a request
+// that lacks some has lost them in a restart.
+func (e *Endpoint) takeProbe(key requestKey) bool {
+	r := e.requests[key]
+	if r == nil || r.cancel == nil {
+		return false
+	}
+	r.askedAt = e.now
+	return true
+}
+
+func (e *Endpoint) answer(ctx context.Context, r *request) {
+	s, kind := r.service, byte(kindReply)
+	reply, err := s.serve(ctx, r.from.ID, r.body)
+	if err != nil {
+		kind, reply = kindFailure, e.errors.encode(err)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r.running, r.body = false, nil
+	l, err := e.link(r.from)
+	if err != nil || ctx.Err() != nil {
+		e.abandon(r)
+		return
+	}
+	// Small replies always fit: MaxRequests bounds them.
+	if len(reply) > partBytes && s.bytes-r.bytes+len(reply) > s.MaxBytes {
+		kind, reply = kindFailure, e.errors.encode(fmt.Errorf("%w: %w", ErrReplyDropped, s.busy()))
+	}
+	s.bytes += len(reply) - r.bytes
+	r.bytes = len(reply)
+	r.reply = outgoing{kind: kind, id: r.key.id, body: reply, queue: l.queue(s.name, false), of: r}
+	l.push(&r.reply)
+}
+
+// abandon ends a request. It keeps its room until its handler has returned.
+func (e *Endpoint) abandon(r *request) {
+	if r.cancel != nil {
+		r.cancel()
+	}
+	if !r.running && e.requests[r.key] == r {
+		delete(e.requests, r.key)
+		r.service.release(r.bytes)
+		r.reply.drop()
+	}
+}

@@ -1,0 +1,156 @@
+package rpc
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const wireVersion = 1
+
+// The kinds of frames. A reader skips those that it does not know.
+const (
+	kindRequest = 1 // a part of a request
+	kindReply   = 2 // a part of its reply
+	kindFailure = 3 // a part of the error that its service has returned
+	kindCancel  = 4 // the caller has given up
+	kindProbe   = 5 // the caller still waits
+
+	// In acknowledgements.
+	kindRefusal = 6 // the request will not be served, with the error
+	kindUnknown = 7 // the answer to a probe: no reply will come
+)
+
+const (
+	maxServiceBytes = 64
+	// frameOverhead is the most that a frame takes beside its data.
+	frameOverhead = 1 + 8 + 1 + maxServiceBytes + 3*binary.MaxVarintLen32
+)
+
+// batch is the body of a call of the transport, or its acknowledgement.
+type batch struct {
+	addr   string // of the sender, for the replies
+	frames []frame
+}
+
+// frame says something about one request.
+type frame struct {
+	kind    byte
+	id      uint64 // chosen by the caller
+	service []byte // of a request
+	total   int    // the bytes of all parts
+	offset  int    // of this part
+	data    []byte
+}
+
+// whole returns a frame that is the only part.
+func whole(kind byte, id uint64, data []byte) frame {
+	return frame{kind: kind, id: id, total: len(data), data: data}
+}
+
+func appendHead(b []byte, addr string) []byte { return AppendBytes(append(b, wireVersion), addr) }
+
+func (f frame) append(b []byte) []byte {
+	b = binary.LittleEndian.AppendUint64(append(b, f.kind), f.id)
+	b = binary.AppendUvarint(AppendBytes(b, f.service), uint64(f.total))
+	return AppendBytes(binary.AppendUvarint(b, uint64(f.offset)), f.data)
+}
+
+// decodeBatch returns frames that refer to b.
+func decodeBatch(b []byte) (batch, error) {
+	r := Fields{Rest: b}
+	if v := r.Byte(); v != wireVersion {
+		return batch{}, fmt.Errorf("%w: a batch of version %d, this process reads version %d",
+			raft.ErrFormat, v, wireVersion)
+	}
+	all := batch{addr: string(r.Bytes())}
+	for len(r.Rest) > 0 {
+		f := frame{kind: r.Byte(), id: r.Uint64(), service: r.Bytes()}
+		total, offset := r.Number(), r.Number()
+		if f.data = r.Bytes(); total > MaxBytes || offset > total || uint64(len(f.data)) > total-offset {
+			return batch{}, fmt.Errorf("%w: a part of %d bytes at %d of %d", raft.ErrCorrupt,
+				len(f.data), offset, total)
+		}
+		f.total, f.offset = int(total), int(offset)
+		all.frames = append(all.frames, f)
+	}
+	return all, r.Err()
+}
+
+// assembly collects the parts of a request or a reply, which arrive in any order.
+type assembly struct {
+	body    []byte
+	missing int
+}
+
+// add copies a part, and reports whether it was the last one.
+func (a *assembly) add(f *frame) bool {
+	if a.body == nil {
+		a.body, a.missing = make([]byte, f.total), f.total
+	}
+	if f.total != len(a.body) {
+		return false
+	}
+	a.missing -= copy(a.body[f.offset:], f.data)
+	return a.missing == 0
+}
+
+// AppendBytes appends what [Fields.Bytes] reads.
+func AppendBytes[T string | []byte](b []byte, s T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// Fields reads the fields of a body. Those past its end are zero, and Err then says so.
+type Fields struct {
+	Rest  []byte
+	short bool
+}
+
+// Err returns an error if a field was cut short.
+func (r *Fields) Err() error {
+	if r.short {
+		return fmt.Errorf("%w: a request or a reply ends inside a field", raft.ErrCorrupt)
+	}
+	return nil
+}
+
+func (r *Fields) take(n uint64) []byte {
+	if n > uint64(len(r.Rest)) {
+		*r = Fields{short: true}
+		return nil
+	}
+	b := r.Rest[:n:n]
+	r.Rest = r.Rest[n:]
+	return b
+}
+
+// Byte reads one byte.
+func (r *Fields) Byte() byte {
+	if b := r.take(1); b != nil {
+		return b[0]
+	}
+	return 0
+}
+
+// Uint64 reads eight bytes, little endian.
+func (r *Fields) Uint64() uint64 {
+	if b := r.take(8); b != nil {
+		return binary.LittleEndian.Uint64(b)
+	}
+	return 0
+}
+
+// Number reads a uvarint.
+func (r *Fields) Number() uint64 {
+	n, size := binary.Uvarint(r.Rest)
+	if size <= 0 {
+		*r = Fields{short: true}
+		return 0
+	}
+	r.Rest = r.Rest[size:]
+	return n
+}
+
+// Bytes reads a length, and that many bytes. They stay in the body.
+func (r *Fields) Bytes() []byte { return r.take(r.Number()) }
