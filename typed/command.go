@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Target is the group to which a call goes. Pass the [*node.Node] of any member whose state machine
-// is from [App.NewMachine]. Commands also work through anything that passes Apply on to one.
+// is from [App.NewMachine], or a group of package cluster. Commands also work through anything that
+// passes Apply on to one.
 type Target interface {
 	Apply(ctx context.Context, cmd []byte, opts ...node.ApplyOption) (node.Result, error)
 }
@@ -68,6 +70,8 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 	cmd, keyed, err := c.encode(&arg, opts)
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = c.method.machineOf(n)
+	} else if r := bridge.RouterOf(to); err == nil && r != nil {
+		err = c.method.checkRouter(r)
 	}
 	if err != nil {
 		return zero, applying.fail(c.method, raft.NotAppended, "%w", err)
@@ -92,7 +96,10 @@ func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte) (R
 
 // doOnce repeats a command that has a key until the group has answered it.
 func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R, error) {
-	begun := time.Now()
+	begun, unanswered := time.Now(), unanswered
+	if bridge.RouterOf(to) != nil {
+		unanswered = unansweredByGroup
+	}
 	result, err := c.attempt(ctx, to, cmd)
 	if !unanswered(err) {
 		return result, err

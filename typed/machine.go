@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -114,22 +115,11 @@ func (m *machine[S]) run(e *raft.Entry, c *envelope) ([]byte, error) {
 type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)
-	nextChange() <-chan struct{}
+	bridge.Machine
 }
 
 // localOf returns the typed machine in sm, or nil.
-func localOf(sm fsm.StateMachine) local {
-	for {
-		switch m := sm.(type) {
-		case local:
-			return m
-		case interface{ Unwrap() fsm.StateMachine }:
-			sm = m.Unwrap()
-		default:
-			return nil
-		}
-	}
-}
+func localOf(sm fsm.StateMachine) local { return bridge.Find[local](sm) }
 
 func (m *machine[S]) registry() *registry { return &m.app.registry }
 
@@ -144,8 +134,8 @@ func (m *machine[S]) query(q *method, arg []byte) ([]byte, error) {
 	return q.run(m.state, raft.Entry{}, arg)
 }
 
-// nextChange returns a channel that is closed when the state may have changed.
-func (m *machine[S]) nextChange() <-chan struct{} {
+// NextChange implements bridge.Machine.
+func (m *machine[S]) NextChange() <-chan struct{} {
 	m.watchers.Lock()
 	defer m.watchers.Unlock()
 	if m.changed == nil {

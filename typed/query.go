@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -40,6 +41,13 @@ func Query[S, A, R any](
 func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) (R, error) {
+	if router := bridge.RouterOf(to); router != nil {
+		call, err := q.routed(router, &arg, opts)
+		if err != nil {
+			return *new(R), err
+		}
+		return q.ask(ctx, router, &call, false)
+	}
 	r, err := q.reader(to, &arg)
 	if err != nil {
 		return *new(R), err
@@ -57,7 +65,8 @@ func (q *QueryOf[A, R]) Do(
 //
 // The options are for the first result. Later ones follow this member's state, so they may skip
 // states, and stay away while the member is cut off. The query runs again after every batch of
-// commands, so keep it cheap.
+// commands, so keep it cheap. In a group of package cluster they follow the leader's state,
+// wherever that moves.
 //
 // The loop continues after [ErrRefused]. Any other error is the last element, such as that ctx has
 // ended, or that the member has stopped.
@@ -65,10 +74,14 @@ func (q *QueryOf[A, R]) Watch(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
+		if router := bridge.RouterOf(to); router != nil {
+			q.watchRouted(ctx, router, &arg, opts, yield)
+			return
+		}
 		r, err := q.reader(to, &arg)
 		var last, reply []byte
 		for opts := opts; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
-			changed := r.machine.nextChange()
+			changed := r.machine.NextChange()
 			if reply, err = r.read(ctx, opts); err != nil {
 				break
 			}
@@ -100,8 +113,8 @@ type reader struct {
 func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
 	n, ok := to.(*node.Node)
 	if !ok && to != nil {
-		return r, querying.fail(q.method, raft.NotAppended, "%w: a query needs a *node.Node, not a %T",
-			errors.ErrUnsupported, to)
+		return r, querying.fail(q.method, raft.NotAppended,
+			"%w: a query needs a *node.Node or a *cluster.Group, not a %T", errors.ErrUnsupported, to)
 	}
 	r = reader{node: n, query: q.method}
 	if r.machine, err = q.method.machineOf(n); err != nil {

@@ -64,20 +64,32 @@ func callError(to raft.Peer, outcome, cause error) error {
 	return fmt.Errorf("process %s: %w: %w", to.ID, outcome, cause)
 }
 
-// Silent reports whether the last attempt to reach a peer has failed. It does not wait. If so, it
+// Silent reports whether the last attempt to reach a peer has failed, see [Endpoint.Trouble].
+func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != nil }
+
+// Trouble returns why the last attempt to reach a peer has failed, or nil. It does not wait, but
 // tries again in the background, so that a later answer is up to date.
-func (e *Endpoint) Silent(peer raft.Peer) bool {
+//
+// A suspicion is what else speaks against the peer, or nil. It counts as a failed attempt, unless
+// the peer has just answered.
+func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := e.links[raft.Peer{ID: peer.ID, Addr: peer.Addr}]
-	if l == nil || !l.failed {
-		return false
+	if suspicion != nil && (l == nil || l.failure == nil && (!l.proven || l.provenAt < e.now-1)) {
+		if l, _ = e.link(peer); l != nil {
+			l.proven, l.failure = false, suspicion
+			l.greet()
+		}
+	}
+	if l == nil || l.failure == nil {
+		return nil
 	}
 	if l.usedAt < e.now {
 		l.usedAt = e.now
 		l.greet()
 	}
-	return true
+	return callError(peer, ErrNotServed, l.failure)
 }
 
 func (e *Endpoint) callSelf(

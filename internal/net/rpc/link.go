@@ -31,7 +31,7 @@ type link struct {
 	// refuses this process or is of an earlier release are known not to be served.
 	proven   bool
 	provenAt int
-	failed   bool // and nothing was acknowledged since
+	failure  error // nil once something is acknowledged
 
 	greeting bool // a batch is due, even an empty one
 	notes    []frame
@@ -164,7 +164,7 @@ func (l *link) fail(cause error) {
 		f.cancel()
 	}
 	clear(l.flights)
-	l.proven, l.failed, l.greeting, l.notes, l.queues = false, true, false, nil, nil
+	l.proven, l.failure, l.greeting, l.notes, l.queues = false, cause, false, nil, nil
 }
 
 func (l *link) ready(q *queue) bool { return len(q.waiting) > 0 && (l.proven || !q.requests) }
@@ -293,7 +293,7 @@ func (l *link) land(f *flight, ack batch, err error) {
 		l.fail(err)
 		return
 	}
-	l.proven, l.provenAt, l.failed = true, e.now, false
+	l.proven, l.provenAt, l.failure = true, e.now, nil
 	for _, o := range f.parts {
 		if o.inFlight--; o.of != nil && o.delivered() {
 			e.abandon(o.of)

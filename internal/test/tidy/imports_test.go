@@ -101,7 +101,7 @@ var mayImport = map[string][]string{
 		"internal/engine/snapshotter", // checks a policy
 		"internal/address", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/operate/health",
-		"internal/logs", "internal/operate/notice", "internal/vfs",
+		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge",
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {
@@ -112,13 +112,15 @@ var mayImport = map[string][]string{
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// rafttest, the transports and autopilot: only in tests
+	"internal/bridge": {"raft", "fsm"},
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
-		"transport/tcptransport",
+		"transport/tcptransport", "internal/bridge",
 	},
 	"typed/internal/pack": nil,
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
+		"internal/bridge",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"transport", // only in tests
 	},

@@ -1,0 +1,102 @@
+package typed
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file has what calls need whose target is a group of package cluster.
+
+// checkRouter returns an error unless the group is one of the method's application.
+func (m *method) checkRouter(r bridge.Router) error {
+	if l := localOf(r.StateMachine()); l == nil || l.registry() != m.app {
+		return errors.New("the cluster was started with another App")
+	}
+	return nil
+}
+
+// unansweredByGroup is [unanswered] for a group. That one of its members has ended does not matter:
+// the next attempt finds another.
+func unansweredByGroup(err error) bool {
+	return err != nil && raft.OutcomeOf(err) != raft.NotAppended && !errors.Is(err, ErrRefused) &&
+		!errors.As(err, new(finalError)) && !errors.Is(err, raft.ErrTooLarge)
+}
+
+// routed returns the first call of the query.
+func (q *QueryOf[A, R]) routed(r bridge.Router, arg *A, opts []node.ReadOption) (bridge.Query,
+	error) {
+	call := bridge.Query{Name: q.method.name}
+	err := q.method.checkRouter(r)
+	if err == nil && len(opts) > 0 {
+		call.Read, err = bridge.ReadOf(opts)
+	}
+	if err != nil {
+		return call, querying.fail(q.method, raft.NotAppended, "%w", err)
+	}
+	if call.Arg, err = q.args.append(nil, arg); err != nil {
+		return call, querying.fail(q.method, raft.NotAppended, "the argument can't be encoded: %w", err)
+	}
+	return call, nil
+}
+
+// ask returns the result of a call, and makes that the call for the next result of a watch.
+func (q *QueryOf[A, R]) ask(ctx context.Context, r bridge.Router, call *bridge.Query, watch bool) (
+	R, error) {
+	reply, err := r.Query(ctx, *call)
+	if err != nil {
+		return *new(R), err
+	}
+	if watch {
+		// A linearizable read never goes back behind this one, whichever replica serves it.
+		sum := sha256.Sum256(reply)
+		call.Read, call.Unless = bridge.Read{}, sum[:]
+	}
+	return decodeReply(querying, q.method, q.results, reply)
+}
+
+func (q *QueryOf[A, R]) watchRouted(
+	ctx context.Context, r bridge.Router, arg *A, opts []node.ReadOption, yield func(R, error) bool,
+) {
+	call, err := q.routed(r, arg, opts)
+	if err != nil {
+		yield(*new(R), err)
+		return
+	}
+	for {
+		result, err := q.ask(ctx, r, &call, true)
+		if !yield(result, err) || err != nil && !errors.Is(err, ErrRefused) {
+			return
+		}
+	}
+}
+
+// Check implements bridge.Machine. In the log, such a command would stop every member.
+func (m *machine[S]) Check(cmd []byte) error {
+	if len(cmd) == 0 {
+		return nil // a barrier
+	}
+	switch c, err := decodeEnvelope(cmd); {
+	case err != nil:
+		return fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err)
+	case m.app.commands[string(c.name)] == nil:
+		return fmt.Errorf("%w: the program of the group's leader has no command %q", raft.ErrVersion,
+			c.name)
+	}
+	return nil
+}
+
+// Ask implements bridge.Machine.
+func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
+	q := m.app.queries[name]
+	if q == nil {
+		return nil, fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
+			raft.ErrVersion, name)
+	}
+	return m.query(q, arg)
+}
