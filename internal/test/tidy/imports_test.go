@@ -143,6 +143,14 @@ var mayImport = map[string][]string{
 		"raft", "internal/operate/adminjson", "internal/operate/health", "internal/operate/notice",
 	},
 	"internal/operate/notice": {"raft"},
+	"internal/operate/directory": {
+		"raft", "internal/bridge", "internal/format", "internal/operate/notice",
+	},
+	"cluster": {
+		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
+		"internal/bridge", "internal/logs", "internal/net/rpc", "internal/vfs",
+		"internal/operate/directory", "internal/operate/notice",
+	},
 	"internal/test/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",
 		"autopilot", "placement", // only in tests

@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/logs"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Cluster is one process of a cluster. Its methods may be called concurrently.
+type Cluster struct {
+	opts     Options
+	hostOpts node.HostOptions
+	timeout  time.Duration // of elections
+	log      *slog.Logger
+	run      uint64 // tells this start of the process from all others
+
+	newMachine func() fsm.StateMachine
+	version    uint32
+
+	host     *node.Host       // runs the replicas of the application's groups
+	pilot    *autopilot.Pilot // runs this process's member of the directory
+	launched chan struct{}    // closed when pilot.Wait no longer blocks
+	dir      *localCopy
+	rpc      *rpc.Endpoint
+	replicas replicas
+
+	router   router
+	mender   mender
+	operator operator
+
+	life    context.Context // ends when the process begins to stop
+	end     context.CancelFunc
+	running sync.WaitGroup
+	closers []func() // see atStop
+	done    chan struct{}
+}
+
+// Start runs a process of the cluster, with the replicas that host.Dir holds. It waits for no other
+// process: this one joins the cluster, or helps to bootstrap it, in the background, and calls wait
+// for that. ctx has no effect once Start has returned.
+//
+// The errors are those of [node.NewHost], or say what is wrong with the options.
+func Start[S any](
+	ctx context.Context, host node.HostOptions, app *typed.App[S], o Options,
+) (*Cluster, error) {
+	o = o.withDefaults()
+	err := errors.Join(host.Validate(), o.validate(), ctx.Err())
+	if app == nil {
+		err = errors.Join(err, errors.New("cluster: the application is nil; see typed.New"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{
+		opts: o, hostOpts: host, timeout: cmp.Or(host.ElectionTimeout, time.Second), run: rand.Uint64(),
+		log:        cmp.Or(host.Logger, logs.Default()).With("peer", string(host.ID)),
+		newMachine: app.NewMachine, version: app.Version(),
+		launched: make(chan struct{}), done: make(chan struct{}),
+	}
+	if c.host, err = node.NewHost(host); err != nil {
+		return nil, err
+	}
+	c.life, c.end = context.WithCancel(context.WithoutCancel(ctx))
+	err = c.start()
+	go c.supervise()
+	if err != nil {
+		return nil, errors.Join(err, c.Stop(context.WithoutCancel(ctx)))
+	}
+	return c, nil
+}
+
+func (c *Cluster) start() error {
+	c.dir = openCopy(c.directoryPath(), c.log)
+	c.atStop(c.dir.close)
+	c.startReplicas()
+	if err := c.launchDirectory(); err != nil {
+		return err
+	}
+	var err error
+	if c.rpc, err = rpc.New(rpc.Options{
+		Transport: c.hostOpts.Transport, Cluster: c.hostOpts.Cluster, ID: c.hostOpts.ID,
+		Patience: c.timeout, Errors: map[string]error{"no-group": ErrNoGroup},
+	}); err != nil {
+		return err
+	}
+	c.atStop(c.rpc.Close)
+	for _, start := range []func() error{c.startRouter, c.startOperator, c.startMender} {
+		if err := start(); err != nil {
+			return err
+		}
+	}
+	c.spawn(c.keepRegistered)
+	c.whileLeading(c.placeGroups)
+	return nil
+}
+
+// spawn runs f, which must return soon after c.life ends. Only Start and such an f may call it.
+func (c *Cluster) spawn(f func()) { c.running.Go(f) }
+
+// atStop, called during Start, has f run once all members have stopped. The last one runs first.
+func (c *Cluster) atStop(f func()) { c.closers = append(c.closers, f) }
+
+// supervise stops all parts when Stop is called, or the Host has ended. So a process whose disk has
+// failed falls silent in the directory, too, and is replaced.
+func (c *Cluster) supervise() {
+	select {
+	case <-c.life.Done():
+	case <-c.host.Done():
+	}
+	c.end()
+	var stops sync.WaitGroup
+	stops.Go(func() { _ = c.host.Stop(context.Background()) }) // Err has its failure
+	if c.pilot != nil {
+		stops.Go(func() { _ = c.pilot.Stop(context.Background()) }) // a failure was logged
+	}
+	stops.Wait()
+	c.running.Wait()
+	for i := range c.closers {
+		c.closers[len(c.closers)-1-i]()
+	}
+	close(c.done)
+}
+
+// Stop hands over this process's leaderships, and stops it. It stays a part of the cluster, until
+// it has been away for Options.DeadAfter. Stop leaves the transport open, and may be called more
+// than once. If ctx ends first, it returns an error, and the rest continues in the background.
+func (c *Cluster) Stop(ctx context.Context) error {
+	c.end()
+	select {
+	case <-c.done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("cluster: still stopping: %w", ctx.Err())
+	}
+}
+
+// Done returns a channel that is closed when this process has ended, after Stop or a failure.
+func (c *Cluster) Done() <-chan struct{} { return c.done }
+
+// Err returns why this process has failed, see [node.Host.Err]. It is nil while the process runs,
+// and after Stop.
+func (c *Cluster) Err() error { return c.host.Err() }
+
+// Host returns the Host with this process's replicas, for its status and metrics. There the id of a
+// group is its name and a suffix, which is new each time that the name is created. Leave it to the
+// Cluster to start, remove and delete replicas.
+func (c *Cluster) Host() *node.Host { return c.host }
+
+// bound returns a context that also ends when the process stops, with the cause raft.ErrStopped.
+func (c *Cluster) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if c.life.Err() != nil {
+		cancel(raft.ErrStopped)
+	}
+	stop := context.AfterFunc(c.life, func() { cancel(raft.ErrStopped) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// sleep reports whether d has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

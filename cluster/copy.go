@@ -1,0 +1,196 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// localCopy is the directory as this process knows it, and the state machine of its member.
+//
+// After a restart, a member applies its log only when a leader says what is committed. So that the
+// process can serve without that leader, it keeps a journal of what it has applied. Readers see the
+// state from the journal until the member has caught up with it.
+type localCopy struct {
+	writing sync.Mutex // held for a whole change, with the journal and the watchers
+	journal journal
+	watches []func(directory.Changes)
+
+	current atomic.Bool // the copy has been up to date since the process has started
+
+	mu      sync.RWMutex
+	applied *directory.State
+	saved   *directory.State // nil once applied has taken its place
+	next    chan struct{}    // closed at the next change
+}
+
+func openCopy(dir string, log *slog.Logger) *localCopy {
+	d := &localCopy{
+		journal: journal{dir: dir, log: log}, applied: directory.New(), next: make(chan struct{}),
+	}
+	d.saved = d.journal.load()
+	return d
+}
+
+// read calls f with the state, which may be stale. f must not block, or keep the state. It may keep
+// the records.
+func (d *localCopy) read(f func(*directory.State)) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if d.saved != nil {
+		f(d.saved)
+	} else {
+		f(d.applied)
+	}
+}
+
+// group returns the record of a name. Its Phase is empty if there is none.
+func (d *localCopy) group(name string) (g directory.Group) {
+	d.read(func(s *directory.State) { g, _ = s.Group(name) })
+	return g
+}
+
+// changed returns a channel that is closed after the next change.
+func (d *localCopy) changed() <-chan struct{} {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.next
+}
+
+// watch has f called after each change. f may read, and must not block.
+func (d *localCopy) watch(f func(directory.Changes)) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.watches = append(d.watches, f)
+}
+
+// confirm notes that the member has applied all that was committed when the process started.
+func (d *localCopy) confirm() {
+	if d.current.Load() {
+		return
+	}
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	if !d.current.Swap(true) {
+		d.publish(directory.Changes{All: true}, nil)
+	}
+}
+
+// publish stores a change of the applied state and announces it, unless readers see the saved one.
+func (d *localCopy) publish(ch directory.Changes, steps []byte) {
+	if d.saved != nil {
+		if !d.current.Load() && d.applied.Index < d.saved.Index {
+			return
+		}
+		d.mu.Lock()
+		d.saved, ch.All = nil, true
+		d.mu.Unlock()
+	}
+	if ch.All {
+		d.journal.rewrite(d.applied)
+	} else {
+		d.journal.append(steps, d.applied)
+	}
+	for _, f := range d.watches {
+		f(ch)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	close(d.next)
+	d.next = make(chan struct{})
+}
+
+func (d *localCopy) close() {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.journal.close()
+}
+
+// Apply implements [fsm.StateMachine]. Members call ApplyBatch instead.
+func (d *localCopy) Apply(e raft.Entry) any {
+	var b fsm.Batch
+	b.Reset([]raft.Entry{e})
+	if err := d.ApplyBatch(&b); err != nil {
+		return err
+	}
+	return b.Result(0)
+}
+
+// ApplyBatch implements [fsm.BatchApplier]. A command that can't be read fails the member: a later
+// release may understand it, so a refusal would let the states diverge.
+func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	var ch directory.Changes
+	var steps []byte
+	for i := range b.Entries {
+		e := &b.Entries[i]
+		if len(e.Data) == 0 {
+			continue // a barrier
+		}
+		cmd, err := directory.DecodeCommand(e.Data)
+		if err != nil {
+			return fmt.Errorf("cluster: entry %d: %w", e.Index, err)
+		}
+		d.mu.Lock()
+		refusal := d.applied.Apply(e.Index, cmd, &ch)
+		d.mu.Unlock()
+		b.SetResult(i, refusal)
+		steps = append(steps, directory.EncodeStep(e.Index, cmd)...)
+	}
+	if steps != nil {
+		d.publish(ch, steps)
+	}
+	return nil
+}
+
+// Snapshot implements [fsm.StateMachine].
+func (d *localCopy) Snapshot() (fsm.Saver, error) { return imageSaver{d.applied.Image()}, nil }
+
+// Digest implements [fsm.Digester].
+func (d *localCopy) Digest() (fsm.Saver, error) { return d.Snapshot() }
+
+type imageSaver struct{ image *directory.Image }
+
+func (s imageSaver) Save(_ context.Context, w fsm.SnapshotWriter) error {
+	_, err := w.Write(s.image.Encode())
+	return err
+}
+
+func (imageSaver) Release() {}
+
+// Restore implements [fsm.StateMachine].
+func (d *localCopy) Restore(r fsm.SnapshotReader) error {
+	s, err := readState(r)
+	if err != nil {
+		return err
+	}
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.mu.Lock()
+	d.applied = s
+	d.mu.Unlock()
+	d.publish(directory.Changes{All: true}, nil)
+	return nil
+}
+
+// CheckBackup implements [fsm.BackupChecker].
+func (d *localCopy) CheckBackup(r fsm.SnapshotReader) error {
+	_, err := readState(r)
+	return err
+}
+
+func readState(r io.Reader) (*directory.State, error) {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return nil, err
+	}
+	return directory.DecodeState(data)
+}

@@ -1,0 +1,181 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// ErrNoGroup means that the cluster has no group of that name: it was never created, its creation
+// is not complete, or it was deleted.
+var ErrNoGroup = directory.ErrNoGroup
+
+// Create makes an empty group, and returns when every process can use it. If the group exists, that
+// is no error, and it keeps its state. A name has 1 to 48 letters, digits or any of "._-".
+//
+// Create waits until ctx ends for the directory, for Options.Replicas processes to have joined, and
+// for the deletion of an earlier group of that name. If [raft.OutcomeOf] the error is not
+// NotAppended, the cluster may complete the creation by itself. It is always safe to call again.
+//
+// The error wraps [node.ErrTooManyGroups] if the cluster has 100,000 groups, or as many as fit into
+// the HostOptions.MaxGroups of its processes.
+func (c *Cluster) Create(ctx context.Context, name string) error {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	outcome, err := c.create(ctx, name)
+	return callError("create", name, outcome, err)
+}
+
+func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
+	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
+		return raft.NotAppended, err // unless the group was adopted
+	}
+	if err := c.sync(ctx); err != nil {
+		return raft.NotAppended, err
+	}
+	g := c.dir.group(name)
+	for g.Phase == "" || g.Phase == directory.Deleting {
+		limit, err := c.awaitRoom(ctx, name)
+		if err != nil {
+			return raft.NotAppended, err
+		}
+		err = c.propose(ctx, directory.Command{Create: &directory.Create{Name: name, Limit: limit}})
+		switch {
+		case errors.Is(err, directory.ErrDeleting):
+			continue
+		case errors.Is(err, directory.ErrFull):
+			return raft.NotAppended, fmt.Errorf("%w: the cluster has room for %d; delete a group, or, up "+
+				"to %d, add processes or raise HostOptions.MaxGroups", node.ErrTooManyGroups, limit,
+				directory.MaxGroups)
+		case err != nil:
+			return raft.Unknown, err
+		}
+		g = c.dir.group(name)
+		break
+	}
+	// A group that is deleted meanwhile counts as created before that.
+	err := c.await(ctx, func(s *directory.State) bool {
+		now, _ := s.Group(name)
+		return now.Created != g.Created ||
+			now.Phase != directory.Placing && now.Phase != directory.Founding
+	})
+	if err != nil {
+		return raft.Unknown, fmt.Errorf("%w: %s; the cluster keeps trying", err, c.whyUnfinished(name))
+	}
+	return raft.Committed, nil
+}
+
+// awaitRoom waits until a name could be recorded, and returns how many groups the cluster may have.
+func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err error) {
+	var g directory.Group
+	var processes int
+	err = c.await(ctx, func(s *directory.State) bool {
+		g, _ = s.Group(name)
+		processes, limit = s.Room(c.opts.Replicas)
+		return g.Phase != directory.Deleting && processes >= c.opts.Replicas
+	})
+	switch {
+	case err == nil:
+		return limit, nil
+	case g.Phase == directory.Deleting:
+		return 0, fmt.Errorf("%w: an earlier group of that name is not deleted yet: %s", err,
+			whyNotDeleted(g))
+	}
+	return 0, fmt.Errorf("%w: a group needs %d processes that are not drained, and the cluster has %d",
+		err, c.opts.Replicas, processes)
+}
+
+func (c *Cluster) whyUnfinished(name string) string {
+	if g := c.dir.group(name); g.Phase == directory.Founding {
+		return fmt.Sprintf("the group has not reported a leader among %v", g.Replicas)
+	}
+	return fmt.Sprintf("the group is not placed yet, which needs the directory's leader, and %d "+
+		"processes with room of which most are up", c.opts.Replicas)
+}
+
+func whyNotDeleted(g directory.Group) string {
+	return fmt.Sprintf("the processes %v may still have a majority of its replicas; start them, or "+
+		"retire those that are gone for good", g.Replicas)
+}
+
+// Delete deletes a group for good, with all its data. It returns when too few replicas are left to
+// serve a request. The others are deleted soon, or when their processes return. The name can then
+// be used for a new, empty group. If there is no such group, that is no error.
+//
+// Delete waits until ctx ends for the directory, and for a majority of the group's processes. If
+// [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by
+// itself. It is safe to call again, unless the name has been created again since.
+func (c *Cluster) Delete(ctx context.Context, name string) error {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	outcome, err := c.delete(ctx, name)
+	return callError("delete", name, outcome, err)
+}
+
+func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error) {
+	if err := c.sync(ctx); err != nil {
+		return raft.NotAppended, err
+	}
+	g := c.dir.group(name)
+	if g.Phase == "" {
+		return raft.Committed, nil
+	}
+	created := g.Created
+	err := c.propose(ctx, directory.Command{Delete: &directory.Delete{Name: name, Created: created}})
+	if err != nil {
+		return raft.Unknown, err
+	}
+	err = c.await(ctx, func(s *directory.State) bool {
+		g, _ = s.Group(name)
+		return g.Created != created
+	})
+	if err != nil {
+		err = fmt.Errorf("%w: %s", err, whyNotDeleted(g))
+	}
+	return raft.Committed, err
+}
+
+// Groups returns the sorted names of the groups that can be used. It reflects every Create and
+// Delete that has returned before, on any process, so it waits for the directory until ctx ends.
+func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
+	if err := c.sync(ctx); err != nil {
+		return nil, callError("list groups", "", raft.NotAppended, err)
+	}
+	var names []string
+	c.dir.read(func(s *directory.State) {
+		for g := range s.Groups() {
+			if g.Phase == directory.Ready {
+				names = append(names, g.Name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return names, nil
+}
+
+// resolve returns the record of a group that is Ready, which may be stale. It asks the directory
+// only if the copy has none.
+func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {
+	if g := c.dir.group(name); g.Phase == directory.Ready {
+		return g, nil
+	}
+	if err := c.sync(ctx); err != nil {
+		return directory.Group{}, err
+	}
+	if g := c.dir.group(name); g.Phase == directory.Ready {
+		return g, nil
+	}
+	return directory.Group{}, ErrNoGroup
+}
+
+func callError(op, name string, outcome raft.Outcome, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &raft.Error{Op: op, Group: raft.GroupID(name), Outcome: outcome, Err: err}
+}

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/vfs"
+)
+
+// journal is the file with a process's copy of the directory: an image, and the commands since. It
+// repeats what the member's log has, so a failure to read or write it is only logged.
+type journal struct {
+	dir string
+	log *slog.Logger
+
+	file        vfs.File // nil: the next change rewrites it
+	size, limit int64
+	failing     bool
+}
+
+// journalSlack keeps a small directory from being rewritten every few commands.
+const journalSlack = 64 << 10
+
+func (j *journal) path() string { return filepath.Join(j.dir, "copy") }
+
+// load returns the stored state, or nil.
+func (j *journal) load() (s *directory.State) {
+	data, err := os.ReadFile(j.path())
+	if err == nil {
+		s, err = directory.DecodeJournal(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		j.log.Warn("cluster: can't read this process's copy of the directory, so it may miss groups "+
+			"until the directory has a leader", "file", j.path(), "error", err)
+	}
+	return s
+}
+
+// append stores the steps that have led to a state. It rewrites the file whenever that has doubled,
+// so the average cost of a step does not grow with the state.
+func (j *journal) append(steps []byte, s *directory.State) {
+	if j.file == nil || j.size > j.limit {
+		j.rewrite(s)
+		return
+	}
+	_, err := j.file.WriteAt(steps, j.size)
+	j.size += int64(len(steps))
+	j.note(errors.Join(err, j.file.SyncData()))
+}
+
+func (j *journal) rewrite(s *directory.State) {
+	j.close()
+	image := s.Image().Encode()
+	j.size, j.limit = int64(len(image)), int64(2*len(image)+journalSlack)
+	j.note(j.replace(image))
+}
+
+// replace opens a file that has only an image. After a crash there is the old file or the new one.
+func (j *journal) replace(image []byte) error {
+	files, temporary := vfs.OS(), j.path()+".tmp"
+	_ = files.Remove(temporary) // left by a crash; if it stays, Create fails
+	f, err := files.Create(temporary)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(image, 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := errors.Join(files.Rename(temporary, j.path()), files.SyncDir(j.dir)); err != nil {
+		return err
+	}
+	if f, err = files.Open(j.path()); err == nil {
+		j.file = f
+	}
+	return err
+}
+
+func (j *journal) note(err error) {
+	if err != nil {
+		j.close()
+	}
+	if err != nil && !j.failing {
+		j.log.Warn("cluster: can't store this process's copy of the directory, so after a restart it "+
+			"may miss groups until the directory has a leader", "file", j.path(), "error", err)
+	}
+	j.failing = err != nil
+}
+
+func (j *journal) close() {
+	if j.file != nil {
+		_ = j.file.Close() // all that was written is synced
+		j.file = nil
+	}
+}

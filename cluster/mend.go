@@ -1,0 +1,5 @@
+package cluster
+
+type mender struct{}
+
+func (c *Cluster) startMender() error { return nil }

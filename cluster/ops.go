@@ -1,0 +1,5 @@
+package cluster
+
+type operator struct{}
+
+func (c *Cluster) startOperator() error { return nil }

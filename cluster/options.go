@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/node"
+)
+
+// Options say how processes find their cluster, and what its groups look like. Give the same to
+// all, except for Zone and Labels. Admit is required, and so is Seeds or SeedName.
+type Options struct {
+	// Seeds are the transport addresses of some or all processes. A majority of them must agree to
+	// bootstrap the cluster. To join it later, one is enough.
+	Seeds []string
+	// SeedName, instead of Seeds, is a host:port whose host resolves to the addresses of all
+	// processes. LookupHost resolves it. See [autopilot.Options].
+	SeedName   string
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// Admit decides who may join; an error refuses. See [autopilot.AdmitAll]. A process that has
+	// joined may read, write and delete every group.
+	Admit func(autopilot.Applicant) error
+	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By
+	// default they do, once Replicas of them run. In production use [node.BootstrapNever], and run
+	// raftctl bootstrap once: otherwise seeds that have lost their disks can form a second cluster.
+	Bootstrap node.BootstrapMode
+
+	// Replicas is how many voters each new group has, and the directory. It is an odd number up to
+	// 15. Default 3.
+	Replicas int
+	// DeadAfter is how long a process must have been silent before its replicas are rebuilt elsewhere.
+	// Allow for a reboot. Default 10 minutes.
+	DeadAfter time.Duration
+
+	// Zone names what this process fails together with, such as a rack. The voters of each group are
+	// spread over the zones. Default: a zone of its own.
+	Zone string
+	// Labels describe this process to the others, within the limits of [node.Options].Labels. The
+	// zone counts as one of them.
+	Labels map[string]string
+
+	// Configure, if set, adjusts the options of a replica before it starts: Snapshot, VerifyInterval
+	// and the like. It may also lower Version, and wrap StateMachine as [typed.App.NewMachine] says.
+	// Changes of Group, Peers, Learners and Bootstrap are ignored. It is called concurrently.
+	Configure func(name string, o *node.Options)
+}
+
+const maxReplicas = 15
+
+func (o Options) withDefaults() Options {
+	o.Replicas = cmp.Or(o.Replicas, 3)
+	o.DeadAfter = cmp.Or(o.DeadAfter, 10*time.Minute)
+	o.Labels = maps.Clone(o.Labels)
+	return o
+}
+
+// validate checks what the autopilot would not, or would report under another name.
+func (o *Options) validate() error {
+	var errs []error
+	refuse := func(wrong bool, format string, args ...any) {
+		if wrong {
+			errs = append(errs, fmt.Errorf("cluster: "+format, args...))
+		}
+	}
+	refuse(len(o.Seeds) == 0 && o.SeedName == "", "Options.Seeds or SeedName must say where to look "+
+		"for the cluster")
+	refuse(o.Admit == nil, "Options.Admit must say who may join; see autopilot.AdmitAll")
+	refuse(o.Replicas%2 != 1 || o.Replicas > maxReplicas,
+		"Options.Replicas is %d; use an odd number from 1 to %d", o.Replicas, maxReplicas)
+	refuse(o.DeadAfter < 0, "Options.DeadAfter is %v; it must not be negative", o.DeadAfter)
+	zone, labeled := o.Labels[autopilot.ZoneLabel]
+	refuse(labeled && zone != o.Zone, "Options.Labels has the zone %q; set Options.Zone instead", zone)
+	return errors.Join(errs...)
+}

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// foundingTimeouts is for how many election timeouts founders may try, before the group gets
+	// another id and other founders. With one of them down, the first election waits for four.
+	foundingTimeouts = 12
+	// maxFoundings is how many groups are founded at once, so that a burst does not time out.
+	maxFoundings = 128
+)
+
+// placer is what the directory's leader remembers while it gives groups their ids and founders.
+type placer struct {
+	*Cluster
+	member *node.Node
+	series directory.Series           // the ids that this leader has proposed
+	since  map[raft.GroupID]time.Time // when it first saw each founding
+}
+
+// placeGroups runs on the directory's leader.
+func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
+	p := placer{Cluster: c, member: member}
+	for ctx.Err() == nil {
+		changed := c.dir.changed()
+		var place directory.Place
+		var again <-chan time.Time
+		works := p.working()
+		c.dir.read(func(s *directory.State) {
+			due, unfinished := p.due(s)
+			if place = p.plan(s, due, works); unfinished {
+				again = time.After(c.timeout)
+			}
+		})
+		if len(place.Groups) > 0 {
+			_ = c.propose(ctx, directory.Command{Place: &place}) // the next round sees what is left
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// working returns the processes that could found a group now.
+func (p *placer) working() map[raft.PeerID]bool {
+	s := p.member.Status()
+	works := map[raft.PeerID]bool{s.ID: !s.DiskFull}
+	for _, peer := range s.Peers {
+		works[peer.ID] = peer.LastHeard < p.timeout && peer.Match > 0 && peer.Unreachable == nil &&
+			!peer.DiskFull
+	}
+	return works
+}
+
+// due returns the groups that need founders, the oldest first, and whether any is unfinished.
+func (p *placer) due(s *directory.State) (due []directory.Group, unfinished bool) {
+	since, now, room := map[raft.GroupID]time.Time{}, time.Now(), maxFoundings
+	for g := range s.Unfinished() {
+		unfinished = true
+		if g.Phase == directory.Founding {
+			if since[g.ID] = cmp.Or(p.since[g.ID], now); now.Sub(since[g.ID]) < foundingTimeouts*p.timeout {
+				room--
+				continue
+			}
+		}
+		due = append(due, g)
+	}
+	p.since = since
+	slices.SortFunc(due, func(a, b directory.Group) int { return cmp.Compare(a.Changed, b.Changed) })
+	return due[:max(0, min(room, len(due)))], unfinished
+}
+
+func (p *placer) plan(
+	s *directory.State, due []directory.Group, works map[raft.PeerID]bool,
+) (place directory.Place) {
+	if len(due) == 0 {
+		return place
+	}
+	chooser := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] })
+	for _, g := range due {
+		founders := chooser.Choose(p.opts.Replicas)
+		if founders == nil {
+			break
+		}
+		place.Groups = append(place.Groups,
+			directory.Placement{Name: g.Name, Was: g.Changed, Founders: founders})
+	}
+	// If the directory lacks ids that were proposed, they may be in use all the same: it may have been
+	// restored. So they are never proposed again.
+	if last := p.series.Last; last == 0 || last != s.Issued(p.series.Tag) ||
+		last+maxFoundings > directory.MaxInSeries {
+		p.series = directory.Series{Tag: newTag(s)}
+	}
+	place.Tag, place.First = p.series.Tag, p.series.Last+1
+	p.series.Last += uint64(len(place.Groups))
+	return place
+}
+
+func newTag(s *directory.State) string {
+	for tag := make([]byte, directory.TagBytes); ; {
+		for i := range tag {
+			tag[i] = directory.TagAlphabet[rand.IntN(len(directory.TagAlphabet))]
+		}
+		if s.Issued(string(tag)) == 0 {
+			return string(tag)
+		}
+	}
+}

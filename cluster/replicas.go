@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Each process founds and deletes its own replicas, as its copy of the directory says. It looks at
+// a group only when that group's record has changed, and at all of them only after a start or a
+// snapshot. Moving and rebuilding replicas is left to package placement.
+
+// maxTending is how many groups a process tends at once.
+const maxTending = 32
+
+// replicas is the queue of groups that a process has to look at. It has each group at most once.
+type replicas struct {
+	wake      chan struct{}
+	unstarted sync.Map // the ids of stored replicas that could not be started yet
+
+	mu        sync.Mutex
+	all       bool // look at every group
+	addresses bool // look at those of the processes
+	queue     []raft.GroupID
+	due       map[raft.GroupID]bool // in the queue, or to be put there when it is no longer busy
+	busy      map[raft.GroupID]bool
+	failed    map[raft.GroupID]bool // to be tried again, and logged already
+	// tickets are the groups that this process may bootstrap. It gets one by applying the entry that
+	// names this very run as a founder, which happens once, and uses it up. So neither a replay, nor a
+	// restored directory, nor a lost disk can make it found a group again.
+	tickets map[raft.GroupID][]directory.Founder
+	// heralds wait for the first leader of groups that are Founding.
+	heralds map[raft.GroupID]context.CancelFunc
+}
+
+// startReplicas starts the stored replicas, and then follows the directory.
+func (c *Cluster) startReplicas() {
+	c.replicas = replicas{
+		wake: make(chan struct{}, 1), all: true, addresses: true,
+		due: map[raft.GroupID]bool{}, busy: map[raft.GroupID]bool{}, failed: map[raft.GroupID]bool{},
+		tickets: map[raft.GroupID][]directory.Founder{},
+		heralds: map[raft.GroupID]context.CancelFunc{},
+	}
+	for id := range c.host.Stored() {
+		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
+			c.replicas.unstarted.Store(id, true) // tend tries again, and reports
+		}
+	}
+	c.dir.watch(c.noteChanges)
+	c.spawn(c.dispatch)
+}
+
+// startReplica is admin.Replicas.Start. It tells the directory first, so that a deletion of the
+// group waits for this replica, too.
+func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
+	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
+	defer cancel()
+	enlist := directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}}
+	if err := c.propose(ctx, enlist); err != nil {
+		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
+	}
+	n, err := c.runReplica(o)
+	c.replicas.mu.Lock()
+	defer c.replicas.mu.Unlock()
+	c.replicas.add(o.Group) // it may have been deleted meanwhile
+	return n, err
+}
+
+// runReplica starts a replica with the application's state machine. In o, only Group, Peers and
+// Bootstrap count. It refuses a group that the copy knows to be deleted.
+func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
+	name, deleted := "", false
+	c.dir.read(func(s *directory.State) {
+		g, _ := s.GroupByID(o.Group)
+		name, deleted = s.NameOf(o.Group), g.Phase == directory.Deleting || s.Dead(o.Group)
+	})
+	if deleted {
+		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
+	}
+	all := node.Options{Group: o.Group, StateMachine: c.newMachine(), Version: c.version}
+	if c.opts.Configure != nil {
+		c.opts.Configure(name, &all)
+	}
+	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap
+	return c.host.Start(all)
+}
+
+func (c *Cluster) noteChanges(ch directory.Changes) {
+	var mine []directory.Group
+	c.dir.read(func(s *directory.State) {
+		for _, id := range ch.Placed {
+			g, _ := s.GroupByID(id)
+			if slices.ContainsFunc(g.Founders, func(f directory.Founder) bool { return f.Run == c.run }) {
+				mine = append(mine, g)
+			}
+		}
+	})
+	r := &c.replicas
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range mine {
+		r.tickets[g.ID] = g.Founders
+	}
+	r.all, r.addresses = r.all || ch.All, r.addresses || ch.All || ch.Processes
+	r.add(ch.Groups...)
+}
+
+// add needs the lock.
+func (r *replicas) add(ids ...raft.GroupID) {
+	for _, id := range ids {
+		if !r.due[id] && !r.busy[id] {
+			r.queue = append(r.queue, id)
+		}
+		r.due[id] = true
+	}
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// dispatch hands the groups in the queue to goroutines, one at a time for each group.
+func (c *Cluster) dispatch() {
+	r := &c.replicas
+	addresses := map[raft.PeerID]string{}
+	for c.life.Err() == nil {
+		r.mu.Lock()
+		all, moved := r.all, r.addresses
+		r.all, r.addresses = false, false
+		for len(r.queue) > 0 && len(r.busy) < maxTending {
+			id := r.queue[0]
+			r.queue, r.busy[id] = r.queue[1:], true
+			delete(r.due, id)
+			c.spawn(func() { c.finishTending(id, c.tend(id)) })
+		}
+		r.mu.Unlock()
+		if all {
+			ids := c.ownGroups()
+			r.mu.Lock()
+			r.add(ids...)
+			r.mu.Unlock()
+		}
+		if moved {
+			addresses = c.locateAll(addresses)
+		}
+		select {
+		case <-r.wake:
+		case <-c.life.Done():
+		}
+	}
+}
+
+// ownGroups returns the groups that this process stores, or should.
+func (c *Cluster) ownGroups() []raft.GroupID {
+	ids := slices.Collect(c.host.Stored())
+	c.dir.read(func(s *directory.State) {
+		for g := range s.Groups() {
+			if g.Lists(c.hostOpts.ID) {
+				ids = append(ids, g.ID)
+			}
+		}
+	})
+	return ids
+}
+
+func (c *Cluster) finishTending(id raft.GroupID, err error) {
+	r := &c.replicas
+	r.mu.Lock()
+	again, known := r.due[id], r.failed[id]
+	delete(r.busy, id)
+	delete(r.due, id)
+	if r.failed[id] = true; err == nil {
+		delete(r.failed, id)
+	}
+	if r.add(); again {
+		r.add(id)
+	}
+	r.mu.Unlock()
+	if err == nil || c.life.Err() != nil {
+		return
+	}
+	if !known && !errors.Is(err, node.ErrGroupInUse) {
+		c.log.Warn("cluster: can't start or delete a replica yet, and keeps trying", "group", string(id),
+			"error", err)
+	}
+	pause := c.timeout
+	if known {
+		pause *= foundingTimeouts
+	}
+	if !again && sleep(c.life, pause) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.add(id)
+	}
+}

@@ -1,0 +1,5 @@
+package cluster
+
+type router struct{}
+
+func (c *Cluster) startRouter() error { return nil }

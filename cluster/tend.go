@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// tend founds or deletes this process's replica of a group, if the copy of the directory says so.
+// The copy may be stale: a deletion is final, and a founding needs a ticket.
+func (c *Cluster) tend(id raft.GroupID) error {
+	ticket := c.replicas.takeTicket(id)
+	var g directory.Group
+	var dead bool
+	c.dir.read(func(s *directory.State) {
+		g, _ = s.GroupByID(id)
+		dead = s.Dead(id)
+	})
+	if g.Phase != directory.Founding {
+		c.replicas.dismissHerald(id)
+	}
+	if dead || g.Phase == directory.Deleting {
+		return c.dropDeleted(id, g)
+	}
+	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID)
+	n, runs := c.host.Group(id)
+	if _, stored := c.replicas.unstarted.Load(id); !runs && (stored || founder || ticket != nil) {
+		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
+		if ticket != nil {
+			// The other founders may have been quicker. They still count on this one.
+			if o.Peers = peersOf(ticket); founder {
+				o.Bootstrap = node.BootstrapIfEmpty
+			}
+		}
+		var err error
+		if n, err = c.runReplica(o); err != nil {
+			return err
+		}
+	}
+	c.replicas.unstarted.Delete(id)
+	if founder {
+		c.appointHerald(id, n)
+	}
+	return nil
+}
+
+func peersOf(founders []directory.Founder) (peers []raft.Peer) {
+	for _, f := range founders {
+		peers = append(peers, raft.Peer{ID: f.ID, Addr: f.Addr})
+	}
+	return peers
+}
+
+// dropDeleted deletes the replica of a deleted group, and tells the directory if that waits for it.
+func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
+	if err := c.host.Remove(c.life, id); err != nil {
+		return err
+	}
+	if c.replicas.unstarted.Delete(id); !g.Lists(c.hostOpts.ID) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
+	defer cancel()
+	return c.propose(ctx, directory.Command{Dropped: &directory.Replica{ID: id, On: c.hostOpts.ID}})
+}
+
+func (r *replicas) takeTicket(id raft.GroupID) []directory.Founder {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer delete(r.tickets, id)
+	return r.tickets[id]
+}
+
+// appointHerald has the directory told when a founder leads its group, and has committed an entry.
+func (c *Cluster) appointHerald(id raft.GroupID, n *node.Node) {
+	r := &c.replicas
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.heralds[id] != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(c.life)
+	r.heralds[id] = cancel
+	c.spawn(func() {
+		for e := range n.Events(ctx) {
+			if e.Status.Role != node.Leader {
+				continue
+			}
+			if _, err := n.Read(ctx); err == nil && c.propose(ctx, directory.Command{Ready: id}) == nil {
+				return
+			}
+		}
+	})
+}
+
+func (r *replicas) dismissHerald(id raft.GroupID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if cancel := r.heralds[id]; cancel != nil {
+		cancel()
+		delete(r.heralds, id)
+	}
+}
+
+// locateAll tells the replicas where their peers are, if a process has another address than before.
+// It returns the addresses.
+func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
+	var processes []directory.Process
+	c.dir.read(func(s *directory.State) { processes = s.Processes() })
+	now, moved := map[raft.PeerID]string{}, false
+	var peers []raft.Peer
+	for _, p := range processes {
+		now[p.ID], peers = p.Addr, append(peers, p.Peer())
+		moved = moved || before[p.ID] != p.Addr
+	}
+	if moved {
+		for n := range c.host.Groups() {
+			locate(n, peers)
+		}
+	}
+	return now
+}
+
+// locate has a replica try the addresses that differ from those in its configuration.
+func locate(n *node.Node, processes []raft.Peer) {
+	conf := n.Status().Configuration
+	hints := slices.DeleteFunc(slices.Clone(processes), func(p raft.Peer) bool {
+		member, ok := conf.Peer(p.ID)
+		return !ok || member.Addr == p.Addr
+	})
+	if len(hints) > 0 {
+		n.Locate(hints)
+	}
+}

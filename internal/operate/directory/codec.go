@@ -1,0 +1,150 @@
+package directory
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Everything is stored as lines of one form: a magic, a checksum, a version, and JSON.
+const (
+	magic   = "JRDIR"
+	version = 1
+)
+
+// Image is a state as it is stored. It shares nothing with the state that a command changes.
+type Image struct {
+	Index     raft.Index     `json:"index"`
+	Paused    bool           `json:"paused,omitempty"`
+	Processes []Process      `json:"processes,omitempty"`
+	Groups    []Group        `json:"groups,omitempty"`
+	Series    []Series       `json:"series,omitempty"`
+	Buried    []raft.GroupID `json:"buried,omitempty"`
+}
+
+// step is a line that follows the image in a journal.
+type step struct {
+	Index   raft.Index `json:"index"`
+	Command Command    `json:"command"`
+}
+
+func encode[T Command | Image | step](v *T) []byte {
+	text, _ := json.Marshal(v) // it has only strings and numbers
+	body := fmt.Appendf(nil, "%d %s\n", version, text)
+	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
+}
+
+// decode refuses fields that it does not know: members that ignored them would diverge.
+func decode[T Command | Image | step](line []byte, v *T) error {
+	parts := bytes.SplitN(line, []byte(" "), 3)
+	if len(parts) != 3 || string(parts[0]) != magic ||
+		string(parts[1]) != fmt.Sprintf("%08x", raft.Checksum(parts[2])) {
+		return corrupt(errors.New("wrong magic or checksum"))
+	}
+	number, text, _ := bytes.Cut(parts[2], []byte(" "))
+	found, err := strconv.ParseUint(string(number), 10, 32)
+	if err != nil {
+		return corrupt(err)
+	}
+	if found != version {
+		return format.Version("the cluster's directory", uint32(found), version)
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	return corrupt(d.Decode(v))
+}
+
+func corrupt(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: the cluster's directory: %w", raft.ErrCorrupt, err)
+}
+
+// Encode returns the command as the data of an entry.
+func (c *Command) Encode() []byte { return encode(c) }
+
+// DecodeCommand returns a valid command. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
+func DecodeCommand(data []byte) (*Command, error) {
+	c := new(Command)
+	if err := decode(data, c); err != nil {
+		return nil, err
+	}
+	return c, corrupt(c.Check())
+}
+
+// Image pins the state.
+func (s *State) Image() *Image {
+	return &Image{
+		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
+		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Keys(s.buried)),
+	}
+}
+
+// Encode returns a snapshot, or the first line of a journal. Equal states give equal bytes.
+func (m *Image) Encode() []byte {
+	slices.SortFunc(m.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
+	slices.Sort(m.Buried)
+	return encode(m)
+}
+
+// DecodeState reads a snapshot. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
+func DecodeState(data []byte) (*State, error) {
+	var m Image
+	if err := decode(data, &m); err != nil {
+		return nil, err
+	}
+	s := New()
+	s.Index, s.Paused, s.series = m.Index, m.Paused, m.Series
+	var errs []error
+	for _, p := range m.Processes {
+		errs, s.processes[p.ID] = append(errs, p.ID.Validate(), checkState(p.State)), p
+	}
+	for _, g := range m.Groups {
+		_, named := s.groups[g.Name]
+		if _, recorded := s.names[g.ID]; named || recorded {
+			return nil, corrupt(fmt.Errorf("the group %.80q is there twice", g.Name))
+		}
+		errs = append(errs, g.check())
+		s.put(g)
+	}
+	for _, series := range m.Series {
+		errs = append(errs, series.check())
+	}
+	for _, id := range m.Buried {
+		errs, s.buried[id] = append(errs, id.Validate()), true
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, corrupt(err)
+	}
+	return s, nil
+}
+
+// EncodeStep returns the line of a journal for a command that was applied.
+func EncodeStep(index raft.Index, c *Command) []byte { return encode(&step{index, *c}) }
+
+// DecodeJournal returns the state after an image and the steps that follow it. It stops at a step
+// that it can't read, as a crash leaves one. The errors are those of [DecodeState].
+func DecodeJournal(data []byte) (*State, error) {
+	end := bytes.IndexByte(data, '\n') + 1
+	s, err := DecodeState(data[:end])
+	if err != nil {
+		return nil, err
+	}
+	for line := range bytes.Lines(data[end:]) {
+		var next step
+		if decode(line, &next) != nil || next.Command.Check() != nil || next.Index <= s.Index {
+			break
+		}
+		_ = s.Apply(next.Index, &next.Command, new(Changes)) // a refusal is a result
+	}
+	return s, nil
+}

@@ -1,0 +1,324 @@
+package directory
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Command changes the directory. One field is set. Each command may be repeated.
+type Command struct {
+	Join     *Join        `json:"join,omitempty"`
+	SetState *SetState    `json:"set_state,omitempty"`
+	Forget   raft.PeerID  `json:"forget,omitempty"` // see State.forget
+	Pause    *bool        `json:"pause,omitempty"`
+	Create   *Create      `json:"create,omitempty"`
+	Place    *Place       `json:"place,omitempty"`
+	Ready    raft.GroupID `json:"ready,omitempty"` // the group has committed an entry
+	Assign   []Assignment `json:"assign,omitempty"`
+	Enlist   *Replica     `json:"enlist,omitempty"` // it is about to be started, if the group is Ready
+	Delete   *Delete      `json:"delete,omitempty"`
+	Dropped  *Replica     `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
+	Adopt    *Adopt       `json:"adopt,omitempty"`
+}
+
+// Join records a process, or what has changed about it. It keeps its State.
+type Join struct {
+	Process Process `json:"process"`
+	Limit   int     `json:"limit"` // of processes
+}
+
+// SetState drains a process, retires it, or makes it active again. Nothing ends a retirement.
+type SetState struct {
+	ID    raft.PeerID  `json:"id"`
+	State notice.State `json:"state"`
+}
+
+// Create records a name, unless there is a group of that name.
+type Create struct {
+	Name  string `json:"name"`
+	Limit int    `json:"limit"` // of groups
+}
+
+// Place gives groups their ids and founders, or new ones if the founding has failed. The ids have
+// the numbers from First, which must be the next of the series, or 1 for a new one.
+type Place struct {
+	Tag    string      `json:"tag"`
+	First  uint64      `json:"first"`
+	Groups []Placement `json:"groups"`
+}
+
+// Placement is the part of a [Place] for one group.
+type Placement struct {
+	Name     string     `json:"name"`
+	Was      raft.Index `json:"was"` // it is ignored unless this is the record's Changed
+	Founders []Founder  `json:"founders"`
+}
+
+// Assignment sets the route of a group that is Ready, from a committed configuration. It is ignored
+// if the directory has that of a later one. See [Group] for the fields.
+type Assignment struct {
+	ID       raft.GroupID  `json:"id"`
+	Replicas []raft.PeerID `json:"replicas"`
+	Voters   int           `json:"voters"`
+	Conf     raft.Index    `json:"conf"`
+}
+
+// Delete begins to delete a group. It does not affect a later one of that name.
+type Delete struct {
+	Name    string     `json:"name"`
+	Created raft.Index `json:"created"`
+}
+
+// Replica names the replica of a group on a process.
+type Replica struct {
+	ID raft.GroupID `json:"id"`
+	On raft.PeerID  `json:"on"`
+}
+
+// Adopt records a Raft group that exists as Ready. See [Group] for the fields.
+type Adopt struct {
+	Name     string        `json:"name"`
+	ID       raft.GroupID  `json:"id"`
+	Replicas []raft.PeerID `json:"replicas"`
+	Voters   int           `json:"voters"`
+	Conf     raft.Index    `json:"conf"`
+	Limit    int           `json:"limit"` // of groups
+}
+
+// The refusals of [State.Apply].
+var (
+	ErrFull      = errors.New("the directory is full")
+	ErrStale     = errors.New("the directory has changed meanwhile")
+	ErrDeleting  = errors.New("a group of that name is being deleted")
+	ErrTaken     = errors.New("another group has that name or id, or it was deleted")
+	ErrNoProcess = errors.New("the cluster has no process of that id")
+	ErrRetired   = errors.New("the process is retired for good")
+)
+
+// Changes says what some commands have touched.
+type Changes struct {
+	All       bool           // anything may have changed: the state was replaced
+	Processes bool           // one of them, or Paused
+	Groups    []raft.GroupID // whose records have changed or are gone
+	Placed    []raft.GroupID // those of Groups that a Place has just made
+}
+
+// Apply applies the valid command at an index, and adds to ch. It returns a refusal, or nil.
+func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
+	s.Index = index
+	switch {
+	case c.Join != nil:
+		ch.Processes = true
+		return s.join(c.Join)
+	case c.SetState != nil:
+		ch.Processes = true
+		return s.setState(c.SetState)
+	case c.Forget != "":
+		ch.Processes = true
+		s.forget(c.Forget, ch)
+	case c.Pause != nil:
+		ch.Processes, s.Paused = true, *c.Pause
+	case c.Create != nil:
+		return s.create(c.Create, ch)
+	case c.Place != nil:
+		return s.place(c.Place, ch)
+	case c.Ready != "":
+		if g, _ := s.GroupByID(c.Ready); g.Phase == Founding {
+			g.Phase, g.Founders = Ready, nil
+			s.change(g, ch)
+		}
+	case c.Enlist != nil:
+		return s.enlist(c.Enlist, ch)
+	case c.Delete != nil:
+		s.delete(c.Delete, ch)
+	case c.Dropped != nil:
+		if g, _ := s.GroupByID(c.Dropped.ID); g.Phase == Deleting {
+			s.drop(g, c.Dropped.On, ch)
+		}
+	case c.Adopt != nil:
+		return s.adopt(c.Adopt, ch)
+	default:
+		s.assign(c.Assign, ch)
+	}
+	return nil
+}
+
+// change stores a record that the present command has changed.
+func (s *State) change(g Group, ch *Changes) {
+	if before := s.groups[g.Name].ID; before != g.ID && before != "" {
+		ch.Groups = append(ch.Groups, before)
+	}
+	if g.ID != "" {
+		ch.Groups = append(ch.Groups, g.ID)
+	}
+	g.Changed = s.Index
+	s.put(g)
+}
+
+// end removes a record, and so makes its id dead.
+func (s *State) end(g Group, ch *Changes) {
+	s.remove(g.Name)
+	if g.ID == "" {
+		return
+	}
+	if ch.Groups = append(ch.Groups, g.ID); !s.issued(g.ID) {
+		s.buried[g.ID] = true
+	}
+}
+
+func (s *State) join(c *Join) error {
+	p := c.Process
+	before, known := s.processes[p.ID]
+	if !known && len(s.processes) >= c.Limit {
+		return ErrFull
+	}
+	p.State = cmp.Or(before.State, p.State, notice.Active)
+	s.processes[p.ID] = p
+	return nil
+}
+
+func (s *State) setState(c *SetState) error {
+	p, known := s.processes[c.ID]
+	switch {
+	case !known:
+		return ErrNoProcess
+	case p.State == notice.Retired && c.State != notice.Retired:
+		return ErrRetired
+	}
+	p.State = c.State
+	s.processes[p.ID] = p
+	return nil
+}
+
+// forget removes a process that is given up. Deletions no longer wait for it. If it runs all the
+// same, it joins again.
+func (s *State) forget(id raft.PeerID, ch *Changes) {
+	delete(s.processes, id)
+	if s.load[id] == 0 {
+		return
+	}
+	for _, g := range slices.Collect(s.Groups()) {
+		if g.Phase == Deleting {
+			s.drop(g, id, ch)
+		}
+	}
+}
+
+func (s *State) create(c *Create, ch *Changes) error {
+	switch g, exists := s.groups[c.Name]; {
+	case g.Phase == Deleting:
+		return ErrDeleting
+	case exists:
+		return nil
+	case len(s.groups) >= c.Limit:
+		return ErrFull
+	}
+	s.change(Group{Name: c.Name, Phase: Placing, Created: s.Index}, ch)
+	return nil
+}
+
+func (s *State) place(c *Place, ch *Changes) error {
+	if c.First != s.Issued(c.Tag)+1 {
+		return ErrStale
+	}
+	if c.First == 1 {
+		s.series = append(s.series[max(0, len(s.series)+1-maxSeries):], Series{Tag: c.Tag})
+	}
+	s.series[s.seriesAt(c.Tag)].Last += uint64(len(c.Groups))
+	for i, p := range c.Groups {
+		g, id := s.groups[p.Name], NewID(p.Name, c.Tag, c.First+uint64(i))
+		if _, taken := s.names[id]; taken || !s.unfinished[p.Name] || g.Changed != p.Was {
+			continue
+		}
+		g.ID, g.Phase, g.Founders, g.Replicas, g.Voters = id, Founding, p.Founders, nil, len(p.Founders)
+		for _, f := range p.Founders {
+			g.Replicas = append(g.Replicas, f.ID)
+		}
+		s.change(g, ch)
+		ch.Placed = append(ch.Placed, id)
+	}
+	return nil
+}
+
+func (s *State) assign(all []Assignment, ch *Changes) {
+	for _, a := range all {
+		g, _ := s.GroupByID(a.ID)
+		if g.Phase == Ready && a.Conf > g.Conf {
+			g.Replicas, g.Voters, g.Conf = a.Replicas, a.Voters, a.Conf
+			g.Joining = slices.DeleteFunc(slices.Clone(g.Joining), g.Lists)
+			s.change(g, ch)
+		}
+	}
+}
+
+func (s *State) enlist(r *Replica, ch *Changes) error {
+	g, _ := s.GroupByID(r.ID)
+	if g.Phase == Deleting || s.Dead(r.ID) {
+		return ErrNoGroup
+	}
+	if g.Phase == Ready && !slices.Contains(g.Joining, r.On) {
+		g.Joining = append(s.known(g.Joining), r.On)
+		s.change(g, ch)
+	}
+	return nil
+}
+
+// known returns a new list of those processes that the directory has, each once.
+func (s *State) known(ids []raft.PeerID) (list []raft.PeerID) {
+	for _, id := range ids {
+		if _, ok := s.processes[id]; ok && !slices.Contains(list, id) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+func (s *State) delete(c *Delete, ch *Changes) {
+	switch g, exists := s.groups[c.Name]; {
+	case !exists || g.Created != c.Created || g.Phase == Deleting:
+	case g.Phase == Ready:
+		g.Phase, g.Replicas, g.Joining = Deleting, s.known(slices.Concat(g.Replicas, g.Joining)), nil
+		s.settle(g, ch)
+	default:
+		s.end(g, ch)
+	}
+}
+
+func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
+	if at := slices.Index(g.Replicas, by); at >= 0 {
+		g.Replicas = slices.Delete(slices.Clone(g.Replicas), at, at+1)
+		s.settle(g, ch)
+	}
+}
+
+// settle frees the name of a group that is Deleting, once its replicas are too few for a majority.
+// Until then a process with a stale copy could have it acknowledge a write.
+func (s *State) settle(g Group, ch *Changes) {
+	if len(g.Replicas) > g.Voters/2 {
+		s.change(g, ch)
+	} else {
+		s.end(g, ch)
+	}
+}
+
+func (s *State) adopt(c *Adopt, ch *Changes) error {
+	g, named := s.groups[c.Name]
+	_, recorded := s.names[c.ID]
+	switch {
+	case g.ID == c.ID && g.Phase == Ready:
+		return nil
+	case named || recorded || s.Dead(c.ID):
+		return ErrTaken
+	case len(s.groups) >= c.Limit:
+		return ErrFull
+	}
+	s.change(Group{
+		Name: c.Name, ID: c.ID, Phase: Ready, Created: s.Index,
+		Replicas: c.Replicas, Voters: c.Voters, Conf: c.Conf,
+	}, ch)
+	return nil
+}

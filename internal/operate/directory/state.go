@@ -1,0 +1,258 @@
+// Package directory is the state of a cluster's directory: its processes, and the groups that
+// should exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
+// docs/internals/decisions/0025-the-directory.md.
+package directory
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// GroupID is the id of the directory's own Raft group.
+const GroupID raft.GroupID = "jraft.directory"
+
+// The limits of a cluster. Commands carry them, so that a release may change them.
+const (
+	MaxProcesses = 256
+	MaxGroups    = 100_000
+)
+
+// MaxNameBytes is the length of the longest name. The rest of an id is for [NewID].
+const MaxNameBytes = 48
+
+// ErrNoGroup is documented at cluster.ErrNoGroup.
+var ErrNoGroup = bridge.ErrNoGroup
+
+// Process is what the directory knows of a process. All but State is its own word.
+type Process struct {
+	ID        raft.PeerID       `json:"id"`
+	Addr      string            `json:"addr"`
+	Zone      string            `json:"zone,omitempty"` // empty: a zone of its own
+	Labels    map[string]string `json:"labels,omitempty"`
+	MaxGroups int               `json:"max_groups"`
+	Run       uint64            `json:"run,string"` // drawn anew at each start
+	State     notice.State      `json:"state,omitempty"`
+}
+
+// Peer returns the process as a member.
+func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
+
+// Phase says how far a group has come.
+type Phase string
+
+// The phases, in their order. Only a group that is Ready gets requests, so one that has never been
+// Ready has no data, and can be given up at any time.
+const (
+	Placing  Phase = "placing"  // it has only a name
+	Founding Phase = "founding" // its founders elect their first leader
+	Ready    Phase = "ready"
+	Deleting Phase = "deleting" // it may still have a majority
+)
+
+// Group is the record of a group. Its slices are never changed in place.
+type Group struct {
+	Name    string       `json:"name"`
+	ID      raft.GroupID `json:"id,omitempty"` // of its Raft group; empty while Placing
+	Phase   Phase        `json:"phase"`
+	Created raft.Index   `json:"created"` // the entry of the directory that has made this record
+	Changed raft.Index   `json:"changed"` // and the one that has changed it last
+
+	Founders []Founder `json:"founders,omitempty"` // while Founding
+
+	// Replicas is the route: the members of the group's configuration at index Conf, which has so
+	// many Voters. That may have changed since, but only to processes that are Joining. While the
+	// group is Deleting, Replicas are the processes that may still have a replica.
+	Replicas []raft.PeerID `json:"replicas,omitempty"`
+	Voters   int           `json:"voters,omitempty"`
+	Conf     raft.Index    `json:"conf,omitempty"`
+	Joining  []raft.PeerID `json:"joining,omitempty"`
+}
+
+// Lists reports whether a process is one of the Replicas.
+func (g Group) Lists(id raft.PeerID) bool { return slices.Contains(g.Replicas, id) }
+
+// Founder is a first voter of a group. Only that run of the process may bootstrap it.
+type Founder struct {
+	ID   raft.PeerID `json:"id"`
+	Addr string      `json:"addr"`
+	Run  uint64      `json:"run,string"`
+}
+
+// Series says that the ids with this tag, and the numbers 1 to Last, were given to groups.
+type Series struct {
+	Tag  string `json:"tag"`
+	Last uint64 `json:"last"`
+}
+
+const (
+	// TagBytes is the length of a series' tag.
+	TagBytes = 6
+	// MaxInSeries is the highest number that fits into an id.
+	MaxInSeries = 99_999_999
+	// maxSeries is part of the format. Replicas from a series that was forgotten are kept.
+	maxSeries = 4096
+)
+
+// NewID returns the id of a Raft group: no other attempt to create any group has the same.
+func NewID(name, tag string, number uint64) raft.GroupID {
+	return raft.GroupID(fmt.Sprintf("%s.%s-%d", name, tag, number))
+}
+
+// splitID undoes NewID.
+func splitID(id raft.GroupID) (name, tag string, number uint64, ok bool) {
+	dot := strings.LastIndexByte(string(id), '.')
+	tag, digits, _ := strings.Cut(string(id[dot+1:]), "-")
+	number, err := strconv.ParseUint(digits, 10, 64)
+	if dot < 1 || len(tag) != TagBytes || err != nil || digits[0] == '0' {
+		return "", "", 0, false
+	}
+	return string(id[:dot]), tag, number, true
+}
+
+// State is the directory at one point of its log. Its zero value is not usable, see [New].
+type State struct {
+	Index  raft.Index // of the last command
+	Paused bool       // nothing is repaired or balanced
+
+	processes map[raft.PeerID]Process
+	groups    map[string]Group
+	series    []Series              // the oldest first
+	buried    map[raft.GroupID]bool // deleted groups whose ids are from no series
+
+	// These follow from groups.
+	names      map[raft.GroupID]string
+	load       map[raft.PeerID]int
+	unfinished map[string]bool // Placing or Founding
+}
+
+// New returns an empty directory.
+func New() *State {
+	return &State{
+		processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
+		buried: map[raft.GroupID]bool{}, names: map[raft.GroupID]string{},
+		load: map[raft.PeerID]int{}, unfinished: map[string]bool{},
+	}
+}
+
+// Process returns the record of a process.
+func (s *State) Process(id raft.PeerID) (Process, bool) {
+	p, ok := s.processes[id]
+	return p, ok
+}
+
+// Processes returns all processes, sorted by id.
+func (s *State) Processes() (all []Process) {
+	for _, id := range slices.Sorted(maps.Keys(s.processes)) {
+		all = append(all, s.processes[id])
+	}
+	return all
+}
+
+// Peers returns those of the processes that the directory knows, with their addresses.
+func (s *State) Peers(ids []raft.PeerID) (peers []raft.Peer) {
+	for _, id := range ids {
+		if p, ok := s.processes[id]; ok {
+			peers = append(peers, p.Peer())
+		}
+	}
+	return peers
+}
+
+// Load returns how many groups list a process.
+func (s *State) Load(id raft.PeerID) int { return s.load[id] }
+
+// Group returns the record of a name.
+func (s *State) Group(name string) (Group, bool) {
+	g, ok := s.groups[name]
+	return g, ok
+}
+
+// GroupByID returns the record that has a Raft group.
+func (s *State) GroupByID(id raft.GroupID) (Group, bool) { return s.Group(s.names[id]) }
+
+// Groups yields the groups of all phases, in no order.
+func (s *State) Groups() iter.Seq[Group] { return maps.Values(s.groups) }
+
+// Len returns the number of groups, of all phases.
+func (s *State) Len() int { return len(s.groups) }
+
+// Unfinished yields the groups that are Placing or Founding, in no order.
+func (s *State) Unfinished() iter.Seq[Group] {
+	return func(yield func(Group) bool) {
+		for name := range s.unfinished {
+			if !yield(s.groups[name]) {
+				return
+			}
+		}
+	}
+}
+
+// Issued returns the last number of a series; 0: there is no such series.
+func (s *State) Issued(tag string) uint64 {
+	if at := s.seriesAt(tag); at >= 0 {
+		return s.series[at].Last
+	}
+	return 0
+}
+
+func (s *State) seriesAt(tag string) int {
+	return slices.IndexFunc(s.series, func(x Series) bool { return x.Tag == tag })
+}
+
+func (s *State) issued(id raft.GroupID) bool {
+	_, tag, number, ok := splitID(id)
+	return ok && number <= s.Issued(tag)
+}
+
+// Dead reports whether the directory has had a Raft group, and has it no longer. That is final, so
+// a stale copy may be asked. A group that the directory has never heard of is not dead.
+func (s *State) Dead(id raft.GroupID) bool {
+	_, recorded := s.names[id]
+	return !recorded && (s.buried[id] || s.issued(id))
+}
+
+// NameOf returns the name of a Raft group, or a good guess if the directory does not have it.
+func (s *State) NameOf(id raft.GroupID) string {
+	if name, ok := s.names[id]; ok {
+		return name
+	}
+	if name, _, _, ok := splitID(id); ok {
+		return name
+	}
+	return string(id)
+}
+
+// put adds or replaces a record.
+func (s *State) put(g Group) {
+	s.remove(g.Name)
+	s.groups[g.Name] = g
+	if g.ID != "" {
+		s.names[g.ID] = g.Name
+	}
+	if g.Phase == Placing || g.Phase == Founding {
+		s.unfinished[g.Name] = true
+	}
+	for _, id := range g.Replicas {
+		s.load[id]++
+	}
+}
+
+func (s *State) remove(name string) {
+	g := s.groups[name]
+	delete(s.groups, name)
+	delete(s.names, g.ID)
+	delete(s.unfinished, name)
+	for _, id := range g.Replicas {
+		if s.load[id]--; s.load[id] == 0 {
+			delete(s.load, id)
+		}
+	}
+}
