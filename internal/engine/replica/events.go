@@ -143,6 +143,9 @@ func (r *Replica) setStatus(s *View) {
 		r.leader.wake() // callers that wait for a leader must no longer do so
 	}
 	for _, e := range changes(before, s, newMembers, r.ElectionTimeout()) {
+		if e.Kind != EventSnapshot {
+			r.host.changes.Add(1)
+		}
 		switch e.Kind {
 		case EventPeerLost:
 			r.log.Warn("raft: a member does not answer; the group continues while a majority does",

@@ -47,8 +47,9 @@ type Host struct {
 	notices     notices
 	janitor     sync.WaitGroup
 	shedding    shedding
-	closeLog    func() error // nil: the log is the user's
-	publishAt   atomic.Int64 // a time, see bookPublication
+	closeLog    func() error  // nil: the log is the user's
+	publishAt   atomic.Int64  // a time, see bookPublication
+	changes     atomic.Uint64 // see notice.Keeper.Changes
 
 	mu      sync.RWMutex
 	groups  map[raft.GroupID]*hosted // all that are stored, or about to be

@@ -80,6 +80,7 @@ func (h *Host) unclaim(id raft.GroupID) {
 	if g.claimed = false; !g.stored {
 		delete(h.groups, id)
 	}
+	h.changes.Add(1)
 	h.claims.Done()
 }
 
@@ -135,6 +136,7 @@ func (h *Host) release(r *Replica) {
 	if r.fault == nil {
 		g.replica = nil
 	}
+	h.changes.Add(1)
 	h.ended.include(&r.metrics)
 	close(r.closed)
 }

@@ -99,6 +99,9 @@ func (k keeper) Post(ctx context.Context, b notice.Board) error { return k.post(
 // MaxGroups implements notice.Keeper.
 func (k keeper) MaxGroups() int { return k.opts.MaxGroups }
 
+// Changes implements notice.Keeper.
+func (k keeper) Changes() uint64 { return k.changes.Load() }
+
 // Trace implements notice.Keeper.
 func (k keeper) Trace(id raft.GroupID) (life uint64, found bool) {
 	if r, ok := k.Group(id); ok {

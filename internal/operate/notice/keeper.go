@@ -15,6 +15,9 @@ type Keeper interface {
 	Post(ctx context.Context, b Board) error
 	// MaxGroups returns HostOptions.MaxGroups.
 	MaxGroups() int
+	// Changes returns a number that rises when a replica is started, ends or is removed, and with
+	// each of its events other than a snapshot. It looks at no group, so it may be polled.
+	Changes() uint64
 	// Life returns the life of a stored replica, if that is known without reading a snapshot; else 0.
 	Life(g raft.GroupID) uint64
 	// Trace returns the life of a stored replica, or else of one that has moved away; 0: it has none.
