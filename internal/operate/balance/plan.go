@@ -95,15 +95,19 @@ func (c Cluster) Replicate(voters int) Plan {
 	p := c.newPlanner()
 	short := func(g *group) bool { return len(g.Voters()) < voters }
 	for _, g := range p.admit(filter(p.groups, short), "") {
-		for short(g) && g.skipped == nil {
-			if to, ok := p.choose(g, ""); ok {
-				p.join(g, Member{ID: to})
-				g.steps = append(g.steps,
-					Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters, AnyTo: true})
-			}
-		}
+		p.grow(g, voters)
 	}
 	return p.plan()
+}
+
+func (p *planner) grow(g *group, voters int) {
+	for len(g.Voters()) < voters && g.skipped == nil {
+		if to, ok := p.choose(g, ""); ok {
+			p.join(g, Member{ID: to})
+			g.steps = append(g.steps,
+				Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters, AnyTo: true})
+		}
+	}
 }
 
 // Move moves one replica, or finishes doing so.

@@ -1,0 +1,97 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Goal is what a cluster that mends itself should be like.
+type Goal struct {
+	// Voters says how many voters each group should have. Other groups are left alone.
+	Voters map[raft.GroupID]int
+	// Drained processes lose their replicas. The drain of any other process that answers is ended.
+	Drained []raft.PeerID
+	// Dead processes lose their replicas too, but only in groups whose leader misses them as well.
+	Dead []raft.PeerID
+	// Even allows the moves that can wait: those that even out zones, replicas and leaders.
+	Even bool
+}
+
+// Mend plans the next round of work towards a goal. A group loses at most one replica in a round,
+// and nothing is evened out while a group is being repaired, so plan again until nothing is left.
+// The groups that miss a voter come first.
+func (c Cluster) Mend(goal Goal) Plan {
+	p := c.newPlanner()
+	p.followDrains(goal.Drained)
+	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
+	var whole []*group
+	even, weakened := goal.Even, map[*group]int{}
+	for _, g := range p.groups {
+		switch from := p.leaver(g, goal); {
+		case len(p.admit([]*group{g}, from)) == 0:
+		case from != "":
+			if g.Down(from) {
+				weakened[g] = 1
+			}
+			p.evict(g, from)
+		case len(g.Voters()) < goal.Voters[g.ID]:
+			p.grow(g, goal.Voters[g.ID])
+		default:
+			whole = append(whole, g)
+		}
+		even = even && len(g.steps) == 0
+	}
+	if even {
+		p.spreadZones(whole)
+		p.spreadReplicas(whole)
+		p.spreadLeaders(whole, "")
+	}
+	for _, g := range p.groups {
+		p.readdress(g)
+		p.tidy(g, "")
+	}
+	p.purge("")
+	slices.SortStableFunc(p.groups, func(a, b *group) int { return weakened[b] - weakened[a] })
+	return p.plan()
+}
+
+// followDrains makes the notices say that these processes are drained, and no others.
+func (p *planner) followDrains(drained []raft.PeerID) {
+	for _, id := range p.ids {
+		switch was := p.Cluster[id]; {
+		case !slices.Contains(drained, id):
+			p.resume(id)
+		case !was.closed():
+			closed := *was
+			closed.State, p.Cluster[id] = notice.Drained, &closed
+			p.first = append(p.first, Step{Kind: StepDrain, From: id})
+		}
+	}
+}
+
+// leaver returns the member that should leave a group next, if any. One that is down goes first.
+func (p *planner) leaver(g *group, goal Goal) (next raft.PeerID) {
+	for _, m := range g.Members {
+		own := p.Cluster[m.ID]
+		closed := slices.Contains(goal.Drained, m.ID) || own != nil && own.closed()
+		switch {
+		case m.Incoming():
+		case g.Down(m.ID) && (closed || slices.Contains(goal.Dead, m.ID)):
+			return m.ID
+		case closed:
+			next = cmp.Or(next, m.ID)
+		}
+	}
+	return next
+}
+
+// Settled returns the leader's view of each group whose members are certain.
+func (c Cluster) Settled() (groups []Group) {
+	for _, g := range filter(c.newPlanner().groups, (*group).certain) {
+		groups = append(groups, g.Group)
+	}
+	return groups
+}

@@ -1,0 +1,91 @@
+package balance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func (w *world) goal(voters int) Goal {
+	goal := Goal{Voters: map[raft.GroupID]int{}, Even: true}
+	for id := range w.groups {
+		goal.Voters[id] = voters
+	}
+	return goal
+}
+
+func TestMendingComesToAnEnd(t *testing.T) {
+	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
+		w.complicate(r)
+		goal := w.goal(3 + 2*r.IntN(2))
+		goal.Drained = []raft.PeerID{"n0", "n1"}[:r.IntN(3)]
+		for round := 0; ; round++ {
+			steps := filter(w.cluster().Mend(goal).Steps, func(s Step) bool { return s.Kind != StepDrain })
+			if len(steps) == 0 {
+				return
+			}
+			for _, s := range filter(steps, func(s Step) bool { return s.AnyTo }) {
+				require.NotContains(t, goal.Drained, s.To, s)
+			}
+			require.Less(t, round, 8, steps)
+			w.run(t, steps)
+		}
+	})
+}
+
+// bereaved returns n1 to n5, and groups on n0, n1 and n2. n0 does not answer.
+func bereaved(groups int) (*world, func() Cluster) {
+	w := newWorld(rand.New(rand.NewPCG(1, 0)), 6, 3, groups)
+	return w, func() Cluster {
+		c := w.cluster()
+		delete(c, "n0")
+		return c
+	}
+}
+
+func TestMendReplacesOnlyWhomTheGroupMissesToo(t *testing.T) {
+	w, cluster := bereaved(2)
+	w.groups["g1"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
+	goal := w.goal(3)
+	goal.Even = false
+	require.Empty(t, cluster().Mend(goal).Steps, "it is not dead yet")
+
+	goal.Dead, goal.Even = []raft.PeerID{"n0"}, true
+	require.Equal(t, []Step{{Kind: StepMove, Group: "g1", From: "n0", To: "n3", AnyTo: true}},
+		cluster().Mend(goal).Steps)
+}
+
+func TestMendRepairsBeforeItDrains(t *testing.T) {
+	w, cluster := bereaved(3)
+	w.groups["g2"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
+	goal := w.goal(3)
+	goal.Dead, goal.Drained = []raft.PeerID{"n0"}, []raft.PeerID{"n1"}
+	var order []string
+	for _, s := range cluster().Mend(goal).Steps {
+		order = append(order, fmt.Sprint(s.Kind, " ", s.Group, " ", s.From))
+	}
+	require.Equal(t, []string{"drain  n1", "move g2 n0", "move g0 n1", "move g1 n1"}, order)
+}
+
+func TestMendLeavesOtherGroupsAlone(t *testing.T) {
+	w, _ := bereaved(9)
+	w.data[replica{"g0", "n5"}] = true
+	require.Empty(t, w.cluster().Mend(Goal{Even: true}).Steps)
+}
+
+func TestMendEndsOnlyTheDrainsThatAreOver(t *testing.T) {
+	w, _ := bereaved(0)
+	c := w.cluster()
+	c.Heed(notice.Board{}.Merge(notice.Board{Processes: []notice.Process{
+		{ID: "n1", State: notice.Drained}, {ID: "n2", State: notice.Drained},
+		{ID: "n3", State: notice.Retired},
+	}}))
+	require.Equal(t, []Step{{Kind: StepResume, To: "n2"}},
+		c.Mend(Goal{Drained: []raft.PeerID{"n1"}, Even: true}).Steps)
+}

@@ -1,0 +1,119 @@
+package mend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Policy says how patient the cluster is.
+type Policy struct {
+	DeadAfter time.Duration // of silence, after which a process loses its replicas
+	// SteadyAfter is for how long all processes must have answered before anything is evened out. It
+	// keeps a rolling restart, or a process that crashes again and again, from causing moves.
+	SteadyAfter time.Duration
+}
+
+// Decision is what may be done now.
+type Decision struct {
+	Heard   []raft.PeerID // only these are asked, and get replicas
+	Drained []raft.PeerID
+	Dead    []raft.PeerID
+
+	Repair bool // groups may be changed
+	Even   bool // also for the sake of balance
+	Blind  bool // much is silent, so nothing is changed
+	// Waiting says why something is held back. It names no elapsed time, so the text changes only
+	// when the reason does.
+	Waiting string
+}
+
+// Decide returns what may be done about processes that a [Watch] has just seen.
+func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
+	var silent, unsteady []raft.PeerID
+	for _, q := range processes {
+		if q.Drained {
+			d.Drained = append(d.Drained, q.ID)
+		}
+		if q.Heard {
+			d.Heard = append(d.Heard, q.ID)
+		}
+		switch {
+		case !q.Heard && q.For >= p.DeadAfter:
+			d.Dead = append(d.Dead, q.ID)
+		case q.Drained: // nothing waits for it
+		case !q.Heard:
+			silent = append(silent, q.ID)
+		case q.For < p.SteadyAfter:
+			unsteady = append(unsteady, q.ID)
+		}
+	}
+	blind := blindness(processes)
+	switch d.Blind = blind != ""; {
+	case paused:
+		d.Waiting = "mending is paused"
+	case d.Blind:
+		d.Waiting = blind + ", which may be a network partition, so nothing is moved; start the " +
+			"silent processes, or drain those that are gone for good"
+	case len(silent) > 0:
+		d.Repair = true
+		d.Waiting = fmt.Sprintf("no answer from %s; a process loses its replicas after %v of silence",
+			list(silent), p.DeadAfter)
+	case len(unsteady) > 0:
+		d.Repair = true
+		d.Waiting = fmt.Sprintf("nothing is evened out until every process has answered for %v",
+			p.SteadyAfter)
+	default:
+		d.Repair, d.Even = true, true
+	}
+	return d
+}
+
+// Same reports whether a plan that was made under one decision is right under the other.
+func (d Decision) Same(other Decision) bool {
+	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
+		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead)
+}
+
+// blindness says what is silent, if that is too much for machines that fail one by one: several
+// processes that are a whole zone, or a third of the cluster. Drained processes don't count, so an
+// operator can end the wait.
+func blindness(processes []Process) string {
+	var silent []raft.PeerID
+	total, size, heard := 0, map[string]int{}, map[string]bool{}
+	for _, p := range processes {
+		if heard[p.Zone] = heard[p.Zone] || p.Heard; p.Drained {
+			continue
+		}
+		total++
+		if size[p.Zone]++; !p.Heard {
+			silent = append(silent, p.ID)
+		}
+	}
+	if len(silent) > 1 && 3*len(silent) >= total {
+		return fmt.Sprintf("%d of %d processes are silent (%s)", len(silent), total, list(silent))
+	}
+	for _, p := range processes {
+		if p.Zone != "" && size[p.Zone] > 1 && !heard[p.Zone] {
+			return fmt.Sprintf("all processes of zone %q are silent", p.Zone)
+		}
+	}
+	return ""
+}
+
+// maxListed keeps a reason within a line or two.
+const maxListed = 5
+
+func list(ids []raft.PeerID) string {
+	var names []string
+	for _, id := range ids[:min(len(ids), maxListed)] {
+		names = append(names, string(id))
+	}
+	if len(ids) > maxListed {
+		names = append(names, "...")
+	}
+	return strings.Join(names, ", ")
+}

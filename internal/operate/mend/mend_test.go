@@ -1,0 +1,140 @@
+package mend
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+var policy = Policy{DeadAfter: 10 * time.Second, SteadyAfter: 3 * time.Second}
+
+// look makes processes n1, n2, ... from a picture. Spaces separate the zones; o is heard, x is
+// silent, and capitals are drained.
+func look(picture string) (processes []Process) {
+	for zone, row := range strings.Fields(picture) {
+		for _, c := range row {
+			processes = append(processes, Process{
+				ID: raft.PeerID(fmt.Sprint("n", len(processes)+1)), Zone: fmt.Sprint("z", zone+1),
+				Heard: c == 'o' || c == 'O', Drained: c == 'O' || c == 'X',
+			})
+		}
+	}
+	return processes
+}
+
+// after returns the decision after a picture was seen for some seconds.
+func after(w *Watch, seconds int, picture string) Decision {
+	w.Interval = time.Second
+	processes := look(picture)
+	for range seconds + 1 {
+		w.See(processes)
+	}
+	return policy.Decide(processes, false)
+}
+
+func TestDeadOnlyAfterWatchingForDeadAfter(t *testing.T) {
+	w := &Watch{}
+	d := after(w, 9, "ox oo o")
+	require.Empty(t, d.Dead)
+	require.True(t, d.Repair)
+	require.False(t, d.Even)
+	require.Contains(t, d.Waiting, "no answer from n2")
+
+	d = after(w, 0, "ox oo o")
+	require.Equal(t, []raft.PeerID{"n2"}, d.Dead)
+	require.True(t, d.Even)
+	require.Empty(t, d.Waiting)
+
+	require.Empty(t, after(&Watch{}, 9, "ox oo o").Dead, "a fresh leader starts over")
+}
+
+func TestOneAnswerStartsTheSilenceOver(t *testing.T) {
+	w := &Watch{}
+	after(w, 9, "ox oo o")
+	after(w, 0, "oo oo o")
+	require.Empty(t, after(w, 9, "ox oo o").Dead)
+}
+
+func TestWaitsWhileMuchIsSilent(t *testing.T) {
+	for picture, why := range map[string]string{
+		"x o o":             "",
+		"oo oo x":           "",
+		"ooox ooox ooox":    "",
+		"ox ox o":           "2 of 5 processes are silent (n2, n4)",
+		"oooo oooo xxxx":    "4 of 12 processes are silent",
+		"oooo oooo oooo xx": `all processes of zone "z4" are silent`,
+		"oxxx xxxx xxxx":    "(n2, n3, n4, n5, n6, ...)",
+		"oooo oooo XXXX":    "",
+		"oX ox o":           "",
+	} {
+		d := after(&Watch{}, 100, picture)
+		require.Equal(t, why != "", d.Blind, picture)
+		require.Equal(t, why == "", d.Repair, picture)
+		require.Equal(t, why == "", len(d.Dead) > 0, picture)
+		require.Contains(t, d.Waiting, why, picture)
+	}
+}
+
+func TestSlowestOfAZoneThatReturnsIsNotDead(t *testing.T) {
+	w := &Watch{}
+	after(w, 100, "ooo ooo xxx")
+	require.Empty(t, after(w, 8, "ooo ooo oox").Dead)
+	require.Len(t, after(w, 1, "ooo ooo oox").Dead, 1)
+}
+
+func TestEvensOutOnlyWhenAllAreSteady(t *testing.T) {
+	w := &Watch{}
+	require.False(t, after(w, 2, "o o o").Even)
+	require.True(t, after(w, 0, "o o o").Even)
+	require.True(t, after(w, 0, "o o oX").Even, "nothing waits for a drained process")
+
+	processes := look("o o o")
+	processes[1].Pulse.Run++ // between two looks
+	w.See(processes)
+	require.False(t, policy.Decide(processes, false).Even)
+}
+
+func TestPauseStopsEverything(t *testing.T) {
+	processes := look("ox oO o")
+	processes[1].For = time.Hour
+	d := policy.Decide(processes, true)
+	require.False(t, d.Repair || d.Even)
+	require.Contains(t, d.Waiting, "paused")
+}
+
+// rounds returns at which of some looks a round begins.
+func rounds(p *Pace, looks int, o Outcome, at func(look uint64) Situation) (begun []int) {
+	p.Interval, p.Longest = time.Second, 8*time.Second
+	for i := range looks {
+		if p.Begin(at(uint64(i))) {
+			begun = append(begun, i)
+			p.End(o)
+		}
+	}
+	return begun
+}
+
+func TestPace(t *testing.T) {
+	calm := func(uint64) Situation { return Situation{} }
+	changing := func(i uint64) Situation {
+		return Situation{Pulses: map[raft.PeerID]Pulse{"n1": {Changes: i}}}
+	}
+	creating := func(i uint64) Situation { return Situation{Directory: i} }
+	backoff := []int{0, 1, 3, 7, 15, 23}
+
+	require.Equal(t, []int{0}, rounds(&Pace{}, 1000, Settled, calm))
+	require.Equal(t, []int{0, 1, 2}, rounds(&Pace{}, 3, Progressed, calm))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, Stuck, calm))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, Settled, changing))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, Settled, creating))
+
+	p := &Pace{}
+	rounds(p, 25, Stuck, calm)
+	require.True(t, p.Begin(Situation{Decision: Decision{Dead: []raft.PeerID{"n1"}}}),
+		"a new decision does not wait")
+}
