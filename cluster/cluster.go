@@ -14,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/mender"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -38,7 +39,7 @@ type Cluster struct {
 	replicas replicas
 
 	router   router
-	mender   mender
+	mender   *mender.Mender
 	operator operator
 
 	life    context.Context // ends when the process begins to stop
@@ -97,7 +98,7 @@ func (c *Cluster) start() error {
 		return err
 	}
 	c.atStop(c.rpc.Close)
-	for _, start := range []func() error{c.startRouter, c.startOperator, c.startMender} {
+	for _, start := range []func() error{c.startMender, c.startRouter, c.startOperator} {
 		if err := start(); err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ type Goal struct {
 	Voters map[raft.GroupID]int
 	// Drained processes lose their replicas. The drain of any other process that answers is ended.
 	Drained []raft.PeerID
+	Retired []raft.PeerID // those of Drained that never take replicas again
 	// Dead processes lose their replicas too, but only in groups whose leader misses them as well.
 	Dead []raft.PeerID
 	// Even allows the moves that can wait: those that even out zones, replicas and leaders.
@@ -25,7 +26,7 @@ type Goal struct {
 // The groups that miss a voter come first.
 func (c Cluster) Mend(goal Goal) Plan {
 	p := c.newPlanner()
-	p.followDrains(goal.Drained)
+	p.followDrains(goal)
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	var whole []*group
 	even, weakened := goal.Even, map[*group]int{}
@@ -53,21 +54,22 @@ func (c Cluster) Mend(goal Goal) Plan {
 		p.readdress(g)
 		p.tidy(g, "")
 	}
-	p.purge("")
 	slices.SortStableFunc(p.groups, func(a, b *group) int { return weakened[b] - weakened[a] })
 	return p.plan()
 }
 
-// followDrains makes the notices say that these processes are drained, and no others.
-func (p *planner) followDrains(drained []raft.PeerID) {
+// followDrains makes the notices say that the goal's processes are drained, and no others.
+func (p *planner) followDrains(goal Goal) {
 	for _, id := range p.ids {
-		switch was := p.Cluster[id]; {
-		case !slices.Contains(drained, id):
+		closed, kind := *p.Cluster[id], StepDrain
+		if closed.State = notice.Drained; slices.Contains(goal.Retired, id) {
+			closed.State, kind = notice.Retired, StepRetire
+		}
+		switch now := p.Cluster[id].State; {
+		case !slices.Contains(goal.Drained, id):
 			p.resume(id)
-		case !was.closed():
-			closed := *was
-			closed.State, p.Cluster[id] = notice.Drained, &closed
-			p.first = append(p.first, Step{Kind: StepDrain, From: id})
+		case now != closed.State && now != notice.Retired:
+			p.Cluster[id], p.first = &closed, append(p.first, Step{Kind: kind, From: id})
 		}
 	}
 }

@@ -108,12 +108,12 @@ func TestPauseStopsEverything(t *testing.T) {
 }
 
 // rounds returns at which of some looks a round begins.
-func rounds(p *Pace, looks int, o Outcome, at func(look uint64) Situation) (begun []int) {
+func rounds(p *Pace, looks int, settled bool, at func(look uint64) Situation) (begun []int) {
 	p.Interval, p.Longest = time.Second, 8*time.Second
 	for i := range looks {
 		if p.Begin(at(uint64(i))) {
 			begun = append(begun, i)
-			p.End(o)
+			p.End(settled)
 		}
 	}
 	return begun
@@ -125,16 +125,16 @@ func TestPace(t *testing.T) {
 		return Situation{Pulses: map[raft.PeerID]Pulse{"n1": {Changes: i}}}
 	}
 	creating := func(i uint64) Situation { return Situation{Directory: i} }
+	const settled = true
 	backoff := []int{0, 1, 3, 7, 15, 23}
 
-	require.Equal(t, []int{0}, rounds(&Pace{}, 1000, Settled, calm))
-	require.Equal(t, []int{0, 1, 2}, rounds(&Pace{}, 3, Progressed, calm))
-	require.Equal(t, backoff, rounds(&Pace{}, 30, Stuck, calm))
-	require.Equal(t, backoff, rounds(&Pace{}, 30, Settled, changing))
-	require.Equal(t, backoff, rounds(&Pace{}, 30, Settled, creating))
+	require.Equal(t, []int{0}, rounds(&Pace{}, 1000, settled, calm))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, !settled, calm))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, settled, changing))
+	require.Equal(t, backoff, rounds(&Pace{}, 30, settled, creating))
 
 	p := &Pace{}
-	rounds(p, 25, Stuck, calm)
+	rounds(p, 25, !settled, calm)
 	require.True(t, p.Begin(Situation{Decision: Decision{Dead: []raft.PeerID{"n1"}}}),
 		"a new decision does not wait")
 }

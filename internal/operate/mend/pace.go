@@ -15,25 +15,15 @@ type Situation struct {
 	Pulses    map[raft.PeerID]Pulse
 }
 
-// Outcome is how a round has ended.
-type Outcome int
-
-// The outcomes.
-const (
-	Settled    Outcome = iota // there was nothing to do
-	Progressed                // a step has succeeded
-	Stuck                     // something is left, and no step has succeeded
-)
-
 // Pace decides when a round begins. A round asks every process about every group, so there is none
-// while nothing changes, and they become rare while they achieve nothing. Like a [Watch], it counts
-// looks.
+// while nothing changes, and they become rare while the changes don't end. That also bounds the
+// harm of a step that something else undoes. Like a [Watch], it counts looks.
 type Pace struct {
 	Interval time.Duration // between looks
 	Longest  time.Duration // pause between rounds that are due
 
-	basis   *Situation // of the last round
-	outcome Outcome
+	basis   *Situation    // of the last round
+	settled bool          // that has found nothing to do
 	pause   time.Duration // before the next round
 	waited  time.Duration // since the last one
 }
@@ -44,7 +34,7 @@ func (p *Pace) Begin(s Situation) bool {
 	switch {
 	case p.basis == nil || !s.Same(p.basis.Decision) || restarted(p.basis.Pulses, s.Pulses):
 		p.pause = 0
-	case p.outcome == Settled && s.Directory == p.basis.Directory &&
+	case p.settled && s.Directory == p.basis.Directory &&
 		maps.Equal(s.Pulses, p.basis.Pulses):
 		p.pause = max(0, p.pause-p.Interval) // calm earns a quick answer to the next change
 		return false
@@ -55,12 +45,9 @@ func (p *Pace) Begin(s Situation) bool {
 	return true
 }
 
-// End is called when the round has ended.
-func (p *Pace) End(o Outcome) {
-	p.outcome, p.waited = o, 0
-	if p.pause = min(max(2*p.pause, p.Interval), p.Longest); o == Progressed {
-		p.pause = 0
-	}
+// End is called when the round has ended. It is settled if it has found nothing to do or wait for.
+func (p *Pace) End(settled bool) {
+	p.settled, p.waited, p.pause = settled, 0, min(max(2*p.pause, p.Interval), p.Longest)
 }
 
 func restarted(before, now map[raft.PeerID]Pulse) bool {

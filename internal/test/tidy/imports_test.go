@@ -150,6 +150,12 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
 		"internal/bridge", "internal/logs", "internal/net/rpc", "internal/vfs",
 		"internal/operate/directory", "internal/operate/notice",
+		"internal/operate/mend", "internal/operate/mender",
+	},
+	"internal/operate/mend": {"raft"},
+	"internal/operate/mender": {
+		"raft", "node", "admin", "placement", "internal/net/rpc", "internal/operate/balance",
+		"internal/operate/directory", "internal/operate/mend", "internal/operate/notice",
 	},
 	"internal/test/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",

@@ -16,7 +16,7 @@ var pure = []string{
 	"raft", "internal/invariant", "internal/core", "internal/member", "internal/operate/health",
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
 	"internal/operate/discovery", "internal/operate/policy", "internal/operate/balance",
-	"internal/core/beat", "internal/engine/shard",
+	"internal/core/beat", "internal/engine/shard", "internal/operate/mend",
 }
 
 var worldly = []string{"os", "os/exec", "os/signal", "syscall",

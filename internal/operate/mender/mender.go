@@ -1,0 +1,136 @@
+// Package mender keeps the groups of a cluster whole and evenly spread. It runs on the leader of
+// the directory, and stores nothing: each round starts from what the processes report, so a new
+// leader finishes or undoes whatever the old one had begun.
+//
+// Package mend decides what may be done, package balance plans it, and package placement carries
+// it out. Its requests travel over the members' transport.
+package mender
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/mend"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Options are all required.
+type Options struct {
+	// Read calls a function with this process's copy of the directory. Propose returns when that has
+	// applied a command.
+	Read    func(func(*directory.State))
+	Propose func(context.Context, directory.Command) error
+
+	Endpoint        *rpc.Endpoint
+	Logger          *slog.Logger
+	ElectionTimeout time.Duration
+	DeadAfter       time.Duration
+	Voters          int // that each group should have, at least
+}
+
+// roster is the directory without its groups.
+type roster struct {
+	index     raft.Index
+	paused    bool
+	processes []directory.Process
+}
+
+const (
+	// parallelMoves is how many groups change at a time. A Host copies as many snapshots at once.
+	parallelMoves = 4
+	// steadyTimeouts is mend.Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
+	steadyTimeouts = 30
+	// pauseTimeouts is mend.Pace.Longest in election timeouts.
+	pauseTimeouts = 60
+	// patienceTimeouts is placement.Cluster.Patience in election timeouts, unless its default is more.
+	patienceTimeouts = 30
+)
+
+// Mender mends a cluster while [Mender.Run] is called.
+type Mender struct {
+	Options
+	board board
+}
+
+// New returns a Mender that does nothing yet.
+func New(o Options) *Mender { return &Mender{Options: o} }
+
+// Run mends the cluster until ctx ends. Call it while this process leads the directory: silence
+// counts only within one call. The calls on an old and a new leader may overlap.
+func (m *Mender) Run(ctx context.Context) {
+	defer m.board.resign()
+	interval := m.ElectionTimeout
+	policy := mend.Policy{DeadAfter: m.DeadAfter,
+		SteadyAfter: min(m.DeadAfter, steadyTimeouts*interval)}
+	watch := mend.Watch{Interval: interval}
+	pace := mend.Pace{Interval: interval, Longest: pauseTimeouts * interval}
+	var r *round
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		next := time.After(interval)
+		var listed roster
+		m.Read(func(s *directory.State) { listed = roster{s.Index, s.Paused, s.Processes()} })
+		processes := m.look(ctx, listed)
+		if ctx.Err() != nil {
+			return
+		}
+		watch.See(processes)
+		s := mend.Situation{Decision: policy.Decide(processes, listed.paused),
+			Directory: uint64(listed.index), Pulses: pulses(processes)}
+		m.announce(s.Decision, listed)
+		if r != nil {
+			select {
+			case settled := <-r.ended:
+				pace.End(settled)
+				r = nil
+			default:
+				if !s.Same(r.decision) {
+					r.closing.Store(true)
+				}
+			}
+		}
+		if r == nil && pace.Begin(s) {
+			begun := m.newRound(s.Decision, listed)
+			running.Go(func() { begun.ended <- begun.run(ctx) })
+			r = begun
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// look asks all processes for their pulse.
+func (m *Mender) look(ctx context.Context, listed roster) []mend.Process {
+	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer cancel()
+	processes := make([]mend.Process, len(listed.processes))
+	var calls sync.WaitGroup
+	for i, p := range listed.processes {
+		calls.Go(func() {
+			seen := mend.Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active}
+			answer, err := m.Endpoint.Call(ctx, p.Peer(), pulseService, nil)
+			seen.Heard = err == nil && json.Unmarshal(answer, &seen.Pulse) == nil
+			processes[i] = seen
+		})
+	}
+	calls.Wait()
+	return processes
+}
+
+func pulses(processes []mend.Process) map[raft.PeerID]mend.Pulse {
+	all := map[raft.PeerID]mend.Pulse{}
+	for _, p := range processes {
+		all[p.ID] = p.Pulse
+	}
+	return all
+}

@@ -1,0 +1,166 @@
+package mender
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/mend"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// requestTime bounds a request that this package makes itself.
+const requestTime = 20 * time.Second
+
+// round is one survey, one plan, and its run.
+type round struct {
+	*Mender
+	decision mend.Decision
+	retired  []raft.PeerID
+	peers    map[string]raft.Peer // that are heard, by the host of their URL
+	wire     http.RoundTripper
+	closing  atomic.Bool // the decision is out of date: steps under way end, and no other begins
+	ended    chan bool   // see run
+	moved    moved
+}
+
+func (m *Mender) newRound(d mend.Decision, listed roster) *round {
+	r := &round{Mender: m, decision: d, peers: map[string]raft.Peer{},
+		ended: make(chan bool, 1)}
+	for i, p := range listed.processes {
+		if p.State == notice.Retired {
+			r.retired = append(r.retired, p.ID)
+		}
+		if slices.Contains(d.Heard, p.ID) {
+			r.peers[fmt.Sprint("process-", i)] = p.Peer() // not every id is a valid host
+		}
+	}
+	r.wire = m.Endpoint.RoundTripper(placementService, func(host string) (raft.Peer, bool) {
+		p, ok := r.peers[host]
+		return p, ok
+	})
+	return r
+}
+
+// run reports whether there was nothing to do, and nothing to wait for.
+func (r *round) run(ctx context.Context) (settled bool) {
+	r.board.beginRound()
+	plan, err := r.plan(ctx)
+	if err == nil && len(plan.Steps) > 0 {
+		err = r.carryOut(ctx, plan)
+	}
+	if ctx.Err() == nil {
+		r.conclude(plan.Skipped, err)
+	}
+	return err == nil && len(plan.Steps)+len(plan.Skipped) == 0 && !r.closing.Load()
+}
+
+// plan surveys the processes, brings the directory up to date, and returns what is to be done.
+func (r *round) plan(ctx context.Context) (balance.Plan, error) {
+	groups := r.readyGroups() // before the survey, which then shows all of them
+	processes, err := r.survey(ctx)
+	if err != nil {
+		return balance.Plan{}, err
+	}
+	if err := r.reassign(ctx, processes.Settled()); err != nil {
+		return balance.Plan{}, err
+	}
+	if !r.decision.Repair {
+		return balance.Plan{}, nil
+	}
+	goal := balance.Goal{Voters: map[raft.GroupID]int{}, Drained: r.decision.Drained,
+		Retired: r.retired, Dead: r.decision.Dead, Even: r.decision.Even}
+	for id := range groups {
+		goal.Voters[id] = r.Voters
+	}
+	plan := processes.Mend(goal)
+	plan.Skipped = append(plan.Skipped, unseen(groups, processes)...)
+	return plan, r.forget(ctx, processes)
+}
+
+// survey fails unless all processes that were heard report: a plan would misjudge the others.
+func (r *round) survey(ctx context.Context) (balance.Cluster, error) {
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	var errs []error
+	processes := balance.Cluster{}
+	for host, p := range r.peers {
+		calls.Go(func() {
+			report := &balance.Process{}
+			err := r.ask(ctx, http.MethodGet, "http://"+host+"/placement", report)
+			mu.Lock()
+			defer mu.Unlock()
+			if processes[p.ID] = report; err != nil {
+				errs = append(errs, fmt.Errorf("%s has not reported its replicas: %w", p.ID, err))
+			}
+		})
+	}
+	calls.Wait()
+	processes.Heed(processes.Notices())
+	return processes, errors.Join(errs...)
+}
+
+func (r *round) ask(ctx context.Context, method, url string, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := r.wire.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return json.NewDecoder(response.Body).Decode(answer)
+}
+
+// unseen returns the groups of which no process that answers has a replica.
+func unseen(groups records, processes balance.Cluster) (skips []balance.Skip) {
+	seen := map[raft.GroupID]bool{}
+	for _, p := range processes {
+		for _, g := range p.Groups {
+			seen[g.ID] = true
+		}
+	}
+	for id := range groups {
+		if !seen[id] {
+			skips = append(skips, balance.Skip{Group: id, Reason: balance.ErrNoGroup.Error()})
+		}
+	}
+	slices.SortFunc(skips, func(a, b balance.Skip) int { return cmp.Compare(a.Group, b.Group) })
+	return skips
+}
+
+// forget removes the dead processes on which no group counts. The routes speak for the groups that
+// no answer has shown.
+func (r *round) forget(ctx context.Context, processes balance.Cluster) error {
+	for _, id := range r.decision.Dead {
+		needed := len(processes.Remaining(id)) > 0
+		for _, g := range r.readyGroups() {
+			needed = needed || g.Lists(id)
+		}
+		if needed || r.closing.Load() {
+			continue
+		}
+		if err := r.Propose(ctx, directory.Command{Forget: id}); err != nil {
+			return fmt.Errorf("forget %s: %w", id, err)
+		}
+		r.Logger.Info("cluster: a dead process has no replicas left, and is forgotten",
+			"process", string(id))
+	}
+	return nil
+}

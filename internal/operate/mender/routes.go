@@ -1,0 +1,128 @@
+package mender
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// assignmentsPerCommand keeps a command of the directory small.
+const assignmentsPerCommand = 256
+
+type records map[raft.GroupID]directory.Group
+
+func (m *Mender) readyGroups() records {
+	groups := records{}
+	m.Read(func(s *directory.State) {
+		for g := range s.Groups() {
+			if g.Phase == directory.Ready {
+				groups[g.ID] = g
+			}
+		}
+	})
+	return groups
+}
+
+func (m *Mender) record(id raft.GroupID) (g directory.Group) {
+	m.Read(func(s *directory.State) { g, _ = s.GroupByID(id) })
+	return g
+}
+
+// reassign records the members of the committed configurations that contradict the directory. That
+// ignores a configuration which is older than its own, and a group that was deleted meanwhile.
+func (m *Mender) reassign(ctx context.Context, views []balance.Group) error {
+	var all []directory.Assignment
+	for _, view := range views {
+		g := m.record(view.ID)
+		a := directory.Assignment{ID: view.ID, Voters: len(view.Voters()), Conf: view.Index}
+		same := a.Voters == g.Voters
+		for _, member := range view.Members {
+			if !member.Incoming() {
+				a.Replicas, same = append(a.Replicas, member.ID), same && g.Lists(member.ID)
+			}
+		}
+		same = same && len(a.Replicas) == len(g.Replicas)
+		if g.Phase == directory.Ready && a.Conf > g.Conf && !same {
+			all = append(all, a)
+		}
+	}
+	for some := range slices.Chunk(all, assignmentsPerCommand) {
+		if err := m.Propose(ctx, directory.Command{Assign: some}); err != nil {
+			return fmt.Errorf("record where %s is: %w", some[0].ID, err)
+		}
+	}
+	return nil
+}
+
+// moved holds the groups whose members a run has changed, each with its newest member.
+type moved struct {
+	mu     sync.Mutex
+	groups map[raft.GroupID]raft.PeerID
+}
+
+func (m *moved) note(s placement.Step) {
+	if s.Kind != balance.StepMove && s.Kind != balance.StepAdd {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.groups == nil {
+		m.groups = map[raft.GroupID]raft.PeerID{}
+	}
+	m.groups[s.Group] = s.To
+}
+
+func (m *moved) take() (groups map[raft.GroupID]raft.PeerID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	groups, m.groups = m.groups, nil
+	return groups
+}
+
+// followMoves keeps the routes up to date during a run, which may take hours. What it misses is
+// left to the survey of the next round.
+func (r *round) followMoves(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var follower sync.WaitGroup
+	follower.Go(func() {
+		for {
+			select {
+			case <-time.After(r.ElectionTimeout):
+				r.follow(ctx, r.moved.take())
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		follower.Wait()
+	}
+}
+
+// follow asks a member of each group for its committed configuration, and records it.
+func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID) {
+	hosts := map[raft.PeerID]string{}
+	for host, p := range r.peers {
+		hosts[p.ID] = host
+	}
+	var views []balance.Group
+	for id, member := range members {
+		u := url.URL{Scheme: "http", Host: hosts[member], Path: "/placement/inspect",
+			RawQuery: url.Values{"group": {string(id)}}.Encode()}
+		var view balance.Group
+		if r.ask(ctx, http.MethodPost, u.String(), &view) == nil && view.Has(member) && !view.Changing {
+			views = append(views, view)
+		}
+	}
+	_ = r.reassign(ctx, views)
+}

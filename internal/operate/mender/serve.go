@@ -1,0 +1,50 @@
+package mender
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/mend"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The names of the services. Other releases call them, so they never change.
+const (
+	pulseService     = "pulse"
+	placementService = "placement"
+)
+
+// Serve lets the menders of the processes that allow admits work on a Host. While fault returns an
+// error, they take this process for silent.
+func Serve(
+	e *rpc.Endpoint, host *node.Host, r admin.Replicas, allow func(raft.PeerID) error,
+	fault func() error,
+) {
+	run, keeper := rand.Uint64(), notice.Unwrap(host)
+	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
+		if err := fault(); err != nil {
+			return nil, err
+		}
+		return json.Marshal(mend.Pulse{Run: run, Changes: keeper.Changes()})
+	}
+	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
+	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))
+	e.Handle(placementService, rpc.Service{Allow: allow, Serve: rpc.ServeHTTP(handler)})
+}
+
+// onlyPlacement refuses the routes that package placement does not use, such as those of backups.
+func onlyPlacement(r *http.Request) error {
+	switch first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/"); first {
+	case "placement", "members", "transfer":
+		return nil
+	}
+	return errors.New("this service only places replicas")
+}

@@ -1,0 +1,135 @@
+package mender
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/mend"
+	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// board holds the status. Its lists are replaced, never changed, so a copy may share them.
+type board struct {
+	mu sync.Mutex
+	mend.Status
+}
+
+// Status says what the Mender does. It asks nobody.
+func (m *Mender) Status() mend.Status {
+	m.board.mu.Lock()
+	defer m.board.mu.Unlock()
+	return m.board.Status
+}
+
+// announce publishes a decision, and logs what is new about it.
+func (m *Mender) announce(d mend.Decision, listed roster) {
+	var silent []raft.PeerID
+	for _, p := range listed.processes {
+		if !slices.Contains(d.Heard, p.ID) {
+			silent = append(silent, p.ID)
+		}
+	}
+	b := &m.board
+	b.mu.Lock()
+	before := b.Status
+	b.Active, b.Paused, b.Blind, b.Waiting = true, listed.paused, d.Blind, d.Waiting
+	b.Silent, b.Dead = silent, d.Dead
+	b.mu.Unlock()
+
+	for _, id := range d.Dead {
+		if !slices.Contains(before.Dead, id) {
+			m.Logger.Warn("cluster: a process has stayed silent, and is taken for dead",
+				"process", string(id), "for", m.DeadAfter)
+		}
+	}
+	switch {
+	case d.Waiting == "" || d.Waiting == before.Waiting:
+	case d.Blind:
+		m.Logger.Warn("cluster: mending waits", "why", d.Waiting)
+	default:
+		m.Logger.Info("cluster: mending waits", "why", d.Waiting)
+	}
+}
+
+// conclude publishes what a round has left undone.
+func (m *Mender) conclude(skipped []balance.Skip, failure error) {
+	obstacle := ""
+	if failure != nil {
+		obstacle = failure.Error()
+	} else if len(skipped) > 0 {
+		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
+	}
+	b := &m.board
+	b.mu.Lock()
+	news := failure != nil && obstacle != b.Obstacle
+	b.Moves, b.Pending, b.Skipped, b.Obstacle = nil, 0, len(skipped), obstacle
+	b.mu.Unlock()
+	if news {
+		m.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
+	}
+}
+
+func (b *board) resign() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.Status = mend.Status{Rounds: b.Rounds, Done: b.Done, Failed: b.Failed}
+}
+
+func (b *board) beginRound() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.Rounds++
+}
+
+func (b *board) setPending(steps int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.Pending = steps
+}
+
+func (b *board) find(g raft.GroupID) (int, bool) {
+	return slices.BinarySearchFunc(b.Moves, g,
+		func(m mend.Move, g raft.GroupID) int { return cmp.Compare(m.Group, g) })
+}
+
+func (b *board) underWay(g raft.GroupID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, found := b.find(g)
+	return found
+}
+
+func (b *board) callOff(g raft.GroupID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if at, found := b.find(g); found {
+		b.Moves = slices.Delete(slices.Clone(b.Moves), at, at+1)
+	}
+}
+
+func (b *board) note(p placement.Progress) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := p.Step
+	move := mend.Move{Group: s.Group, Kind: s.Kind, From: s.From, To: s.To, Phase: p.Phase,
+		Since: time.Now()}
+	moves := slices.Clone(b.Moves)
+	at, found := b.find(s.Group)
+	if found {
+		move.Since, moves = moves[at].Since, slices.Delete(moves, at, at+1)
+	}
+	switch {
+	case p.Err != nil:
+		b.Failed++
+	case p.Phase == "":
+		b.Done++
+	default:
+		moves = slices.Insert(moves, at, move)
+	}
+	b.Moves, b.Pending = moves, p.Total-p.Ended
+}
