@@ -66,6 +66,7 @@ type Endpoint struct {
 	wg     sync.WaitGroup // goroutines begin with mu held, while ctx has not ended
 
 	mu       sync.Mutex
+	closing  bool
 	now      int    // ticks
 	lastID   uint64 // begins at random, so that no reply to an earlier run is taken for a new one
 	services map[string]*service
@@ -94,10 +95,17 @@ func New(o Options) (*Endpoint, error) {
 	return e, nil
 }
 
-// Close fails the calls in progress, ends the contexts of the requests that are being served, and
-// waits for their handlers. The transport stays open.
+// Close refuses new requests, and gives the others a quarter of [Options].Patience to be answered.
+// Then it ends their contexts, fails the calls in progress, and waits for all handlers. The
+// transport stays open.
 func (e *Endpoint) Close() {
 	e.mu.Lock()
+	e.closing = true
+	for begun := time.Now(); len(e.requests) > 0 && time.Since(begun) < e.opts.Patience/4; {
+		e.mu.Unlock()
+		time.Sleep(time.Millisecond)
+		e.mu.Lock()
+	}
 	first := e.ctx.Err() == nil
 	e.cancel()
 	for _, l := range e.links {

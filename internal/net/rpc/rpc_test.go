@@ -291,6 +291,16 @@ func TestRestartedPeer(t *testing.T) {
 	})
 }
 
+func TestCloseSendsTheLastReplies(t *testing.T) {
+	inPair(t, func(t *testing.T, _ *transport.Network, a, b *process) {
+		result := a.beginCall(t.Context(), b, "echo")
+		time.Sleep(oneWay + oneWay/2)
+		b.Close()
+		require.NoError(t, <-result)
+		require.ErrorIs(t, <-a.beginCall(t.Context(), b, "echo"), ErrNotServed)
+	})
+}
+
 func TestServedAtMostOnce(t *testing.T) {
 	inPair(t, func(t *testing.T, net *transport.Network, a, b *process) {
 		var served [2000]atomic.Int32

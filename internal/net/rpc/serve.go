@@ -45,7 +45,7 @@ func (e *Endpoint) Handle(name string, s Service) {
 func (e *Endpoint) admit(from raft.PeerID, name []byte, bytes int) (*service, error) {
 	s := e.services[string(name)]
 	switch {
-	case e.ctx.Err() != nil:
+	case e.closing:
 		return nil, raft.ErrStopped
 	case s == nil:
 		return nil, fmt.Errorf("%w: it has no service %.64q: it is starting, or runs an earlier release",

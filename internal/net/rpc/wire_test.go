@@ -64,7 +64,7 @@ func FuzzBatch(f *testing.F) {
 	f.Add(goldenBatch.encode())
 	f.Add(frame{kind: kindRequest, service: []byte("echo")}.append(appendHead(nil, "a:1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p := start(t, transport.NewNetwork(1).Transport("b:1"), "B", patience)
+		p := start(t, transport.NewNetwork(1).Transport("b:1"), "B", time.Millisecond)
 		ack, _, err := receiver{p.Endpoint}.Serve(context.Background(),
 			&transport.Request{From: "A", Body: b})
 		if err == nil {
