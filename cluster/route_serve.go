@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Watches have a service of their own, so that they take no room from commands and queries.
+const (
+	groupService = "group"
+	watchService = "watch"
+	maxWatches   = 1 << 16
+)
+
+// allowProcess is the rpc.Service.Allow for the processes that this one's copy of the directory
+// lists. A certificate of the cluster is not enough.
+func (c *Cluster) allowProcess(from raft.PeerID) error {
+	if c.life.Err() != nil {
+		return raft.ErrStopped
+	}
+	var listed bool
+	if c.dir.read(func(s *directory.State) { _, listed = s.Process(from) }); !listed {
+		return fmt.Errorf("%w: the directory does not list process %s: it has not joined the cluster "+
+			"yet, or was removed", raft.ErrNotAllowed, from)
+	}
+	return nil
+}
+
+func (c *Cluster) serveRemote(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
+	call, err := decodeCall(body)
+	if err != nil {
+		return nil, call.refuse(err)
+	}
+	answer, err := c.serveCall(ctx, &call)
+	if err != nil {
+		return nil, err
+	}
+	return answer.encode(), nil
+}
+
+// serveCall serves a call with this process's replica.
+func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, error) {
+	n, err := c.replicaFor(call)
+	if err != nil {
+		return groupAnswer{}, err
+	}
+	machine := bridge.Find[bridge.Machine](n.StateMachine())
+	switch {
+	case machine == nil:
+		return groupAnswer{}, call.refuse(errors.New("Options.Configure has replaced the state " +
+			"machine by one that has no method Unwrap"))
+	case call.op == opApply:
+		return serveCommand(ctx, n, machine, call)
+	}
+	reply, err := c.serveQuery(ctx, n, machine, call)
+	return groupAnswer{reply: reply}, err
+}
+
+// replicaFor returns this process's replica, if that should serve the call.
+func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
+	var deleted bool
+	c.dir.read(func(s *directory.State) {
+		g, _ := s.GroupByID(call.group)
+		deleted = g.Phase == directory.Deleting || s.Dead(call.group)
+	})
+	n, runs := c.host.Group(call.group)
+	switch {
+	case deleted:
+		return nil, call.refuse(errDeleted)
+	case !runs:
+		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
+			c.hostOpts.ID))
+	}
+	s := bridge.StandingOf(n)
+	if call.anyVoter() && s.Settled || !call.anyVoter() && s.Leader.ID == c.hostOpts.ID {
+		return n, nil
+	}
+	refusal := call.refuse(fmt.Errorf("process %s: %w", c.hostOpts.ID, raft.ErrNotLeader))
+	refusal.Leader = s.Leader
+	return nil, refusal
+}
+
+func (call *groupCall) refuse(cause error) *raft.Error {
+	return &raft.Error{Op: call.opName(), Group: call.group, Outcome: raft.NotAppended, Err: cause}
+}
+
+var noForward = []node.ApplyOption{node.NoForward()}
+
+func serveCommand(
+	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
+) (groupAnswer, error) {
+	if err := machine.Check(call.body); err != nil {
+		return groupAnswer{}, call.refuse(err)
+	}
+	opts := noForward
+	if o := call.command; o != (bridge.Command{}) {
+		opts = []node.ApplyOption{
+			node.NoForward(), node.ExpectTerm(o.ExpectTerm), node.NeedsVersion(o.Version),
+		}
+	}
+	result, err := n.Apply(ctx, call.body, opts...)
+	reply, _ := result.Value.([]byte)
+	return groupAnswer{result.Index, result.Term, reply}, err
+}
+
+func (c *Cluster) serveQuery(
+	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
+) ([]byte, error) {
+	read := func(opts ...node.ReadOption) ([]byte, error) {
+		// A replica that is cut off from its group would wait for good, while others could answer.
+		ctx, cancel := context.WithTimeout(ctx, call.patience)
+		defer cancel()
+		return node.Query(ctx, n, func() ([]byte, error) { return machine.Ask(call.name, call.body) },
+			opts...)
+	}
+	o := call.read
+	opts := []node.ReadOption{
+		node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale),
+	}
+	if len(call.unless) == 0 {
+		return read(opts...)
+	}
+	for ; ; opts = []node.ReadOption{node.Mode(node.Stale)} {
+		changed := machine.NextChange()
+		reply, err := read(opts...)
+		if sum := sha256.Sum256(reply); err != nil || !bytes.Equal(sum[:], call.unless) {
+			return reply, err
+		}
+		if err := c.awaitChange(ctx, n, changed, call); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// awaitChange returns when a watch should read again, or why it must go elsewhere.
+func (c *Cluster) awaitChange(
+	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
+) error {
+	for {
+		select {
+		case <-changed:
+			return nil
+		case <-n.Done():
+			return call.refuse(raft.ErrStopped)
+		case <-ctx.Done():
+			return call.refuse(ctx.Err())
+		case <-time.After(c.timeout):
+			if _, err := c.replicaFor(call); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The operations. The format is in docs/internals/FORMAT.md.
+const (
+	opApply = 1
+	opQuery = 2
+)
+
+// groupCall is a command or a query for a replica.
+type groupCall struct {
+	op    byte
+	group raft.GroupID
+	body  []byte // the command, or the argument of the query
+
+	command bridge.Command
+
+	name     string // of the query
+	read     bridge.Read
+	patience time.Duration // for the replica to become fresh enough
+	unless   []byte        // see bridge.Query
+}
+
+func (call *groupCall) opName() string {
+	if call.op == opQuery {
+		return "query"
+	}
+	return "apply"
+}
+
+// anyVoter reports whether the call does without the leader.
+func (call *groupCall) anyVoter() bool {
+	return node.ReadMode(call.read.Mode) == node.Stale || call.read.MaxStale > 0
+}
+
+func (call *groupCall) encode() []byte {
+	b := make([]byte, 0, 32+len(call.group)+len(call.name)+len(call.unless)+len(call.body))
+	b = rpc.AppendBytes(append(b, call.op), string(call.group))
+	if call.op == opApply {
+		b = binary.AppendUvarint(b, uint64(call.command.ExpectTerm))
+		b = binary.AppendUvarint(b, uint64(call.command.Version))
+		return append(b, call.body...)
+	}
+	b = append(rpc.AppendBytes(b, call.name), call.read.Mode)
+	b = binary.AppendUvarint(b, uint64(call.read.AtLeast))
+	b = binary.AppendUvarint(b, uint64(call.read.MaxStale))
+	b = binary.AppendUvarint(b, uint64(call.patience))
+	return append(rpc.AppendBytes(b, call.unless), call.body...)
+}
+
+// decodeCall returns a call that refers to b.
+func decodeCall(b []byte) (groupCall, error) {
+	r := rpc.Fields{Rest: b}
+	call := groupCall{op: r.Byte(), group: raft.GroupID(r.Bytes())}
+	duration := func() time.Duration { return time.Duration(min(r.Number(), math.MaxInt64)) }
+	switch call.op {
+	case opApply:
+		call.command.ExpectTerm = raft.Term(r.Number())
+		call.command.Version = uint32(min(r.Number(), math.MaxUint32))
+	case opQuery:
+		call.name = string(r.Bytes())
+		call.read = bridge.Read{Mode: r.Byte(), AtLeast: raft.Index(r.Number()), MaxStale: duration()}
+		call.patience, call.unless = duration(), r.Bytes()
+	default:
+		return call, fmt.Errorf("%w: operation %d is of a later release", errors.ErrUnsupported, call.op)
+	}
+	call.body = r.Rest
+	return call, r.Err()
+}
+
+// groupAnswer is what a replica has served.
+type groupAnswer struct {
+	index raft.Index // of a command
+	term  raft.Term
+	reply []byte // of package typed
+}
+
+// value returns node.Result.Value.
+func (a groupAnswer) value() any {
+	if len(a.reply) == 0 {
+		return nil
+	}
+	return a.reply
+}
+
+func (a groupAnswer) encode() []byte {
+	b := binary.AppendUvarint(make([]byte, 0, 16+len(a.reply)), uint64(a.index))
+	return append(binary.AppendUvarint(b, uint64(a.term)), a.reply...)
+}
+
+func decodeAnswer(b []byte) (groupAnswer, error) {
+	r := rpc.Fields{Rest: b}
+	a := groupAnswer{index: raft.Index(r.Number()), term: raft.Term(r.Number())}
+	a.reply = r.Rest
+	return a, r.Err()
+}
