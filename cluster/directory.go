@@ -45,7 +45,12 @@ func (c *Cluster) launchDirectory() error {
 	}, autopilot.Options{
 		Seeds: o.Seeds, SeedName: o.SeedName, LookupHost: o.LookupHost,
 		Expect: o.Replicas, Voters: o.Replicas, DeadAfter: o.DeadAfter,
-		Admit: func(a autopilot.Applicant) error { return c.admit(a, member.Load()) },
+		Admit: func(a autopilot.Applicant) error {
+			if n := member.Load(); n != nil {
+				return c.admit(a, n.Status().Configuration)
+			}
+			return o.Admit(a)
+		},
 	})
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
@@ -68,23 +73,23 @@ func (c *Cluster) launchDirectory() error {
 }
 
 // admit keeps the directory's configuration within the limit of processes.
-func (c *Cluster) admit(a autopilot.Applicant, member *node.Node) error {
-	if member != nil {
-		conf := member.Status().Configuration
-		if _, listed := conf.Peer(a.ID); !listed && len(conf.Members()) >= directory.MaxProcesses {
-			return errTooManyProcesses
-		}
+func (c *Cluster) admit(a autopilot.Applicant, conf raft.Configuration) error {
+	if _, listed := conf.Peer(a.ID); !listed && len(conf.Members()) >= directory.MaxProcesses {
+		return errTooManyProcesses
 	}
 	return c.opts.Admit(a)
 }
 
-var errTooManyProcesses = fmt.Errorf("the cluster has %d processes, which is the limit; retire "+
-	"one, or start another cluster", directory.MaxProcesses)
+var errTooManyProcesses = errors.New("the cluster has 256 processes, which is the limit; stop " +
+	"one and wait for Options.DeadAfter, or start another cluster")
 
 // member returns this process's member of the directory, once that runs.
 func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	select {
 	case <-c.launched:
+		if c.life.Err() != nil {
+			return nil, raft.ErrStopped
+		}
 		return c.pilot.Wait()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: this process has not found its cluster: %s", context.Cause(ctx),

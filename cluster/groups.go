@@ -140,8 +140,9 @@ func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error)
 	return raft.Committed, err
 }
 
-// Groups returns the sorted names of the groups that can be used. It reflects every Create and
-// Delete that has returned before, on any process, so it waits for the directory until ctx ends.
+// Groups returns the sorted names of the groups. A group is listed from the end of its creation to
+// the end of its deletion. The list reflects every Create and Delete that has returned before, on
+// any process, so Groups waits for the directory until ctx ends.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	if err := c.sync(ctx); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
@@ -149,7 +150,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	var names []string
 	c.dir.read(func(s *directory.State) {
 		for g := range s.Groups() {
-			if g.Phase == directory.Ready {
+			if g.Phase == directory.Ready || g.Phase == directory.Deleting {
 				names = append(names, g.Name)
 			}
 		}
@@ -159,7 +160,8 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 }
 
 // resolve returns the record of a group that is Ready, which may be stale. It asks the directory
-// only if the copy has none.
+// only if the copy has none. It waits for the end of a deletion: until then, another process may
+// still get an answer from the group.
 func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil
@@ -167,10 +169,20 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 	if err := c.sync(ctx); err != nil {
 		return directory.Group{}, err
 	}
-	if g := c.dir.group(name); g.Phase == directory.Ready {
-		return g, nil
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	var g directory.Group
+	err := c.await(ctx, func(s *directory.State) bool {
+		g, _ = s.Group(name)
+		return g.Phase != directory.Deleting
+	})
+	switch {
+	case err != nil:
+		return directory.Group{}, fmt.Errorf("%w: the group is being deleted: %s", err, whyNotDeleted(g))
+	case g.Phase != directory.Ready:
+		return directory.Group{}, ErrNoGroup
 	}
-	return directory.Group{}, ErrNoGroup
+	return g, nil
 }
 
 func callError(op, name string, outcome raft.Outcome, err error) error {

@@ -83,7 +83,10 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if deleted {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
 	}
-	all := node.Options{Group: o.Group, StateMachine: c.newMachine(), Version: c.version}
+	all := node.Options{
+		Group: o.Group, Peers: slices.Clone(o.Peers), Bootstrap: o.Bootstrap,
+		StateMachine: c.newMachine(), Version: c.version,
+	}
 	if c.opts.Configure != nil {
 		c.opts.Configure(name, &all)
 	}

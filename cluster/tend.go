@@ -12,7 +12,7 @@ import (
 // tend founds or deletes this process's replica of a group, if the copy of the directory says so.
 // The copy may be stale: a deletion is final, and a founding needs a ticket.
 func (c *Cluster) tend(id raft.GroupID) error {
-	ticket := c.replicas.takeTicket(id)
+	ticket, current := c.replicas.takeTicket(id), c.dir.current.Load()
 	var g directory.Group
 	var dead bool
 	c.dir.read(func(s *directory.State) {
@@ -25,7 +25,9 @@ func (c *Cluster) tend(id raft.GroupID) error {
 	if dead || g.Phase == directory.Deleting {
 		return c.dropDeleted(id, g)
 	}
-	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID)
+	// A founder without a ticket has restarted. It takes part with an empty replica, which can found
+	// nothing by itself, unless the copy is only replaying that phase.
+	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || ticket != nil)
 	n, runs := c.host.Group(id)
 	if _, stored := c.replicas.unstarted.Load(id); !runs && (stored || founder || ticket != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
@@ -41,7 +43,7 @@ func (c *Cluster) tend(id raft.GroupID) error {
 		}
 	}
 	c.replicas.unstarted.Delete(id)
-	if founder {
+	if n != nil && g.Phase == directory.Founding {
 		c.appointHerald(id, n)
 	}
 	return nil
@@ -108,14 +110,14 @@ func (r *replicas) dismissHerald(id raft.GroupID) {
 // locateAll tells the replicas where their peers are, if a process has another address than before.
 // It returns the addresses.
 func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]string {
-	var processes []directory.Process
-	c.dir.read(func(s *directory.State) { processes = s.Processes() })
 	now, moved := map[raft.PeerID]string{}, false
 	var peers []raft.Peer
-	for _, p := range processes {
-		now[p.ID], peers = p.Addr, append(peers, p.Peer())
-		moved = moved || before[p.ID] != p.Addr
-	}
+	c.dir.read(func(s *directory.State) {
+		for _, p := range s.Processes() {
+			now[p.ID], peers = p.Addr, append(peers, p.Peer())
+			moved = moved || before[p.ID] != p.Addr && s.Load(p.ID) > 0
+		}
+	})
 	if moved {
 		for n := range c.host.Groups() {
 			locate(n, peers)
