@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,7 +13,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
@@ -84,7 +84,9 @@ func TestAProcessThatMissedADeletionDropsItsReplica(t *testing.T) {
 		old := r.createWith("acme", 41)
 		_, err := r.member("n3", old).Snapshot(r.ctx())
 		require.NoError(t, err)
-		require.DirExists(t, datadir.GroupPath(r.dirs["n3"], old))
+		folders, err := filepath.Glob(filepath.Join(r.dirs["n3"], "groups", "*"))
+		require.NoError(t, err)
+		require.Len(t, folders, 1)
 		r.kill("n3")
 
 		require.NoError(t, r.up["n1"].Delete(r.ctx(), "acme"))
@@ -94,7 +96,7 @@ func TestAProcessThatMissedADeletionDropsItsReplica(t *testing.T) {
 		r.start("n3")
 		r.eventually("the old replica is gone", func() bool { return len(r.holders(old)) == 0 })
 		time.Sleep(time.Second)
-		require.NoDirExists(t, datadir.GroupPath(r.dirs["n3"], old))
+		require.NoDirExists(t, folders[0])
 		require.Zero(t, r.sum("acme"))
 	})
 }
