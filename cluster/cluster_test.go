@@ -28,7 +28,7 @@ func TestGroupsServeAfterARestartWithoutTheDirectory(t *testing.T) {
 		}
 		c := r.up[learners[0]]
 
-		g, err := c.resolve(r.ctx(), "acme")
+		g, err := c.resolve(r.minute(), "acme")
 		require.NoError(t, err)
 		require.Equal(t, id, g.ID)
 		require.Equal(t, 7, r.sum("acme"))
@@ -46,7 +46,7 @@ func TestADamagedCopyIsRebuilt(t *testing.T) {
 		r.stop("n3")
 		require.NoError(t, os.WriteFile(path, []byte("damaged"), 0o600))
 
-		_, err := r.start("n3").resolve(r.ctx(), "acme")
+		_, err := r.start("n3").resolve(r.minute(), "acme")
 		require.NoError(t, err)
 		require.Len(t, r.holders(id), 3)
 		r.stop("n3")
@@ -88,7 +88,7 @@ func TestTheDirectoryKeepsAVoterInEachZone(t *testing.T) {
 			r.eventually("each zone has a voter", func() bool {
 				return slices.Equal(zones(), []string{"z1", "z2", "z3"})
 			})
-			require.NoError(t, r.leader().Create(r.ctx(), fmt.Sprint("g", len(r.up))))
+			require.NoError(t, r.leader().Create(r.minute(), fmt.Sprint("g", len(r.up))))
 			r.kill(r.leader().hostOpts.ID)
 		}
 	})
@@ -102,9 +102,9 @@ func TestAProcessThatWasTakenForDeadReturns(t *testing.T) {
 			conf := r.leader().pilot.Node().Status().Configuration
 			return len(conf.Members()) == 3
 		})
-		require.NoError(t, r.leader().propose(r.ctx(), directory.Command{Forget: "n4"}))
+		require.NoError(t, r.leader().propose(r.minute(), directory.Command{Forget: "n4"}))
 
-		require.NoError(t, r.start("n4").Create(r.ctx(), "acme"))
+		require.NoError(t, r.start("n4").Create(r.minute(), "acme"))
 		r.awaitRegistered("n4")
 	})
 }
@@ -132,8 +132,8 @@ func TestBootstrapNeverWaitsForTheOrder(t *testing.T) {
 		r.start("n3")
 		require.ErrorContains(t, c.Create(r.within(30*time.Second), "acme"), "raftctl bootstrap")
 
-		require.NoError(t, c.pilot.Bootstrap(r.ctx()))
-		require.NoError(t, c.Create(r.ctx(), "acme"))
+		require.NoError(t, c.pilot.Bootstrap(r.minute()))
+		require.NoError(t, c.Create(r.minute(), "acme"))
 	})
 }
 

@@ -102,9 +102,9 @@ func TestAGroupWhoseFoundersDieGetsOthers(t *testing.T) {
 		f.refuse.Store(false)
 		for _, id := range r.ids() {
 			undrain := directory.SetState{ID: id, State: "active"}
-			require.NoError(t, c.propose(r.ctx(), directory.Command{SetState: &undrain}))
+			require.NoError(t, c.propose(r.minute(), directory.Command{SetState: &undrain}))
 		}
-		require.NoError(t, c.Create(r.ctx(), "beta"))
+		require.NoError(t, c.Create(r.minute(), "beta"))
 		second := c.dir.group("beta")
 		require.NotEqual(t, first.ID, second.ID)
 		require.ElementsMatch(t, r.ids(), second.Replicas)
@@ -119,11 +119,11 @@ func TestARestoredDirectoryHarmsNoGroup(t *testing.T) {
 		before := r.createWith("before", 1)
 		var backup bytes.Buffer
 		member := r.leader().pilot.Node()
-		_, err := member.Backup(r.ctx(), &backup)
+		_, err := member.Backup(r.minute(), &backup)
 		require.NoError(t, err)
 		after := r.createWith("after", 2)
 
-		require.NoError(t, member.Restore(r.ctx(), &backup))
+		require.NoError(t, member.Restore(r.minute(), &backup))
 		again := r.createWith("after", 3)
 		r.createWith("another", 4)
 		time.Sleep(30 * time.Second)

@@ -23,24 +23,24 @@ import (
 func TestCreateAndDeleteOnAnyProcess(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 5)
-		require.NoError(t, r.up["n5"].Create(r.ctx(), "acme"))
-		_, err := tallyAdd.Do(r.ctx(), r.replica("acme"), 7)
+		require.NoError(t, r.up["n5"].Create(r.minute(), "acme"))
+		_, err := tallyAdd.Do(r.minute(), r.replica("acme"), 7)
 		require.NoError(t, err)
 
-		require.NoError(t, r.up["n1"].Create(r.ctx(), "acme"))
-		sum, err := tallySum.Do(r.ctx(), r.replica("acme"), struct{}{})
+		require.NoError(t, r.up["n1"].Create(r.minute(), "acme"))
+		sum, err := tallySum.Do(r.minute(), r.replica("acme"), struct{}{})
 		require.NoError(t, err)
 		require.Equal(t, 7, sum, "a repeated Create keeps the state")
-		names, err := r.up["n4"].Groups(r.ctx())
+		names, err := r.up["n4"].Groups(r.minute())
 		require.NoError(t, err)
 		require.Equal(t, []string{"acme"}, names)
 		id := r.up["n4"].dir.group("acme").ID
 		require.Len(t, r.holders(id), 3)
 
-		require.NoError(t, r.up["n4"].Delete(r.ctx(), "acme"))
+		require.NoError(t, r.up["n4"].Delete(r.minute(), "acme"))
 		require.Less(t, len(r.holders(id)), 2, "no majority is left")
-		require.NoError(t, r.up["n2"].Delete(r.ctx(), "acme"))
-		_, err = r.up["n3"].resolve(r.ctx(), "acme")
+		require.NoError(t, r.up["n2"].Delete(r.minute(), "acme"))
+		_, err = r.up["n3"].resolve(r.minute(), "acme")
 		require.ErrorIs(t, err, ErrNoGroup)
 		r.eventually("all replicas are gone", func() bool { return len(r.holders(id)) == 0 })
 	})
@@ -62,7 +62,7 @@ func TestNewGroupsAreSpreadOverZonesAndProcesses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 6)
 		for i := range 4 {
-			require.NoError(t, r.up["n1"].Create(r.ctx(), fmt.Sprint("g", i)))
+			require.NoError(t, r.up["n1"].Create(r.minute(), fmt.Sprint("g", i)))
 		}
 		s := r.state("n1")
 		for g := range s.Groups() {
@@ -82,15 +82,15 @@ func TestAProcessThatMissedADeletionDropsItsReplica(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		old := r.createWith("acme", 41)
-		_, err := r.member("n3", old).Snapshot(r.ctx())
+		_, err := r.member("n3", old).Snapshot(r.minute())
 		require.NoError(t, err)
 		folders, err := filepath.Glob(filepath.Join(r.dirs["n3"], "groups", "*"))
 		require.NoError(t, err)
 		require.Len(t, folders, 1)
 		r.kill("n3")
 
-		require.NoError(t, r.up["n1"].Delete(r.ctx(), "acme"))
-		require.NoError(t, r.up["n2"].Create(r.ctx(), "acme"))
+		require.NoError(t, r.up["n1"].Delete(r.minute(), "acme"))
+		require.NoError(t, r.up["n2"].Create(r.minute(), "acme"))
 		require.Zero(t, r.sum("acme"), "the new group is empty")
 
 		r.start("n3")
@@ -111,7 +111,7 @@ func TestANameIsNotFreeWhileItsGroupHasAMajority(t *testing.T) {
 		err := c.Delete(r.within(20*time.Second), "acme")
 		require.ErrorContains(t, err, fmt.Sprint(away))
 		require.Equal(t, raft.Committed, raft.OutcomeOf(err))
-		_, err = tallyAdd.Do(r.ctx(), r.member(away[0], id), 1)
+		_, err = tallyAdd.Do(r.minute(), r.member(away[0], id), 1)
 		require.NoError(t, err, "the two that know of no deletion still serve")
 		err = c.Create(r.within(5*time.Second), "acme")
 		require.ErrorContains(t, err, "not deleted yet")
@@ -121,7 +121,7 @@ func TestANameIsNotFreeWhileItsGroupHasAMajority(t *testing.T) {
 		require.NotErrorIs(t, err, ErrNoGroup)
 
 		r.net.Heal()
-		require.NoError(t, c.Create(r.ctx(), "acme"), "the deletion ends without another call")
+		require.NoError(t, c.Create(r.minute(), "acme"), "the deletion ends without another call")
 		r.eventually("the old replicas are gone", func() bool { return len(r.holders(id)) == 0 })
 		require.Zero(t, r.sum("acme"))
 	})
@@ -138,7 +138,7 @@ func TestCreateWaitsForEnoughProcesses(t *testing.T) {
 
 		r.start("n2")
 		r.start("n3")
-		require.NoError(t, c.Create(r.ctx(), "acme"))
+		require.NoError(t, c.Create(r.minute(), "acme"))
 	})
 }
 
@@ -146,17 +146,17 @@ func TestCreateRefusesMoreGroupsThanFit(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, func(h *node.HostOptions, _ *Options) { h.MaxGroups = 2 })
 		c := r.up["n2"]
-		require.NoError(t, c.Create(r.ctx(), "a"))
-		require.NoError(t, c.Create(r.ctx(), "b"))
+		require.NoError(t, c.Create(r.minute(), "a"))
+		require.NoError(t, c.Create(r.minute(), "b"))
 
-		err := c.Create(r.ctx(), "c")
+		err := c.Create(r.minute(), "c")
 		require.ErrorIs(t, err, node.ErrTooManyGroups)
 		require.ErrorContains(t, err, "room for 2")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
-		require.NoError(t, c.Create(r.ctx(), "b"), "a group that exists needs no room")
+		require.NoError(t, c.Create(r.minute(), "b"), "a group that exists needs no room")
 
-		require.NoError(t, c.Delete(r.ctx(), "a"))
-		require.NoError(t, c.Create(r.ctx(), "c"))
+		require.NoError(t, c.Delete(r.minute(), "a"))
+		require.NoError(t, c.Create(r.minute(), "c"))
 	})
 }
 
@@ -168,13 +168,13 @@ func TestNames(t *testing.T) {
 		})
 		c := r.up["n1"]
 		for _, name := range []string{"", "a/b", "ä", strings.Repeat("x", 49)} {
-			err := c.Create(r.ctx(), name)
+			err := c.Create(r.minute(), name)
 			require.ErrorContains(t, err, "must have 1 to 48 letters")
 			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
-			require.NoError(t, c.Delete(r.ctx(), name))
+			require.NoError(t, c.Delete(r.minute(), name))
 		}
 		for _, name := range []string{"..", "jraft.directory", "a.abcdef-1", strings.Repeat("x", 48)} {
-			require.NoError(t, c.Create(r.ctx(), name))
+			require.NoError(t, c.Create(r.minute(), name))
 			_, ok := configured.Load(name)
 			require.True(t, ok, name)
 		}
@@ -185,8 +185,8 @@ func TestNames(t *testing.T) {
 func (r *rig) createWith(name string, sum int) raft.GroupID {
 	r.t.Helper()
 	c := r.up[r.ids()[0]]
-	require.NoError(r.t, c.Create(r.ctx(), name))
-	_, err := tallyAdd.Do(r.ctx(), r.replica(name), sum)
+	require.NoError(r.t, c.Create(r.minute(), name))
+	_, err := tallyAdd.Do(r.minute(), r.replica(name), sum)
 	require.NoError(r.t, err)
 	time.Sleep(time.Second)
 	return c.dir.group(name).ID
@@ -201,7 +201,7 @@ func (r *rig) createOnLearners() (id raft.GroupID, learners []raft.PeerID) {
 	conf := c.pilot.Node().Status().Configuration
 	for _, p := range conf.Voters[:2] {
 		drain := directory.SetState{ID: p.ID, State: notice.Drained}
-		require.NoError(r.t, c.propose(r.ctx(), directory.Command{SetState: &drain}))
+		require.NoError(r.t, c.propose(r.minute(), directory.Command{SetState: &drain}))
 	}
 	id = r.createWith("acme", 7)
 	return id, slices.DeleteFunc(slices.Clone(c.dir.group("acme").Replicas), conf.IsVoter)
@@ -216,7 +216,7 @@ func (r *rig) member(on raft.PeerID, g raft.GroupID) *node.Node {
 
 func (r *rig) sum(name string) int {
 	r.t.Helper()
-	sum, err := tallySum.Do(r.ctx(), r.replica(name), struct{}{})
+	sum, err := tallySum.Do(r.minute(), r.replica(name), struct{}{})
 	require.NoError(r.t, err)
 	return sum
 }
