@@ -1,0 +1,130 @@
+// Package relay carries HTTP requests between the processes of a cluster, in calls over the
+// members' own transport. With it an operator reaches every process through the admin port of one.
+//
+// A request is a series of calls, each with at most one piece of a body, so a backup of any size
+// needs little memory. No call is repeated: if one fails, the request fails.
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	pieceBytes = 128 << 10        // of a body, in one call
+	holdTime   = time.Second      // how long a call waits for the handler, before it reports nothing
+	callTime   = 15 * time.Second // for one call, also on a slow link
+	idleTime   = 30 * time.Second // after which a request is ended, because its sender is gone
+)
+
+// Call sends a message to the [Server] of a process, and returns the answer.
+type Call func(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error)
+
+// Request is what is relayed of an HTTP request. It has no credentials.
+type Request struct {
+	Method, URL string    // the URL is a path and a query
+	Type        string    // of the body
+	Length      int64     // of the body; -1: not known
+	Body        io.Reader // nil: none
+}
+
+// ErrNotSent means that a [Call], or a whole request, has surely not reached its process.
+var ErrNotSent = errors.New("the request was not delivered")
+
+var errAborted = errors.New("the process has broken off its response")
+
+// Do has a process serve a request, and writes the response to w. After an error w may have a part
+// of the response, and the request may have been carried out.
+func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.ResponseWriter) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	id := rand.Uint64()
+	ended := make(chan struct{}) // closed if the server has forgotten the request by itself
+	go call.keep(ctx, to, id, ended)
+
+	next := head{ID: id, Method: r.Method, URL: r.URL, Type: r.Type, Length: r.Length}
+	var piece []byte
+	for body := r.Body; ; {
+		if body != nil && !next.Sends {
+			var err error
+			if piece, next.Last, err = readPiece(body); err != nil {
+				return fmt.Errorf("read the request: %w", err)
+			}
+			if next.Sends = true; next.Last {
+				body = nil
+			}
+		}
+		answer, data, err := call.exchange(ctx, to, next, piece)
+		if errors.Is(err, ErrNotSent) && next.Method == "" {
+			return fmt.Errorf("the request was interrupted: %v", err) // earlier calls have arrived
+		} else if err != nil {
+			return err
+		}
+		if next = (head{ID: id, Sends: next.Sends, Last: next.Last}); answer.Taken {
+			next, piece = head{ID: id}, nil
+		}
+		if answer.Status != 0 { // the handler wants no more of the body
+			next, piece, body = head{ID: id}, nil, nil
+			maps.Copy(w.Header(), answer.Header)
+			w.WriteHeader(answer.Status)
+		}
+		if len(data) > 0 {
+			if _, err := w.Write(data); err != nil {
+				return err
+			}
+		}
+		if answer.Last {
+			if close(ended); answer.Abort {
+				return errAborted
+			}
+			return nil
+		}
+	}
+}
+
+// readPiece tells the end of a body from one that was cut short, which io.ReadFull can't.
+func readPiece(body io.Reader) (piece []byte, last bool, err error) {
+	piece, err = io.ReadAll(io.LimitReader(body, pieceBytes))
+	return piece, len(piece) < pieceBytes, err
+}
+
+func (call Call) exchange(
+	ctx context.Context, to raft.PeerID, h head, data []byte,
+) (head, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	answer, err := call(ctx, to, encode(h, data))
+	if err != nil {
+		return head{}, nil, err
+	}
+	return decode(answer)
+}
+
+// keep tells the server that the request is still wanted while its client stalls, and when it no
+// longer is. If one of these calls fails, the server finds out by itself.
+func (call Call) keep(ctx context.Context, to raft.PeerID, id uint64, ended <-chan struct{}) {
+	tick := time.NewTicker(idleTime / 6)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-tick.C:
+			_, _, _ = call.exchange(ctx, to, head{ID: id, Keep: true}, nil)
+		case <-ctx.Done():
+		}
+	}
+	select {
+	case <-ended:
+	default:
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), holdTime)
+		defer cancel()
+		_, _, _ = call.exchange(ctx, to, head{ID: id, Abort: true}, nil)
+	}
+}

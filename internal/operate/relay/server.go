@@ -1,0 +1,226 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// maxOpen is how many requests of one process are served at a time.
+const maxOpen = 64
+
+var errForgotten = errors.New("the process has given the request up, or was restarted")
+
+// Server serves the requests that other processes relay to this one.
+type Server struct {
+	handler http.Handler
+	log     *slog.Logger
+
+	mu     sync.Mutex
+	open   map[raft.PeerID]map[uint64]*served
+	closed bool
+}
+
+// NewServer returns a Server that passes requests to h.
+func NewServer(h http.Handler, log *slog.Logger) *Server {
+	return &Server{handler: h, log: log, open: map[raft.PeerID]map[uint64]*served{}}
+}
+
+// Close cancels all requests, and refuses new ones.
+func (s *Server) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for _, requests := range s.open {
+		for _, r := range requests {
+			r.cancel()
+		}
+	}
+}
+
+// Answer answers one [Call].
+func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) ([]byte, error) {
+	h, data, err := decode(message)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.find(from, h)
+	if err != nil {
+		return nil, err
+	}
+	if r.idle.Reset(idleTime); h.Abort {
+		r.cancel()
+	}
+	if h.Abort || h.Keep {
+		return encode(head{}, nil), nil
+	}
+	var in chan<- piece
+	if h.Sends {
+		in, data = r.in, slices.Clone(data)
+	}
+	hold := time.NewTimer(holdTime)
+	defer hold.Stop()
+	for taken := false; ; taken, in = true, nil {
+		select {
+		case in <- piece{head{Last: h.Last}, data}:
+			if h.Last {
+				continue // a short request takes one call
+			}
+			return encode(head{Taken: true}, nil), nil
+		case p := <-r.out:
+			p.Taken = taken
+			return encode(p.head, p.data), nil
+		case <-hold.C:
+			return encode(head{Taken: taken}, nil), nil
+		case <-r.abandoned:
+			return nil, errForgotten
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// find returns the request that a call belongs to, and begins it if the call is the first.
+func (s *Server) find(from raft.PeerID, h head) (*served, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch r := s.open[from][h.ID]; {
+	case s.closed:
+		return nil, raft.ErrStopped
+	case r != nil:
+		return r, nil
+	case h.Method == "":
+		return nil, errForgotten
+	case len(s.open[from]) >= maxOpen:
+		return nil, fmt.Errorf("%w: %d relayed requests are open", raft.ErrBusy, maxOpen)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	request, err := http.NewRequestWithContext(ctx, h.Method, h.URL, http.NoBody)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	r := &served{ctx: ctx, cancel: cancel, idle: time.AfterFunc(idleTime, cancel),
+		abandoned: make(chan struct{}), in: make(chan piece, 1), out: make(chan piece),
+		header: http.Header{}}
+	if h.Sends {
+		request.Body, request.ContentLength = io.NopCloser(r), h.Length
+		request.Header.Set("Content-Type", h.Type)
+	}
+	if s.open[from] == nil {
+		s.open[from] = map[uint64]*served{}
+	}
+	s.open[from][h.ID] = r
+	go func() {
+		defer s.forget(from, h.ID, r)
+		s.serve(r, request)
+	}()
+	return r, nil
+}
+
+func (s *Server) forget(from raft.PeerID, id uint64, r *served) {
+	r.idle.Stop()
+	r.cancel()
+	close(r.abandoned)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.open[from], id); len(s.open[from]) == 0 {
+		delete(s.open, from)
+	}
+}
+
+// serve treats a panic as package http does: it breaks the response off.
+func (s *Server) serve(r *served, request *http.Request) {
+	defer func() {
+		cause := recover()
+		if cause != nil && cause != http.ErrAbortHandler {
+			s.log.Error("a relayed request has panicked", "cause", cause, "stack", string(debug.Stack()))
+		}
+		r.next.Last, r.next.Abort = true, cause != nil
+		_ = r.send() // an error means that the sender has gone
+	}()
+	s.handler.ServeHTTP(r, request)
+	r.WriteHeader(http.StatusOK)
+}
+
+type piece struct {
+	head
+	data []byte
+}
+
+// served is a request that a handler works on. It is the handler's body, and its ResponseWriter.
+type served struct {
+	ctx       context.Context
+	cancel    context.CancelFunc
+	idle      *time.Timer
+	abandoned chan struct{} // closed when the handler has returned, and nothing more comes from out
+	in, out   chan piece
+
+	// These belong to the handler.
+	unread    piece
+	next      piece
+	header    http.Header
+	responded bool
+}
+
+// Read implements io.Reader.
+func (r *served) Read(p []byte) (int, error) {
+	for len(r.unread.data) == 0 {
+		if r.unread.Last {
+			return 0, io.EOF
+		}
+		select {
+		case r.unread = <-r.in:
+		case <-r.ctx.Done():
+			return 0, r.ctx.Err()
+		}
+	}
+	n := copy(p, r.unread.data)
+	r.unread.data = r.unread.data[n:]
+	return n, nil
+}
+
+// Header implements http.ResponseWriter.
+func (r *served) Header() http.Header { return r.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (r *served) WriteHeader(status int) {
+	if !r.responded {
+		r.responded, r.next.Status, r.next.Header = true, status, r.header.Clone()
+	}
+}
+
+// Write implements http.ResponseWriter.
+func (r *served) Write(p []byte) (written int, err error) {
+	r.WriteHeader(http.StatusOK)
+	for written < len(p) && err == nil {
+		n := min(len(p)-written, pieceBytes-len(r.next.data))
+		r.next.data = append(r.next.data, p[written:written+n]...)
+		if written += n; len(r.next.data) == pieceBytes {
+			err = r.send()
+		}
+	}
+	return written, err
+}
+
+func (r *served) send() error {
+	if err := r.ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case r.out <- r.next:
+		r.next = piece{}
+		return nil
+	case <-r.ctx.Done():
+		return r.ctx.Err()
+	}
+}
