@@ -1,7 +1,8 @@
 // Package admin serves a member's operations over HTTP: liveness and readiness probes, a status
 // page for the browser, and the API that raftctl uses for membership changes, backups and restores.
-// Mount [Handler] for a member, [PilotHandler] for one with an autopilot, or [HostHandler] for a
-// process with many groups. They serve only GET until [WithAuthorize] says who may do more.
+// Mount [Handler] for a member, [PilotHandler] for one with an autopilot, [HostHandler] for a
+// process with many groups, or [ClusterHandler] for a process of a cluster. They serve only GET
+// until [WithAuthorize] says who may do more.
 package admin
 
 import (
@@ -24,7 +25,7 @@ const (
 	leaderTime = 5 * time.Second // for a leader to be known, before a change begins
 )
 
-// Option configures [Handler] and [HostHandler].
+// Option configures a handler.
 type Option func(*handler)
 
 // WithAuthorize lets f decide on every request except /healthz and /readyz. An error refuses the

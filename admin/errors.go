@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -30,6 +31,8 @@ var advice = []struct {
 	{raft.ErrTransferring, http.StatusConflict, "repeat the request after a moment"},
 	{node.ErrGroupInUse, http.StatusConflict, "repeat the request after a moment"},
 	{raft.ErrConfigurationStale, http.StatusConflict, "look at /members, and decide anew"},
+	{oversee.ErrRefused, http.StatusConflict, "look at /cluster, and decide anew"},
+	{node.ErrTooManyGroups, http.StatusInsufficientStorage, "make room, then repeat the request"},
 	{raft.ErrNotElectable, http.StatusConflict, "choose another voter, or see why none responds"},
 
 	{raft.ErrBadConfiguration, http.StatusBadRequest, "correct the request"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,7 +30,7 @@ type groupQuery struct {
 }
 
 // parseGroupQuery refuses what it does not know: a misspelled filter must not select all groups.
-func parseGroupQuery(raw string) (q groupQuery, err error) {
+func parseGroupQuery(raw string, checkStates func([]string) error) (q groupQuery, err error) {
 	form, err := url.ParseQuery(raw)
 	if err != nil {
 		return q, err
@@ -58,7 +59,7 @@ func parseGroupQuery(raw string) (q groupQuery, err error) {
 	if q.brief, err = strconv.ParseBool(brief); err != nil {
 		return q, fmt.Errorf("brief=%s is neither true nor false", brief)
 	}
-	return q, verdicts.CheckStates(q.states)
+	return q, checkStates(q.states)
 }
 
 // passes looks at a group only as far as the filters need it. The member is nil if not started.
@@ -76,18 +77,18 @@ func (q *groupQuery) passes(g raft.GroupID, n *node.Node) bool {
 			return false
 		}
 	}
-	return q.states == nil || slices.Contains(q.states, string(verdictOf("", n).State()))
+	return q.states == nil || slices.Contains(q.states, stateOf(n))
 }
 
-func verdictOf(id raft.PeerID, n *node.Node) node.Health {
+func stateOf(n *node.Node) string {
 	if n == nil {
-		return node.Health{Problems: []node.Finding{node.Finding(verdicts.NotStarted(id))}}
+		return verdicts.Unstarted
 	}
-	return n.Health()
+	return string(n.Health().State())
 }
 
 func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
-	q, err := parseGroupQuery(r.URL.RawQuery)
+	q, err := parseGroupQuery(r.URL.RawQuery, verdicts.CheckStates)
 	if err != nil {
 		fail(w, badRequest(err))
 		return
@@ -113,33 +114,21 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 
 // describe returns the row of a group, and notes the addresses of its members in the list.
 func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) adminjson.GroupRow {
-	var s node.Status
-	if n != nil {
-		s = n.Status()
-	}
-	v := verdictOf(l.ID, n)
-	row := adminjson.GroupRow{
-		Group: g, State: string(v.State()), Leader: s.Leader.ID, Sleeping: s.Sleeping,
-	}
-	if brief {
-		return row
-	}
-	row.Problems, row.Warnings = findingsOf(v.Problems), findingsOf(v.Warnings)
 	if n == nil {
-		return row
+		return shortened(oversee.Row(g, nil, oversee.Unstarted(l.ID)), brief)
 	}
-	c := &s.Configuration
-	row.Role, row.Term, row.Applied = s.Role.String(), s.Term, s.Applied
-	row.Life, row.Index = adminjson.Hex(c.Life), c.Index
-	if v.Leads {
-		row.Spare, row.Unconfirmed = new(v.Spare), v.Unconfirmed
-	}
-	for _, p := range c.Members() {
-		if l.Addrs[p.ID] = p.Addr; c.IsLearner(p.ID) {
-			row.Learners = append(row.Learners, p.ID)
-		} else {
-			row.Voters = append(row.Voters, p.ID)
+	s := n.Status()
+	if !brief {
+		for _, p := range s.Configuration.Members() {
+			l.Addrs[p.ID] = p.Addr
 		}
 	}
-	return row
+	return shortened(oversee.Row(g, &s, n.Health()), brief)
+}
+
+func shortened(r adminjson.GroupRow, brief bool) adminjson.GroupRow {
+	if brief {
+		return adminjson.GroupRow{Group: r.Group, State: r.State, Leader: r.Leader, Sleeping: r.Sleeping}
+	}
+	return r
 }

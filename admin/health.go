@@ -2,6 +2,7 @@ package admin
 
 import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -9,15 +10,8 @@ import (
 func healthOf(h node.Health) *adminjson.Health {
 	return &adminjson.Health{
 		OK: h.OK(), Leads: h.Leads, CanCommit: h.CanCommit, Spare: h.Spare, Unconfirmed: h.Unconfirmed,
-		Problems: findingsOf(h.Problems), Warnings: findingsOf(h.Warnings),
+		Problems: oversee.Findings(h.Problems), Warnings: oversee.Findings(h.Warnings),
 	}
-}
-
-func findingsOf(list []node.Finding) (out []adminjson.Finding) {
-	for _, f := range list {
-		out = append(out, adminjson.Finding(f))
-	}
-	return out
 }
 
 // problemsOf returns the texts of one member's problems. It is never nil.

@@ -31,10 +31,16 @@ import (
 // No GET wakes a sleeping group, except its own /readyz and /status with read=true. The function of
 // [WithAuthorize] finds the group in r.URL.Query().Get("group"); it is never taken from elsewhere.
 func HostHandler(host *node.Host, opts ...Option) http.Handler {
-	h := &hostHandler{*newHandler(nil, opts), host}
+	h := &hostHandler{handler: *newHandler(nil, opts), host: host}
+	mux := h.hostMux()
+	h.placementRoutes(mux)
+	return sameOrigin(mux)
+}
+
+func (h *hostHandler) hostMux() *http.ServeMux {
 	own := map[string]http.HandlerFunc{
 		"GET /healthz": h.hostHealthz, "GET /readyz": h.hostReadyz,
-		"GET /{$}": h.get(serveHostPage), "GET /status": h.get(h.hostStatus),
+		"GET /{$}": h.get(servePage("/host.html")), "GET /status": h.get(h.hostStatus),
 		"POST /backup":  h.post(&operation{do: h.backupAll}),
 		"POST /restore": h.post(&operation{do: h.restoreAll, upload: true}),
 	}
@@ -43,14 +49,14 @@ func HostHandler(host *node.Host, opts ...Option) http.Handler {
 		mux.Handle(pattern, h.byGroup(pattern, own[pattern]))
 	}
 	mux.Handle("GET /groups", h.get(h.listGroups))
-	h.placementRoutes(mux)
-	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js")
-	return sameOrigin(mux)
+	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js", "parts.js")
+	return mux
 }
 
 type hostHandler struct {
-	handler // without a member
-	host    *node.Host
+	handler   // without a member
+	host      *node.Host
+	clustered bool // see [ClusterHandler]
 }
 
 // byGroup passes a request to the group that it names, or else to own, which may be nil. The id is
@@ -103,10 +109,12 @@ func (h *hostHandler) find(names []string) (*node.Node, error) {
 	return nil, &refusal{fmt.Errorf("%w %q", errNoGroup, g), http.StatusNotFound}
 }
 
-func serveHostPage(w http.ResponseWriter, r *http.Request) {
-	r = r.Clone(r.Context())
-	r.URL.Path = "/host.html"
-	Page().ServeHTTP(w, r)
+func servePage(file string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.URL.Path = file
+		Page().ServeHTTP(w, r)
+	}
 }
 
 func (h *hostHandler) backupAll(

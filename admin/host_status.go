@@ -51,6 +51,7 @@ func (h *hostHandler) hostStatus(w http.ResponseWriter, _ *http.Request) {
 			Problems: hostFindingsOf(v.Problems), Warnings: hostFindingsOf(v.Warnings),
 		},
 	}
+	out.Clustered = h.clustered
 	for state, n := range v.Groups {
 		out.Health.Groups[string(state)] = n
 	}

@@ -22,6 +22,8 @@ import (
 
 // Cluster is one process of a cluster. Its methods may be called concurrently.
 type Cluster struct {
+	operator
+
 	opts     Options
 	hostOpts node.HostOptions
 	timeout  time.Duration // of elections
@@ -38,9 +40,8 @@ type Cluster struct {
 	rpc      *rpc.Endpoint
 	replicas replicas
 
-	router   router
-	mender   *mender.Mender
-	operator operator
+	router router
+	mender *mender.Mender
 
 	life    context.Context // ends when the process begins to stop
 	end     context.CancelFunc

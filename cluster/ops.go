@@ -1,5 +1,169 @@
 package cluster
 
-type operator struct{}
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 
-func (c *Cluster) startOperator() error { return nil }
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/relay"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// operator lets admin.ClusterHandler operate the Cluster that embeds it.
+type operator = oversee.Handle
+
+// operatorService carries the requests of package relay.
+const operatorService = "operator"
+
+func (c *Cluster) startOperator() error {
+	o := oversee.New(operated{c}, c.log)
+	c.operator = oversee.Wrap(o)
+	c.atStop(o.Close)
+	c.rpc.Handle(operatorService, rpc.Service{Allow: c.allowProcess, Serve: o.Answer})
+	return nil
+}
+
+// operated implements [oversee.Cluster], so that Cluster need not export its methods.
+type operated struct{ *Cluster }
+
+// Pilot implements [oversee.Cluster].
+func (c operated) Pilot() *autopilot.Pilot { return c.pilot }
+
+// Sync implements [oversee.Cluster].
+func (c operated) Sync(ctx context.Context) error { return c.sync(ctx) }
+
+// Call implements [oversee.Cluster].
+func (c operated) Call(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error) {
+	var p directory.Process
+	c.dir.read(func(s *directory.State) { p, _ = s.Process(to) })
+	if p.ID == "" {
+		return nil, fmt.Errorf("%w: %w", relay.ErrNotSent, directory.ErrNoProcess)
+	}
+	answer, err := c.rpc.Call(ctx, p.Peer(), operatorService, message)
+	if errors.Is(err, rpc.ErrNotServed) {
+		err = undelivered{err}
+	}
+	return answer, err
+}
+
+// undelivered marks an error, and keeps its text.
+type undelivered struct{ error }
+
+// Is is for [errors.Is].
+func (undelivered) Is(target error) bool { return target == relay.ErrNotSent }
+
+// Lists implements [oversee.Cluster].
+func (c operated) Lists(id raft.PeerID) (listed bool) {
+	c.dir.read(func(s *directory.State) { _, listed = s.Process(id) })
+	return listed
+}
+
+// Deleted implements [oversee.Cluster].
+func (c operated) Deleted(id raft.GroupID) (dead bool) {
+	c.dir.read(func(s *directory.State) { dead = s.Dead(id) })
+	return dead
+}
+
+// Intent implements [oversee.Cluster].
+func (c operated) Intent() oversee.Intent {
+	out := oversee.Intent{Replicas: c.opts.Replicas}
+	c.dir.read(func(s *directory.State) {
+		out.Paused = s.Paused
+		for _, p := range s.Processes() {
+			out.Processes = append(out.Processes, adminjson.ClusterProcess{
+				ID: p.ID, Addr: p.Addr, Zone: p.Zone,
+				Drained: p.State != notice.Active, Retired: p.State == notice.Retired,
+			})
+		}
+		for g := range s.Groups() {
+			out.Groups = append(out.Groups, intended(g))
+		}
+	})
+	return out
+}
+
+func intended(g directory.Group) adminjson.ClusterGroup {
+	out := adminjson.ClusterGroup{Name: g.Name, Group: g.ID, Replicas: slices.Clone(g.Replicas)}
+	if g.Phase == directory.Deleting {
+		out.State = adminjson.Deleting
+	} else if g.Phase != directory.Ready {
+		out.State = adminjson.Creating
+	}
+	return out
+}
+
+// Lookup implements [oversee.Cluster].
+func (c operated) Lookup(name string) (adminjson.ClusterGroup, bool) {
+	g := c.dir.group(name)
+	return intended(g), g.Phase == directory.Ready
+}
+
+// Mending implements [oversee.Cluster].
+func (c operated) Mending() *oversee.Mending {
+	s := c.mender.Status()
+	if !s.Active {
+		return nil
+	}
+	out := &oversee.Mending{Dead: s.Dead, Blind: s.Blind, Repair: adminjson.Repair{
+		Waiting: s.Waiting, Obstacle: s.Obstacle, Pending: max(0, s.Pending-len(s.Moves)),
+	}}
+	for _, m := range s.Moves {
+		out.Moves = append(out.Moves, adminjson.Move{
+			Group: string(m.Group), Kind: m.Kind, From: m.From, To: m.To, Phase: m.Phase,
+		})
+	}
+	return out
+}
+
+// Adopt implements [oversee.Cluster].
+func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
+	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
+		Name: string(g.Group), ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
+		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups,
+	}})
+}
+
+// Drain implements [oversee.Cluster].
+func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error {
+	state := notice.Drained
+	if retire {
+		state = notice.Retired
+	}
+	err := c.order(ctx, "drain "+string(id),
+		directory.Command{SetState: &directory.SetState{ID: id, State: state}})
+	if errors.Is(err, directory.ErrRetired) {
+		return nil // that includes a drain
+	}
+	return err
+}
+
+// Undrain implements [oversee.Cluster].
+func (c operated) Undrain(ctx context.Context, id raft.PeerID) error {
+	return c.order(ctx, "undrain "+string(id),
+		directory.Command{SetState: &directory.SetState{ID: id, State: notice.Active}})
+}
+
+// Pause implements [oversee.Cluster].
+func (c operated) Pause(ctx context.Context, paused bool) error {
+	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
+}
+
+// order proposes a command, and gives the error its outcome.
+func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
+	err := c.propose(ctx, cmd)
+	for _, refusal := range []error{
+		directory.ErrFull, directory.ErrTaken, directory.ErrNoProcess, directory.ErrRetired,
+	} {
+		if errors.Is(err, refusal) {
+			return callError(op, "", raft.NotAppended, fmt.Errorf("%w: %w", oversee.ErrRefused, err))
+		}
+	}
+	return callError(op, "", raft.Unknown, err)
+}

@@ -1,44 +1,9 @@
 // Shows all groups of a Host: a square for each, and a table of some. It wakes none of them.
 
-const $ = id => document.getElementById(id);
-const number = n => n.toLocaleString("en");
-const count = n => (n === 1 ? "1 group" : `${number(n)} groups`);
+import { $, count, fill, get, keepShowing, make, number, show, showFailure } from "./parts.js";
+
 const address = group => `?${new URLSearchParams({ group })}`;
-
-function show(element, text) {
-  if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
-}
-
-function make(tag, className, ...children) {
-  const e = document.createElement(tag);
-  e.className = className;
-  e.append(...children);
-  return e;
-}
-
 const link = group => Object.assign(make("a", "", group), { href: address(group) });
-
-// fill replaces only the nodes that differ, so that a link keeps the focus and gets its click.
-function fill(parent, children) {
-  while (parent.childNodes.length > children.length) parent.lastChild.remove();
-  children.forEach((child, i) => {
-    const old = parent.childNodes[i];
-    if (!old) parent.append(child);
-    else if (old.cloneNode().isEqualNode(child.cloneNode())) fill(old, [...child.childNodes]);
-    else old.replaceWith(child);
-  });
-}
-
-async function get(path, parameters = {}) {
-  const given = Object.entries(parameters).filter(([, value]) => value);
-  // A browser refuses to fetch a relative URL if that of the page has a user name and a password.
-  const page = location.origin + location.pathname;
-  const r = await fetch(new URL(`${path}?${new URLSearchParams(given)}`, page),
-    { cache: "no-store", signal: AbortSignal.timeout(20_000) });
-  const body = await r.json();
-  if (!r.ok) throw new Error(body.error);
-  return body;
-}
 
 let host, groups = [];
 
@@ -168,12 +133,6 @@ $("filter").onsubmit = e => e.preventDefault();
 $("next").onclick = () => next && turnTo([...pages, next]);
 $("previous").onclick = () => turnTo(pages.slice(0, -1));
 
-function showFailure(e) {
-  $("failure").hidden = !e;
-  document.body.className = e ? "stale" : "";
-  if (e) show($("failure"), `The status could not be loaded: ${e.message}`);
-}
-
 async function allGroups(after) {
   const list = await get("groups", { brief: true, limit: 100_000, after });
   return list.next ? list.groups.concat(await allGroups(list.next)) : list.groups;
@@ -192,11 +151,4 @@ async function update() {
   showFindings(host.health);
 }
 
-// poll asks less often the longer the answers take, and not at all while nobody looks.
-async function poll() {
-  const begin = performance.now();
-  await update().then(() => showFailure(), showFailure);
-  const pause = Math.min(10_000, Math.max(1000, 20 * (performance.now() - begin)));
-  setTimeout(() => requestAnimationFrame(poll), pause);
-}
-poll();
+keepShowing(update);

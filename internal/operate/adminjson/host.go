@@ -6,6 +6,8 @@ import "github.com/jraft-go/jraft/raft"
 type HostStatus struct {
 	Process
 	Health HostHealth `json:"health"`
+	// Clustered: the process belongs to a cluster with a directory, and serves /cluster.
+	Clustered bool `json:"clustered,omitempty"`
 }
 
 // Process is a node.HostStatus.
@@ -44,7 +46,7 @@ type HostHealth struct {
 type HostFinding struct {
 	Finding
 	Groups   int            `json:"groups"`
-	Examples []raft.GroupID `json:"examples"`
+	Examples []raft.GroupID `json:"examples,omitempty"`
 }
 
 // GroupList is one page of the answer to GET /groups.

@@ -108,6 +108,7 @@ var mayImport = map[string][]string{
 		"internal/disk/backupfile", "internal/operate/balance", "internal/operate/health",
 		"internal/hosttest",
 		"internal/operate/adminjson", "internal/operate/notice",
+		"internal/operate/directory", "internal/operate/oversee", "internal/operate/relay",
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
@@ -151,6 +152,12 @@ var mayImport = map[string][]string{
 		"internal/bridge", "internal/logs", "internal/net/rpc", "internal/vfs",
 		"internal/operate/directory", "internal/operate/notice",
 		"internal/operate/mend", "internal/operate/mender",
+		"internal/operate/adminjson", "internal/operate/oversee", "internal/operate/relay",
+	},
+	"internal/operate/relay": {"raft"},
+	"internal/operate/oversee": {
+		"raft", "node", "autopilot", "internal/operate/adminjson", "internal/operate/directory",
+		"internal/operate/health", "internal/operate/relay",
 	},
 	"internal/operate/mend": {"raft"},
 	"internal/operate/mender": {

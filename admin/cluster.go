@@ -1,0 +1,195 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/relay"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Cluster is a *cluster.Cluster.
+type Cluster interface{ oversee.Holder }
+
+// ClusterHandler returns the operations of a whole cluster. Call it once in every process: then the
+// address of any one is enough for raftctl and for the page. The processes pass requests on over
+// the members' own transport.
+//
+//	GET  /                 a web page with the verdict, zones, processes, moves and groups
+//	GET  /healthz          200 unless this process has failed, or its listener is gone
+//	GET  /readyz           200 once this process has joined, while it keeps up with most of its
+//	                       groups. It does not depend on the directory's quorum
+//	GET  /cluster          the verdict, the processes, and the moves under way
+//	GET  /cluster/groups   the groups by name, with the filters and pages of a Host's /groups
+//	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
+//	POST /cluster/create   creates the group with name=NAME, unless it exists
+//	POST /cluster/delete   deletes the group with name=NAME, for good
+//	POST /cluster/adopt    enters the unlisted groups with group=ID in the directory; may be repeated
+//	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good
+//	POST /cluster/undrain  lets the process id=ID take replicas again
+//	POST /cluster/pause    pauses repair and balancing, until POST /cluster/resume
+//
+// GET needs no quorum, and wakes no group. A drain returns when the directory has stored it.
+//
+// The routes of [HostHandler] are about this process, and below /~ID/ about the process ID. They
+// name groups by id. Below /directory/, and /~ID/directory/, are the routes of [PilotHandler] for
+// the directory. The function of [WithAuthorize] sees paths without these prefixes, and only that
+// of the process which the client has reached decides.
+//
+// What would work against the cluster is refused with 409: /placement, a change of a group's
+// members unless repair is paused, a restore of the directory, and /backup and /restore of a
+// process, which has only some of the groups. [WithReplicas] has no effect.
+func ClusterHandler(c Cluster, opts ...Option) http.Handler {
+	h := &clusterHandler{handler: *newHandler(nil, opts), cluster: oversee.Unwrap(c)}
+	h.self = h.cluster.Host().ID()
+	h.process = h.processMux()
+	h.cluster.Mount(h.process)
+
+	mux := http.NewServeMux()
+	h.clusterRoutes(mux)
+	h.serveFiles(mux, "cluster.css", "cluster.js")
+	mux.HandleFunc("/", h.dispatch)
+	return sameOrigin(mux)
+}
+
+type clusterHandler struct {
+	handler // without a member
+	cluster *oversee.Overseer
+	self    raft.PeerID
+	process http.Handler // the routes of this process, for requests that were admitted
+}
+
+const directoryPath = "/directory"
+
+// processMux returns the routes about this process. They admit everybody.
+func (h *clusterHandler) processMux() *http.ServeMux {
+	everybody := WithAuthorize(func(*http.Request) error { return nil })
+	host := (&hostHandler{
+		handler: *newHandler(nil, []Option{everybody, WithReady(h.joined)}),
+		host:    h.cluster.Host(), clustered: true,
+	}).hostMux()
+
+	mux := http.NewServeMux()
+	mux.Handle("/", host)
+	mux.Handle(directoryPath+"/",
+		http.StripPrefix(directoryPath, PilotHandler(h.cluster.Pilot(), everybody)))
+	mux.Handle("POST "+directoryPath+"/restore", conflict(
+		"an older directory would not fit the groups that exist",
+		"restore the groups with raftctl restore, which enters them in the directory"))
+	placing := conflict("the cluster places its replicas itself", "use raftctl drain and undrain")
+	mux.Handle("/placement", placing)
+	mux.Handle("/placement/", placing)
+
+	ofOneGroup := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("group") {
+			host.ServeHTTP(w, r)
+			return
+		}
+		conflict("one process has only some of the cluster's groups",
+			"use raftctl backup and raftctl restore, of a release that knows clusters")(w, r)
+	}
+	mux.HandleFunc("POST /backup", ofOneGroup)
+	mux.HandleFunc("POST /restore", ofOneGroup)
+	mux.HandleFunc("POST /members", func(w http.ResponseWriter, r *http.Request) {
+		if h.cluster.Confirm(r.Context()) && !h.cluster.Intent().Paused {
+			conflict("the cluster chooses the members of its groups, and would undo the change",
+				"use raftctl drain; to change members by hand, run raftctl pause first")(w, r)
+			return
+		}
+		host.ServeHTTP(w, r)
+	})
+	return mux
+}
+
+func conflict(why, next string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		reply(w, http.StatusConflict, adminjson.Failure{Error: why, Changed: "no", Next: next})
+	}
+}
+
+func (h *clusterHandler) joined() error {
+	if !h.cluster.Lists(h.self) {
+		return errors.New("this process has not joined the cluster yet")
+	}
+	return h.serviceReady()
+}
+
+// dispatch admits a request about a process, and passes it to that one.
+func (h *clusterHandler) dispatch(w http.ResponseWriter, r *http.Request) {
+	switch path := r.URL.Path; {
+	case path == "/healthz" || path == "/readyz":
+		h.process.ServeHTTP(w, r)
+		return
+	case path == "/" && r.Method == http.MethodGet && !r.URL.Query().Has("group"):
+		h.get(servePage("/cluster.html"))(w, r)
+		return
+	}
+	to, path := h.self, r.URL.Path
+	if rest, named := strings.CutPrefix(path, "/~"); named {
+		id, rest, _ := strings.Cut(rest, "/")
+		to, path = raft.PeerID(id), "/"+rest
+	}
+	r = r.Clone(r.Context())
+	r.URL.Path, r.URL.RawPath = path, ""
+	if strings.HasPrefix(path, directoryPath+"/") {
+		r.URL.Path = path[len(directoryPath):]
+	}
+	err := h.admit(r)
+	switch r.URL.Path = path; {
+	case err != nil:
+		fail(w, forbidden(err))
+	case to == h.self:
+		h.process.ServeHTTP(w, r)
+	case !h.cluster.Lists(to):
+		fail(w, noProcess(to))
+	default:
+		h.relay(w, r, to)
+	}
+}
+
+func noProcess(id raft.PeerID) error {
+	return &refusal{fmt.Errorf("the directory has no process %q", id), http.StatusNotFound}
+}
+
+func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.PeerID) {
+	request := relay.Request{Method: r.Method, URL: r.URL.RequestURI(),
+		Type: r.Header.Get("Content-Type"), Length: r.ContentLength}
+	changes := r.Method != http.MethodGet && r.Method != http.MethodHead
+	if changes {
+		// The other process limits the time. Not every ResponseWriter can lift the server's limits.
+		control := http.NewResponseController(w)
+		_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})
+		request.Body = r.Body
+	}
+	out := &response{ResponseWriter: w}
+	err := h.cluster.Relay(r.Context(), to, request, out)
+	if err == nil {
+		return
+	}
+	if out.begun {
+		panic(http.ErrAbortHandler) // only a broken connection can tell the client
+	}
+	f := adminjson.Failure{Error: fmt.Sprintf("%s has no answer from %s: %v", h.self, to, err),
+		Changed: "no", Next: "see that " + string(to) + " runs, or use another process"}
+	if changes && !errors.Is(err, relay.ErrNotSent) {
+		f.Changed = "maybe"
+	}
+	reply(w, http.StatusServiceUnavailable, f)
+}
+
+// response notes whether its status is sent.
+type response struct {
+	http.ResponseWriter
+	begun bool
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (r *response) WriteHeader(status int) {
+	r.begun = true
+	r.ResponseWriter.WriteHeader(status)
+}

@@ -1,0 +1,52 @@
+// What the pages of a Host and of a cluster share. Text always enters them as text, never as HTML.
+
+export const $ = id => document.getElementById(id);
+export const number = n => n.toLocaleString("en");
+export const count = n => (n === 1 ? "1 group" : `${number(n)} groups`);
+
+export function show(element, text) {
+  if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
+}
+
+export function make(tag, className, ...children) {
+  const e = document.createElement(tag);
+  e.className = className;
+  e.append(...children);
+  return e;
+}
+
+// fill replaces only the nodes that differ, so that a link keeps the focus and gets its click.
+export function fill(parent, children) {
+  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+  children.forEach((child, i) => {
+    const old = parent.childNodes[i];
+    if (!old) parent.append(child);
+    else if (old.cloneNode().isEqualNode(child.cloneNode())) fill(old, [...child.childNodes]);
+    else old.replaceWith(child);
+  });
+}
+
+export async function get(path, parameters = {}) {
+  const given = Object.entries(parameters).filter(([, value]) => value);
+  // A browser refuses to fetch a relative URL if that of the page has a user name and a password.
+  const page = location.origin + location.pathname;
+  const r = await fetch(new URL(`${path}?${new URLSearchParams(given)}`, page),
+    { cache: "no-store", signal: AbortSignal.timeout(20_000) });
+  const body = await r.json();
+  if (!r.ok) throw new Error(body.error);
+  return body;
+}
+
+export function showFailure(e) {
+  $("failure").hidden = !e;
+  document.body.className = e ? "stale" : "";
+  if (e) show($("failure"), `The status could not be loaded: ${e.message}`);
+}
+
+// keepShowing asks less often the longer the answers take, and not at all while nobody looks.
+export async function keepShowing(update) {
+  const begin = performance.now();
+  await update().then(() => showFailure(), showFailure);
+  const pause = Math.min(10_000, Math.max(1000, 20 * (performance.now() - begin)));
+  setTimeout(() => requestAnimationFrame(() => keepShowing(update)), pause);
+}

@@ -1,0 +1,43 @@
+package oversee
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Adoptable returns what their leaders say about those of the groups that the directory does not
+// list yet. It fails unless each has a leader, and only members that are processes of the cluster:
+// the cluster would take any other member for dead, and replace it.
+func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
+	states := map[raft.GroupID]string{}
+	for _, g := range v.Groups {
+		states[g.Group] = g.State
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		leader, led := v.unlisted[raft.GroupID(id)]
+		switch state := states[raft.GroupID(id)]; {
+		case state == "":
+			return nil, fmt.Errorf("no process that answers has the group %q", id)
+		case state != adminjson.Unlisted:
+			continue
+		case directory.CheckName(id) != nil: // its backup could not be restored
+			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(id))
+		case !led:
+			return nil, fmt.Errorf("group %s has no leader, or has replicas of another group of that "+
+				"name: start a majority of its voters as processes of the cluster, and no others", id)
+		}
+		for _, member := range slices.Concat(leader.Voters, leader.Learners) {
+			is := func(p adminjson.ClusterProcess) bool { return p.ID == member }
+			if !slices.ContainsFunc(v.Processes, is) {
+				return nil, fmt.Errorf("%s is a member of group %s, and has not joined the cluster: start "+
+					"it as a process of the cluster, or remove it from the group", member, id)
+			}
+		}
+		leaders = append(leaders, leader)
+	}
+	return leaders, nil
+}
