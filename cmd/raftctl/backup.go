@@ -35,16 +35,19 @@ them has. The groups are backed up one after the other: it is no consistent cut 
 				stop := t.showProgress(ctx, received.line("received"))
 				err := t.download(ctx, flags.stale, io.MultiWriter(w, &received))
 				stop()
-				if errors.Is(err, errHost) {
-					return t.downloadAll(ctx, flags, w)
+				if !errors.Is(err, errHost) {
+					return err
 				}
-				return err
+				if cluster := t.findCluster(ctx); cluster != nil {
+					return t.downloadCluster(ctx, cluster, flags, w)
+				}
+				return t.downloadAll(ctx, flags, w)
 			})
 		})}
 	c.Flags().BoolVar(&flags.stale, "stale", false,
 		"accept what the first member that answers has applied: this needs no leader")
 	c.Flags().BoolVar(&flags.partial, "partial", false,
-		"of many groups, accept that those are missing that only absent processes have")
+		"of many groups, accept that those are missing that only absent processes know")
 	exceptFlag(c, &flags.except)
 	divergedFlag(c, &t.diverged)
 	return t.limited(c)
@@ -73,8 +76,12 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if err != nil {
 		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
 	}
+	named, err := c.outward(b)
+	if err != nil {
+		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
+	}
 	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
-	err = store.VerifyExport(io.TeeReader(b, out))
+	err = store.VerifyExport(io.TeeReader(named, out))
 	if err := out.Flush(); err != nil {
 		return err
 	}

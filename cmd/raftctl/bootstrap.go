@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,7 +20,9 @@ func (t *tool) bootstrapCommand() *cobra.Command {
 		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
 		Long: `Machines with an autopilot and BootstrapNever wait for their group, and never found one by
 themselves. This command has them found it. Name the addresses of all machines: it does nothing if
-one of them knows of a group, and fails if one does not answer.`,
+one of them knows of a group, and fails if one does not answer.
+
+For the processes of a new cluster, it founds the directory.`,
 		RunE: action(func(ctx context.Context, _ []string) error { return t.bootstrap(ctx) }),
 	}
 	do := t.limited(c).RunE
@@ -35,6 +38,10 @@ one of them knows of a group, and fails if one does not answer.`,
 
 func (t *tool) bootstrap(ctx context.Context) error {
 	v, err := t.look(ctx)
+	if errors.Is(err, errHost) && t.findCluster(ctx) != nil {
+		t.client = *t.directories()
+		v, err = t.look(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ type client struct {
 	addrs    []string                 // without users and passwords, so that no message has them
 	users    map[string]*url.Userinfo // by address
 	group    string                   // empty: the only group of each address, or a whole Host
+	named    *namedGroup              // nil: the group is not one of a cluster
 	header   string
 	ca       string // the file of the authorities for HTTPS
 	timeout  time.Duration

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -20,6 +21,12 @@ type groupFilter struct {
 	prefix, leader, member string
 	states                 []string
 	problems               bool
+}
+
+// check accepts the states of Hosts and those of a cluster.
+func (f *groupFilter) check() error {
+	return health.CheckStates(slices.DeleteFunc(slices.Clone(f.states),
+		func(state string) bool { return slices.Contains(oversee.States, state) }))
 }
 
 func (f *groupFilter) passes(g *hostedGroup) bool {
@@ -61,8 +68,15 @@ func (t *tool) groupsCommand() *cobra.Command {
 		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
 No sleeping group is woken. raftctl members --group ID has the details of one.`,
 		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
-		PreRunE: func(*cobra.Command, []string) error { return health.CheckStates(filter.states) },
+		PreRunE: func(*cobra.Command, []string) error { return filter.check() },
 		RunE: action(func(ctx context.Context, _ []string) error {
+			if cluster := t.findCluster(ctx); cluster != nil {
+				list, err := cluster.list(ctx, &filter)
+				if err != nil {
+					return err
+				}
+				return t.print(list, list.String())
+			}
 			v, err := t.lookAtHosts(ctx)
 			if err != nil {
 				return err
@@ -81,9 +95,17 @@ No sleeping group is woken. raftctl members --group ID has the details of one.`,
 	f.StringVar(&filter.leader, "leader", "", "only groups that the process with this `id` leads")
 	f.StringVar(&filter.member, "member", "", "only groups of which this `id` is a member")
 	f.StringSliceVar(&filter.states, "state", nil, "only groups in one of these `states`: "+
-		strings.Join(health.States, ", "))
+		strings.Join(health.States, ", ")+"; in a cluster also creating, deleting, unlisted")
 	f.BoolVar(&filter.problems, "problems", false, "only groups that have a problem")
 	return c
+}
+
+func kindsOf(problems []finding) string {
+	var kinds []string
+	for _, f := range problems {
+		kinds = append(kinds, strings.TrimPrefix(string(f.Member)+":"+f.Kind, ":"))
+	}
+	return cmp.Or(strings.Join(slices.Compact(kinds), ","), "-")
 }
 
 // String returns a table of the groups.
@@ -97,13 +119,8 @@ func (l groupList) String() string {
 		if g.Sleeping {
 			sleeping = "yes"
 		}
-		var kinds []string
-		for _, f := range g.Problems {
-			kinds = append(kinds, strings.TrimPrefix(string(f.Member)+":"+f.Kind, ":"))
-		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", g.Group, g.State, cell(g.Leader),
-			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping,
-			cmp.Or(strings.Join(slices.Compact(kinds), ","), "-"))
+			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping, kindsOf(g.Problems))
 	}
 	w.Flush()
 	fmt.Fprintf(&b, "\n%d of %s", len(l.Groups), countGroups(l.Total))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
@@ -50,8 +51,14 @@ const (
 )
 
 // getJSON keeps each text of the answer on one line, like [status.UnmarshalJSON].
-func getJSON[T any](ctx context.Context, c *client, addr, path string) (answer T, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readTime)
+func getJSON[T any](ctx context.Context, c *client, addr, path string) (T, error) {
+	return getJSONWithin[T](ctx, readTime, c, addr, path)
+}
+
+func getJSONWithin[T any](
+	ctx context.Context, limit time.Duration, c *client, addr, path string,
+) (answer T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	body, err := c.get(ctx, addr, path)
 	if err != nil {

@@ -184,23 +184,22 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 	} else if only != "" {
 		return failed(fmt.Errorf("%s has no group %q", b.name, only), "tar -tf FILE lists its groups")
 	}
+	if cluster := t.findCluster(ctx); cluster != nil {
+		return t.restoreCluster(ctx, cluster, b, groups, yes)
+	}
 	v, err := t.lookAtHosts(ctx)
 	if err != nil {
 		return err
 	}
 	if own := v.hosts[0].Cluster; own != b.archive.Cluster {
-		return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
-			b.archive.Cluster, own), "use a backup of this cluster")
+		return otherCluster(b, own)
 	}
 	clients, err := t.clientsOf(v, groups)
 	if err != nil {
 		return err
 	}
-	if !yes || b.file != nil {
-		verify := func(one *backupfile.Backup) error { return store.VerifyExport(one) }
-		if _, err := t.eachBackup(ctx, b, clients, "verified", verify); err != nil {
-			return badBackup(b.name, err)
-		}
+	if err := t.verifyAll(ctx, b, clients, yes); err != nil {
+		return err
 	}
 	if !yes {
 		plan := fmt.Sprintf("replace the state of %s by the backup %s, from %s. What they have now is "+
@@ -211,20 +210,47 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		}
 		return t.planned(plan)
 	}
+	return t.uploadAll(ctx, b, clients,
+		func(g raft.GroupID) (*client, bool, error) { return clients[g], false, nil })
+}
+
+func otherCluster(b *backupInput, own string) error {
+	return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
+		b.archive.Cluster, own), "use a backup of this cluster")
+}
+
+// verifyAll reads an archive to its end, unless it is a pipe that is to be restored.
+func (t *tool) verifyAll(
+	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, yes bool,
+) error {
+	if yes && b.file == nil {
+		return nil
+	}
+	verify := func(one *backupfile.Backup) error { return store.VerifyExport(one) }
+	if _, err := t.eachBackup(ctx, b, chosen, "verified", verify); err != nil {
+		return badBackup(b.name, err)
+	}
+	return nil
+}
+
+// uploadAll restores the chosen groups, each through the client that prepare returns for it.
+func (t *tool) uploadAll(
+	ctx context.Context, b *backupInput, to map[raft.GroupID]*client,
+	prepare func(raft.GroupID) (_ *client, changed bool, _ error),
+) (err error) {
 	if b.file != nil {
 		if b, err = b.reopen(ctx); err != nil {
 			return err
 		}
 		defer b.Close()
 	}
-	return t.uploadAll(ctx, b, clients)
-}
-
-func (t *tool) uploadAll(ctx context.Context, b *backupInput, to map[raft.GroupID]*client) error {
 	var changed atomic.Bool
 	done, err := t.eachBackup(ctx, b, to, "restored", func(one *backupfile.Backup) error {
-		_, err := to[one.Group].sendBackup(ctx, &upload{backup: &backupInput{Backup: one}, size: -1})
-		if err == nil || inContext(err).Changed != "no" {
+		c, prepared, err := prepare(one.Group)
+		if err == nil {
+			_, err = c.sendBackup(ctx, &upload{backup: &backupInput{Backup: one}, size: -1})
+		}
+		if prepared || err == nil || inContext(err).Changed != "no" {
 			changed.Store(true)
 		}
 		return err

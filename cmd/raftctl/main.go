@@ -29,6 +29,9 @@ have mounted admin.Handler.
 Processes that run many groups mount admin.HostHandler. There, --group names one group. Without it,
 members, top, groups, backup, restore and the commands below "dir" work on all groups.
 
+The processes of a cluster mount admin.ClusterHandler. There, the address of any one is enough, and
+--group takes a group's name.
+
 Environment, for running members:
   RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas. One is
                   enough if the members have the label admin-url, as with package service

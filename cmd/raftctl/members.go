@@ -21,17 +21,18 @@ A group of one or two voters never has a voter to spare, so waiting would not he
 when all is well, unless you add --spare 1.
 
 For processes that run many groups it shows the processes, and --check says whether one of them may
-be stopped: all of the above holds for every group. Name the addresses of all processes.`,
+be stopped: all of the above holds for every group. Name the addresses of all processes.
+
+For a cluster one address is enough. It also shows zones, the directory, and the moves under way.`,
 		Args: cobra.NoArgs,
 		RunE: action(func(ctx context.Context, _ []string) error {
-			v, err := t.survey(ctx)
+			report, verdict, err := t.examine(ctx)
 			if err != nil {
 				return err
 			}
-			report := v.report()
 			err = t.print(report, report.String())
 			if check || spare > 0 {
-				err = errors.Join(err, v.check(spare))
+				err = errors.Join(err, verdict(spare))
 			}
 			return err
 		})}
@@ -40,6 +41,19 @@ be stopped: all of the above holds for every group. Name the addresses of all pr
 	c.Flags().UintVar(&spare, "spare", 0, "like --check, and the group must tolerate the failure of "+
 		"this many voters")
 	return c
+}
+
+// examine surveys one group, Hosts, or a cluster. It returns a report also after an error.
+func (c *client) examine(ctx context.Context) (_ fmt.Stringer, check func(uint) error, _ error) {
+	v, err := c.look(ctx)
+	if errors.Is(err, errHost) {
+		if cluster := c.findCluster(ctx); cluster != nil {
+			report, err := cluster.survey(ctx)
+			return report, report.check, err
+		}
+	}
+	v, err = c.surveyFrom(ctx, v, err)
+	return v.report(), v.check, err
 }
 
 func (t *tool) topCommand() *cobra.Command {
@@ -64,11 +78,11 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		v, err := t.survey(ctx)
+		report, _, err := t.examine(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		report, text := v.report(), ""
+		text := ""
 		if err != nil {
 			text = err.Error()
 		} else {

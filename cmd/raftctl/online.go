@@ -23,12 +23,13 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
 		t.deleteGroupCommand(), t.bootstrapCommand(),
 	}
+	all = append(all, t.clusterCommands()...)
 	for _, c := range all {
 		c.GroupID = online
 		t.client.flags(c)
 		do := c.RunE
 		c.RunE = func(c *cobra.Command, args []string) error {
-			if err := t.connect(); err != nil {
+			if err := t.prepare(c); err != nil {
 				return err
 			}
 			return do(c, args)

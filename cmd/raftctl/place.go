@@ -22,7 +22,8 @@ import (
 
 const placementHelp = `
 
-Name the addresses of all processes. The command may be interrupted at any point, and repeated.`
+Name the addresses of all processes, or of one if they are a cluster. The command may be
+interrupted at any point, and repeated.`
 
 // planner makes the plan of a command.
 type planner func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error)
@@ -35,7 +36,7 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 gets its replicas back, one with a new address is found again, and what interrupted moves have left
 is cleaned up. A drained process whose address is named takes replicas again.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
-	return t.placing(c,
+	return t.placing(c, placesItself,
 		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
 			if leaders {
 				return c.RebalanceLeaders(ctx)
@@ -49,11 +50,17 @@ func (t *tool) drainCommand() *cobra.Command {
 	c := &cobra.Command{Use: "drain ID", Args: cobra.ExactArgs(1),
 		Short: "Move all replicas off a Host",
 		Long: `The process may be down. It takes no replicas from then on, until a rebalance
-names its address.` + placementHelp}
+names its address; in a cluster, until undrain.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
 	c.Flags().BoolVar(&retire, "retire", false, "for good: this id never takes replicas again")
 	c.MarkFlagsMutuallyExclusive("leaders", "retire")
-	return t.placing(c,
+	inCluster := func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+		if leaders {
+			return placesItself(ctx, c, args, yes)
+		}
+		return t.drainProcess(ctx, c, raft.PeerID(args[0]), retire, yes)
+	}
+	return t.placing(c, inCluster,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			if leaders {
 				return c.DrainLeaders(ctx, raft.PeerID(args[0]))
@@ -70,7 +77,7 @@ func (t *tool) moveReplicaCommand() *cobra.Command {
 		Short: "Move one replica of a group to another Host",
 		Long: `The new replica catches up before it replaces the old one, whose data is deleted
 last.` + placementHelp}
-	return t.placing(c,
+	return t.placing(c, placesItself,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			return c.Move(ctx, raft.GroupID(args[0]), raft.PeerID(args[1]), raft.PeerID(args[2]))
 		})
@@ -87,7 +94,7 @@ func (t *tool) replicateCommand() *cobra.Command {
 			}
 			return nil
 		}}
-	return t.placing(c,
+	return t.placing(c, placesItself,
 		func(ctx context.Context, c placement.Cluster, _ []string) (placement.Plan, error) {
 			return c.Replicate(ctx, voters)
 		})
@@ -98,7 +105,7 @@ func (t *tool) deleteGroupCommand() *cobra.Command {
 		Short: "Delete a group of Hosts for good, with all its data",
 		Long: `This can't be undone: take a backup first. It ends all replicas, also on processes that are
 down or not named. The name can be used again, for a new and empty group.` + placementHelp}
-	return t.placing(c,
+	return t.placing(c, t.deleteNamed,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
 			return c.DeleteGroup(ctx, raft.GroupID(args[0]))
 		})
@@ -110,8 +117,8 @@ type placed struct {
 	placement.Plan
 }
 
-// placing gives a command the body that shows a plan, or runs it.
-func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
+// placing gives a command the body that shows a plan, or runs it. A cluster plans by itself.
+func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan planner) *cobra.Command {
 	var yes bool
 	var parallel int
 	var patience time.Duration
@@ -134,6 +141,9 @@ func (t *tool) placing(c *cobra.Command, makePlan planner) *cobra.Command {
 		return nil
 	}
 	c.RunE = action(func(ctx context.Context, args []string) error {
+		if found := t.findCluster(ctx); found != nil {
+			return inCluster(ctx, found, args, yes)
+		}
 		cluster := t.placementCluster(parallel)
 		cluster.Patience = patience
 		plan, err := makePlan(ctx, cluster, args)

@@ -26,8 +26,11 @@ FILE may be compressed with gzip or bzip2. - is the standard input.
 
 If FILE is the backup of many groups, each of them is restored, or only that of --group. They must
 run already: after the loss of all disks, let the program found them again. FILE may also be
-the directory into which that backup was unpacked.`,
-		Args: cobra.ExactArgs(1),
+the directory into which that backup was unpacked.
+
+In a cluster, the groups that don't exist are created first, and empty machines that wait for their
+bootstrap get it. They may be other machines than before, and fewer or more.`,
+		Args: cobra.ExactArgs(1), Annotations: map[string]string{resolvesGroup: "true"},
 		RunE: action(func(ctx context.Context, args []string) error {
 			b, err := openBackup(ctx, args[0])
 			if err != nil {
@@ -36,6 +39,9 @@ the directory into which that backup was unpacked.`,
 			defer b.Close()
 			if b.archive != nil {
 				return t.restoreAll(ctx, b, items(except...), yes)
+			}
+			if err := t.resolveGroup(ctx); err != nil {
+				return err
 			}
 			if yes {
 				return t.restore(ctx, b)

@@ -133,12 +133,11 @@ const (
 	confirmPause = 100 * time.Millisecond
 )
 
-// survey looks at one group, or at all if the addresses are Hosts and no group is named. It looks
-// again while some members are neither known to work nor known not to. Those that remain so are
-// problems.
-func (c *client) survey(ctx context.Context) (*view, error) {
+// surveyFrom goes on from the result of [client.look]: to all groups, if the addresses are Hosts
+// and no group is named. It looks again while some members are neither known to work nor known not
+// to. Those that remain so are problems.
+func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, error) {
 	look := c.look
-	v, err := look(ctx)
 	if errors.Is(err, errHost) {
 		look = c.lookAtHosts
 		v, err = look(ctx)

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// lookTime is how long a process of a cluster may take to ask all others.
+const lookTime = 30 * time.Second
+
+// clusterClient talks to a whole cluster through one of its processes.
+type clusterClient struct {
+	*client // without a group, and with one address
+	id      string
+}
+
+// findCluster returns nil unless the first address to answer is that of a cluster.
+func (c *client) findCluster(ctx context.Context) *clusterClient {
+	found, _ := c.askForCluster(ctx)
+	return found
+}
+
+// askForCluster fails if no address answers.
+func (c *client) askForCluster(ctx context.Context) (found *clusterClient, silent error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type answer struct {
+		through *client
+		status  adminjson.HostStatus
+		err     error
+	}
+	answers := make(chan answer, len(c.addrs))
+	for _, addr := range c.addrs {
+		through := c.forGroup("", []string{addr})
+		go func() {
+			s, err := getJSON[adminjson.HostStatus](ctx, through, addr, "/status")
+			answers <- answer{through, s, err}
+		}()
+	}
+	for range c.addrs {
+		switch a := <-answers; {
+		case a.err != nil:
+			silent = errors.Join(silent, a.err)
+		case a.status.Clustered && !strings.HasPrefix(path.Base(a.through.addrs[0]), "~"):
+			return &clusterClient{a.through, a.status.Cluster}, nil
+		default:
+			return nil, nil
+		}
+	}
+	return nil, silent
+}
+
+// needCluster is [client.findCluster] for the commands that only a cluster has.
+func (c *client) needCluster(ctx context.Context) (*clusterClient, error) {
+	switch found, silent := c.askForCluster(ctx); {
+	case silent != nil:
+		return nil, noAnswer(silent)
+	case found == nil:
+		return nil, failed(errors.New("this command is for a cluster, and the address is that of a "+
+			"member or a Host"), "name an address of admin.ClusterHandler")
+	default:
+		return found, nil
+	}
+}
+
+// below returns a client for paths below an address.
+func (c *client) below(addr string, paths ...string) *client {
+	one := c.forGroup("", nil)
+	one.users = map[string]*url.Userinfo{}
+	for _, p := range paths {
+		one.addrs, one.users[addr+p] = append(one.addrs, addr+p), c.users[addr]
+	}
+	return one
+}
+
+// directories returns a client for the directory's members at the addresses of a cluster.
+func (c *client) directories() *client {
+	all := c.below("")
+	for _, addr := range c.addrs {
+		addr, user := addr+"/directory", c.users[addr]
+		all.addrs, all.users[addr] = append(all.addrs, addr), user
+	}
+	return all
+}
+
+// replicasOf returns a client for a group, which asks its leader first.
+func (c *clusterClient) replicasOf(g adminjson.ClusterGroup) *client {
+	var paths []string
+	if g.Leader != "" {
+		paths = append(paths, "/~"+string(g.Leader))
+	}
+	for _, id := range g.Replicas {
+		if id != g.Leader {
+			paths = append(paths, "/~"+string(id))
+		}
+	}
+	one := c.below(c.addrs[0], paths...)
+	one.group, one.named = string(g.Group), &namedGroup{c.id, raft.GroupID(g.Name)}
+	return one
+}
+
+func askCluster[T any](ctx context.Context, c *clusterClient, path string) (T, error) {
+	answer, err := getJSONWithin[T](ctx, lookTime, c.client, c.addrs[0], path)
+	if _, known := errors.AsType[*failure](err); err != nil && !known {
+		err = noAnswer(err)
+	}
+	return answer, err
+}
+
+func (c *clusterClient) verdict(ctx context.Context) (adminjson.Cluster, error) {
+	return askCluster[adminjson.Cluster](ctx, c, "/cluster")
+}
+
+// lookup returns the group of a name. See [isAbsent].
+func (c *clusterClient) lookup(ctx context.Context, name string) (adminjson.ClusterGroup, error) {
+	return askCluster[adminjson.ClusterGroup](ctx, c, "/cluster/group?name="+url.QueryEscape(name))
+}
+
+// groups returns all groups that pass a filter of /cluster/groups.
+func (c *clusterClient) groups(
+	ctx context.Context, filter url.Values,
+) (all adminjson.ClusterGroups, err error) {
+	all.Quorum, all.Groups = true, []adminjson.ClusterGroup{}
+	filter.Set("limit", pageGroups)
+	for {
+		p, err := askCluster[adminjson.ClusterGroups](ctx, c, "/cluster/groups?"+filter.Encode())
+		if err != nil {
+			return all, err
+		}
+		all.Quorum, all.Groups = all.Quorum && p.Quorum, append(all.Groups, p.Groups...)
+		if all.Total = len(all.Groups); p.Next == "" {
+			return all, nil
+		}
+		if p.Next <= filter.Get("after") || len(p.Groups) == 0 || all.Total > maxHostGroups {
+			return all, failed(errors.New("the list of the groups does not end"),
+				"see that a proxy passes the parameters of the URL on")
+		}
+		filter.Set("after", p.Next)
+	}
+}
+
+// order sends a change to the directory.
+func (c *clusterClient) order(ctx context.Context, what string, parameters url.Values) error {
+	_, _, err := call(ctx, c.client,
+		request{path: "/cluster/" + what, parameters: parameters, host: true},
+		func(a adminjson.Done) bool { return a.Done })
+	return err
+}
+
+func (c *clusterClient) create(ctx context.Context, name string) (adminjson.ClusterGroup, error) {
+	g, _, err := call(ctx, c.client,
+		request{path: "/cluster/create", parameters: url.Values{"name": {name}}, host: true},
+		func(g adminjson.ClusterGroup) bool { return g.Name == name && len(g.Replicas) > 0 })
+	return g, err
+}
+
+// resolvesGroup is the annotation of a command that calls [client.resolveGroup] itself.
+const resolvesGroup = "resolves-group"
+
+// prepare connects the client for a command.
+func (c *client) prepare(cmd *cobra.Command) error {
+	if err := c.connect(); err != nil || cmd.Annotations[resolvesGroup] != "" {
+		return err
+	}
+	return c.resolveGroup(cmd.Context())
+}
+
+// resolveGroup points the client at the replicas of --group, if that is a name in a cluster. From
+// then on they look like any Hosts.
+func (c *client) resolveGroup(ctx context.Context) error {
+	if c.group == "" {
+		return nil
+	}
+	cluster := c.findCluster(ctx)
+	if cluster == nil {
+		return nil
+	}
+	g, err := cluster.lookup(ctx, c.group)
+	if err == nil {
+		*c = *cluster.replicasOf(g)
+	}
+	return err
+}

@@ -1,0 +1,216 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// clusterAction is the body of a command for a cluster.
+type clusterAction func(ctx context.Context, c *clusterClient, args []string, yes bool) error
+
+// clusterCommands returns the commands that only a cluster has.
+func (t *tool) clusterCommands() []*cobra.Command {
+	var yes bool
+	command := func(use, short string, args cobra.PositionalArgs, do clusterAction) *cobra.Command {
+		return t.limited(&cobra.Command{Use: use, Short: short, Args: args,
+			Annotations: map[string]string{allGroups: "true"},
+			RunE: action(func(ctx context.Context, args []string) error {
+				c, err := t.needCluster(ctx)
+				if err != nil {
+					return err
+				}
+				return do(ctx, c, args, yes)
+			})})
+	}
+	return []*cobra.Command{
+		command("create-group NAME", "Create a group in a cluster, unless it exists",
+			cobra.ExactArgs(1), t.createGroup),
+		command("undrain ID", "Let a drained process of a cluster take replicas again",
+			cobra.ExactArgs(1), t.undrain),
+		command("pause", "Stop a cluster from repairing and balancing itself", cobra.NoArgs,
+			t.ordering("pause", "No move begins, not even a repair, until raftctl resume")),
+		command("resume", "Let a cluster repair and balance itself again", cobra.NoArgs,
+			t.ordering("resume", "The cluster repairs and balances itself")),
+		yesFlag(command("adopt [GROUP...]", "Enter the groups of former Hosts in a cluster's directory",
+			cobra.ArbitraryArgs, t.adopt), &yes),
+	}
+}
+
+// changed is the JSON of a command that has changed a cluster.
+type changed struct {
+	Changed bool `json:"changed"`
+}
+
+func (t *tool) done(text string) error { return t.print(changed{true}, "done. "+text) }
+
+func (t *tool) ordering(what, result string) clusterAction {
+	return func(ctx context.Context, c *clusterClient, _ []string, _ bool) error {
+		if err := c.order(ctx, what, nil); err != nil {
+			return err
+		}
+		return t.done(result)
+	}
+}
+
+func (t *tool) createGroup(ctx context.Context, c *clusterClient, args []string, _ bool) error {
+	g, err := c.create(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	return t.print(g, fmt.Sprintf("done. %s runs on %s", g.Name, join(g.Replicas, ", ")))
+}
+
+func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+	if !yes {
+		g, err := c.lookup(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return t.planned(fmt.Sprintf("delete the group %s for good, with its data on %s", g.Name,
+			join(g.Replicas, ", ")))
+	}
+	if err := c.order(ctx, "delete", url.Values{"name": args}); err != nil {
+		return err
+	}
+	return t.done("The cluster has no group " + args[0])
+}
+
+func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ bool) error {
+	if err := c.order(ctx, "undrain", url.Values{"id": args}); err != nil {
+		return err
+	}
+	return t.done(args[0] + " takes replicas again")
+}
+
+// placesItself refuses a command that would work against a cluster.
+func placesItself(context.Context, *clusterClient, []string, bool) error {
+	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
+		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
+		"raftctl drain empties a process, and one that stops hands its leadership over first")
+}
+
+func processOf(v *adminjson.Cluster, id raft.PeerID) (p adminjson.ClusterProcess, others int) {
+	for _, q := range v.Processes {
+		if q.ID == id {
+			p = q
+		} else if !q.Drained {
+			others++
+		}
+	}
+	return p, others
+}
+
+// drainProcess stores a drain, and waits until the cluster has carried it out.
+func (t *tool) drainProcess(
+	ctx context.Context, c *clusterClient, id raft.PeerID, retire, yes bool,
+) error {
+	if !yes {
+		v, err := c.verdict(ctx)
+		p, _ := processOf(&v, id)
+		until := "until raftctl undrain"
+		switch {
+		case err != nil:
+			return err
+		case p.ID == "":
+			return failed(fmt.Errorf("the directory has no process %q", id), "see raftctl members")
+		case retire:
+			until = "ever again"
+		}
+		return t.planned(fmt.Sprintf("move all %d replicas off %s, and give it none %s", p.Replicas, id,
+			until))
+	}
+	order := url.Values{"id": {string(id)}, "retire": {strconv.FormatBool(retire)}}
+	if err := c.order(ctx, "drain", order); err != nil {
+		return err
+	}
+	if err := t.awaitEmpty(ctx, c, id); err != nil {
+		return &failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
+			Changed: "yes", code: exitUnknown, partly: true,
+			Next: "the cluster goes on as soon as it can; repeat the command to wait for it"}
+	}
+	return t.done(string(id) + " has no replicas")
+}
+
+const drainPause = 500 * time.Millisecond // between two looks
+
+func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID) error {
+	var line atomic.Pointer[string]
+	line.Store(new(string))
+	defer t.showProgress(ctx, func(context.Context) string { return *line.Load() })()
+	for {
+		v, err := c.verdict(ctx)
+		p, others := processOf(&v, id)
+		switch {
+		case err != nil && ctx.Err() == nil:
+			return err
+		case err != nil:
+		case p.Replicas == 0:
+			return nil
+		case p.ID != "" && !p.Drained && v.Directory.Quorum:
+			return errors.New("somebody has undrained it meanwhile")
+		case v.Repair.Paused:
+			return errors.New("moves are paused until raftctl resume")
+		case others < v.Replicas:
+			return fmt.Errorf("a group needs %d processes, and %d are left: start more", v.Replicas, others)
+		case v.Repair.Waiting != "":
+			line.Store(new(fmt.Sprintf("%d replicas are left; waiting: %s", p.Replicas, v.Repair.Waiting)))
+		default:
+			line.Store(new(fmt.Sprintf("%d replicas are left", p.Replicas)))
+		}
+		if !sleep(ctx, drainPause) {
+			return fmt.Errorf("%w, and %s", context.Cause(ctx), *line.Load())
+		}
+	}
+}
+
+// adoptBatch is how many groups one request names.
+const adoptBatch = 2000
+
+func (t *tool) adopt(ctx context.Context, c *clusterClient, ids []string, yes bool) error {
+	if len(ids) == 0 {
+		list, err := c.groups(ctx, url.Values{"state": {adminjson.Unlisted}})
+		if err != nil {
+			return err
+		}
+		for _, g := range list.Groups {
+			ids = append(ids, string(g.Group))
+		}
+	}
+	if len(ids) == 0 {
+		return t.print(changed{}, "nothing to do: the directory lists every group of the processes "+
+			"that have joined, and answer")
+	}
+	var groups []raft.GroupID
+	for _, id := range ids {
+		groups = append(groups, raft.GroupID(id))
+	}
+	some := health.Some(groups, len(groups))
+	if !yes {
+		return t.planned("enter " + some + " in the directory. From then on the cluster serves, " +
+			"repairs and moves them")
+	}
+	begun := false
+	for batch := range slices.Chunk(ids, adoptBatch) {
+		if err := c.order(ctx, "adopt", url.Values{"group": batch}); err != nil {
+			f := inContext(err)
+			if begun {
+				f.Changed, f.code = "maybe", exitUnknown
+			}
+			return f
+		}
+		begun = true
+	}
+	return t.done("The directory lists " + some)
+}
