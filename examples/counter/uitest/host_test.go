@@ -18,7 +18,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-var groups = flag.Int("groups", 60, "how many groups the page of a Host shows")
+var groups = flag.Int("groups", 60, "how many groups the pages of a Host and a cluster show")
 
 // TestPageOfAHost finds the one broken group among many, and operates another one.
 func TestPageOfAHost(t *testing.T) {
