@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -27,13 +29,15 @@ type localCopy struct {
 
 	mu      sync.RWMutex
 	applied *directory.State
-	saved   *directory.State // nil once applied has taken its place
-	next    chan struct{}    // closed at the next change
+	saved   *directory.State                  // nil once applied has taken its place
+	next    chan struct{}                     // closed at the next change
+	waiters map[string]map[chan struct{}]bool // see follow
 }
 
 func openCopy(dir string, log *slog.Logger) *localCopy {
 	d := &localCopy{
 		journal: journal{dir: dir, log: log}, applied: directory.New(), next: make(chan struct{}),
+		waiters: map[string]map[chan struct{}]bool{},
 	}
 	d.saved = d.journal.load()
 	return d
@@ -62,6 +66,25 @@ func (d *localCopy) changed() <-chan struct{} {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.next
+}
+
+// follow returns a channel that gets a value whenever the record of a name may have changed, until
+// stop is called. So a change does not wake those who wait for other groups.
+func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.waiters[name] == nil {
+		d.waiters[name] = map[chan struct{}]bool{}
+	}
+	waiter := make(chan struct{}, 1)
+	d.waiters[name][waiter] = true
+	return waiter, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if delete(d.waiters[name], waiter); len(d.waiters[name]) == 0 {
+			delete(d.waiters, name)
+		}
+	}
 }
 
 // watch has f called after each change. f may read, and must not block.
@@ -105,6 +128,22 @@ func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	defer d.mu.Unlock()
 	close(d.next)
 	d.next = make(chan struct{})
+	if ch.All {
+		ch.Names = slices.Collect(maps.Keys(d.waiters))
+	}
+	for _, name := range ch.Names {
+		for waiter := range d.waiters[name] {
+			nudge(waiter)
+		}
+	}
+}
+
+// nudge puts a value into a channel, unless that is full.
+func nudge(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 func (d *localCopy) close() {

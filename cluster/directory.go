@@ -163,6 +163,25 @@ func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) 
 	}
 }
 
+// awaitGroup is await for the record of one name. It returns the last record that it has seen.
+func (c *Cluster) awaitGroup(
+	ctx context.Context, name string, holds func(directory.Group) bool,
+) (directory.Group, error) {
+	changed, stop := c.dir.follow(name)
+	defer stop()
+	for {
+		g := c.dir.group(name)
+		if holds(g) {
+			return g, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return g, context.Cause(ctx)
+		}
+	}
+}
+
 // whileLeading calls f each time that this process has become the directory's leader, and its copy
 // is current. The context ends soon after the leadership, so two leaders' calls may overlap.
 func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {

@@ -59,39 +59,38 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 		break
 	}
 	// A group that is deleted meanwhile counts as created before that.
-	err := c.await(ctx, func(s *directory.State) bool {
-		now, _ := s.Group(name)
+	g, err := c.awaitGroup(ctx, name, func(now directory.Group) bool {
 		return now.Created != g.Created ||
 			now.Phase != directory.Placing && now.Phase != directory.Founding
 	})
 	if err != nil {
-		return raft.Unknown, fmt.Errorf("%w: %s; the cluster keeps trying", err, c.whyUnfinished(name))
+		return raft.Unknown, fmt.Errorf("%w: %s; the cluster keeps trying", err, c.whyUnfinished(g))
 	}
 	return raft.Committed, nil
 }
 
 // awaitRoom waits until a name could be recorded, and returns how many groups the cluster may have.
 func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err error) {
-	var g directory.Group
-	var processes int
-	err = c.await(ctx, func(s *directory.State) bool {
-		g, _ = s.Group(name)
-		processes, limit = s.Room(c.opts.Replicas)
-		return g.Phase != directory.Deleting && processes >= c.opts.Replicas
-	})
-	switch {
-	case err == nil:
-		return limit, nil
-	case g.Phase == directory.Deleting:
+	if g, err := c.awaitGroup(ctx, name, notDeleting); err != nil {
 		return 0, fmt.Errorf("%w: an earlier group of that name is not deleted yet: %s", err,
 			whyNotDeleted(g))
 	}
-	return 0, fmt.Errorf("%w: a group needs %d processes that are not drained, and the cluster has %d",
-		err, c.opts.Replicas, processes)
+	var processes int
+	err = c.await(ctx, func(s *directory.State) bool {
+		processes, limit = s.Room(c.opts.Replicas)
+		return processes >= c.opts.Replicas
+	})
+	if err != nil {
+		return 0, fmt.Errorf("%w: a group needs %d processes that are not drained, and the cluster "+
+			"has %d", err, c.opts.Replicas, processes)
+	}
+	return limit, nil
 }
 
-func (c *Cluster) whyUnfinished(name string) string {
-	if g := c.dir.group(name); g.Phase == directory.Founding {
+func notDeleting(g directory.Group) bool { return g.Phase != directory.Deleting }
+
+func (c *Cluster) whyUnfinished(g directory.Group) string {
+	if g.Phase == directory.Founding {
 		return fmt.Sprintf("the group has not reported a leader among %v", g.Replicas)
 	}
 	return fmt.Sprintf("the group is not placed yet, which needs the directory's leader, and %d "+
@@ -99,8 +98,8 @@ func (c *Cluster) whyUnfinished(name string) string {
 }
 
 func whyNotDeleted(g directory.Group) string {
-	return fmt.Sprintf("the processes %v may still have a majority of its replicas; start them, or "+
-		"retire those that are gone for good", g.Replicas)
+	return fmt.Sprintf("the processes %v may still have a majority of its replicas; it waits until they "+
+		"return, or count as dead", g.Replicas)
 }
 
 // Delete deletes a group for good, with all its data. It returns when too few replicas are left to
@@ -130,10 +129,7 @@ func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error)
 	if err != nil {
 		return raft.Unknown, err
 	}
-	err = c.await(ctx, func(s *directory.State) bool {
-		g, _ = s.Group(name)
-		return g.Created != created
-	})
+	g, err = c.awaitGroup(ctx, name, func(now directory.Group) bool { return now.Created != created })
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, whyNotDeleted(g))
 	}
@@ -171,11 +167,7 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 	}
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	var g directory.Group
-	err := c.await(ctx, func(s *directory.State) bool {
-		g, _ = s.Group(name)
-		return g.Phase != directory.Deleting
-	})
+	g, err := c.awaitGroup(ctx, name, notDeleting)
 	switch {
 	case err != nil:
 		return directory.Group{}, fmt.Errorf("%w: the group is being deleted: %s", err, whyNotDeleted(g))

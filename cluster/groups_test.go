@@ -58,6 +58,21 @@ func TestCreatesOfOneNameMakeOneGroup(t *testing.T) {
 	})
 }
 
+func TestABurstOfCreations(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const groups = maxFoundings + 20
+		r := newRig(t, 3)
+		c, ctx := r.up["n1"], r.minute()
+		var calls sync.WaitGroup
+		for i := range groups {
+			calls.Go(func() { assert.NoError(t, c.Create(ctx, fmt.Sprint("g", i))) })
+		}
+		calls.Wait()
+		require.Len(t, r.storedIDs(), groups)
+		require.Empty(t, c.dir.waiters)
+	})
+}
+
 func TestNewGroupsAreSpreadOverZonesAndProcesses(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 6)

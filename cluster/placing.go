@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -64,22 +63,24 @@ func (p *placer) working() map[raft.PeerID]bool {
 	return works
 }
 
-// due returns the groups that need founders, the oldest first, and whether any is unfinished.
+// due returns the groups that get founders next, and whether any group is unfinished. It looks at
+// no more groups than may be founded at once.
 func (p *placer) due(s *directory.State) (due []directory.Group, unfinished bool) {
-	since, now, room := map[raft.GroupID]time.Time{}, time.Now(), maxFoundings
-	for g := range s.Unfinished() {
-		unfinished = true
-		if g.Phase == directory.Founding {
-			if since[g.ID] = cmp.Or(p.since[g.ID], now); now.Sub(since[g.ID]) < foundingTimeouts*p.timeout {
-				room--
-				continue
-			}
+	since, now := map[raft.GroupID]time.Time{}, time.Now()
+	for g := range s.In(directory.Founding) {
+		if since[g.ID] = cmp.Or(p.since[g.ID], now); now.Sub(since[g.ID]) >= foundingTimeouts*p.timeout {
+			due = append(due, g)
+		}
+	}
+	p.since = since
+	room := maxFoundings - len(since)
+	for g := range s.In(directory.Placing) {
+		if room--; room < 0 {
+			break
 		}
 		due = append(due, g)
 	}
-	p.since = since
-	slices.SortFunc(due, func(a, b directory.Group) int { return cmp.Compare(a.Changed, b.Changed) })
-	return due[:max(0, min(room, len(due)))], unfinished
+	return due[:min(len(due), maxFoundings)], len(since)+len(due) > 0
 }
 
 func (p *placer) plan(

@@ -122,10 +122,7 @@ func (r *replicas) add(ids ...raft.GroupID) {
 		}
 		r.due[id] = true
 	}
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	nudge(r.wake)
 }
 
 // dispatch hands the groups in the queue to goroutines, one at a time for each group.

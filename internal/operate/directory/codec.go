@@ -113,7 +113,9 @@ func DecodeState(data []byte) (*State, error) {
 		if _, recorded := s.names[g.ID]; named || recorded {
 			return nil, corrupt(fmt.Errorf("the group %.80q is there twice", g.Name))
 		}
-		errs = append(errs, g.check())
+		if err := g.check(); err != nil {
+			return nil, corrupt(err)
+		}
 		s.put(g)
 	}
 	for _, series := range m.Series {

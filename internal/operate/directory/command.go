@@ -103,7 +103,8 @@ var (
 type Changes struct {
 	All       bool           // anything may have changed: the state was replaced
 	Processes bool           // one of them, or Paused
-	Groups    []raft.GroupID // whose records have changed or are gone
+	Names     []string       // of the records that have changed or are gone
+	Groups    []raft.GroupID // their ids, old and new
 	Placed    []raft.GroupID // those of Groups that a Place has just made
 }
 
@@ -155,14 +156,14 @@ func (s *State) change(g Group, ch *Changes) {
 	if g.ID != "" {
 		ch.Groups = append(ch.Groups, g.ID)
 	}
-	g.Changed = s.Index
+	g.Changed, ch.Names = s.Index, append(ch.Names, g.Name)
 	s.put(g)
 }
 
 // end removes a record, and so makes its id dead.
 func (s *State) end(g Group, ch *Changes) {
 	s.remove(g.Name)
-	if g.ID == "" {
+	if ch.Names = append(ch.Names, g.Name); g.ID == "" {
 		return
 	}
 	if ch.Groups = append(ch.Groups, g.ID); !s.issued(g.ID) {
@@ -198,13 +199,8 @@ func (s *State) setState(c *SetState) error {
 // same, it joins again.
 func (s *State) forget(id raft.PeerID, ch *Changes) {
 	delete(s.processes, id)
-	if s.load[id] == 0 {
-		return
-	}
-	for _, g := range slices.Collect(s.Groups()) {
-		if g.Phase == Deleting {
-			s.drop(g, id, ch)
-		}
+	for _, g := range slices.Collect(s.In(Deleting)) {
+		s.drop(g, id, ch)
 	}
 }
 
@@ -231,7 +227,8 @@ func (s *State) place(c *Place, ch *Changes) error {
 	s.series[s.seriesAt(c.Tag)].Last += uint64(len(c.Groups))
 	for i, p := range c.Groups {
 		g, id := s.groups[p.Name], NewID(p.Name, c.Tag, c.First+uint64(i))
-		if _, taken := s.names[id]; taken || !s.unfinished[p.Name] || g.Changed != p.Was {
+		_, taken := s.names[id]
+		if taken || g.Phase != Placing && g.Phase != Founding || g.Changed != p.Was {
 			continue
 		}
 		g.ID, g.Phase, g.Founders, g.Replicas, g.Voters = id, Founding, p.Founders, nil, len(p.Founders)

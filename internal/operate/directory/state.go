@@ -128,9 +128,9 @@ type State struct {
 	buried    map[raft.GroupID]bool // deleted groups whose ids are from no series
 
 	// These follow from groups.
-	names      map[raft.GroupID]string
-	load       map[raft.PeerID]int
-	unfinished map[string]bool // Placing or Founding
+	names  map[raft.GroupID]string
+	load   map[raft.PeerID]int
+	phases map[Phase]map[string]bool
 }
 
 // New returns an empty directory.
@@ -138,7 +138,8 @@ func New() *State {
 	return &State{
 		processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
 		buried: map[raft.GroupID]bool{}, names: map[raft.GroupID]string{},
-		load: map[raft.PeerID]int{}, unfinished: map[string]bool{},
+		load:   map[raft.PeerID]int{},
+		phases: map[Phase]map[string]bool{Placing: {}, Founding: {}, Ready: {}, Deleting: {}},
 	}
 }
 
@@ -184,10 +185,10 @@ func (s *State) Groups() iter.Seq[Group] { return maps.Values(s.groups) }
 // Len returns the number of groups, of all phases.
 func (s *State) Len() int { return len(s.groups) }
 
-// Unfinished yields the groups that are Placing or Founding, in no order.
-func (s *State) Unfinished() iter.Seq[Group] {
+// In yields the groups in a phase, in no order.
+func (s *State) In(phase Phase) iter.Seq[Group] {
 	return func(yield func(Group) bool) {
-		for name := range s.unfinished {
+		for name := range s.phases[phase] {
 			if !yield(s.groups[name]) {
 				return
 			}
@@ -237,9 +238,7 @@ func (s *State) put(g Group) {
 	if g.ID != "" {
 		s.names[g.ID] = g.Name
 	}
-	if g.Phase == Placing || g.Phase == Founding {
-		s.unfinished[g.Name] = true
-	}
+	s.phases[g.Phase][g.Name] = true
 	for _, id := range g.Replicas {
 		s.load[id]++
 	}
@@ -249,7 +248,7 @@ func (s *State) remove(name string) {
 	g := s.groups[name]
 	delete(s.groups, name)
 	delete(s.names, g.ID)
-	delete(s.unfinished, name)
+	delete(s.phases[g.Phase], name)
 	for _, id := range g.Replicas {
 		if s.load[id]--; s.load[id] == 0 {
 			delete(s.load, id)
