@@ -13,10 +13,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/policy"
@@ -35,6 +37,8 @@ const unfitTimeouts = 10
 
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
 type Pilot struct {
+	drainsHandle
+
 	member  node.Options
 	joiner  *joiner // nil without seeds
 	policy  policy.Policy
@@ -51,6 +55,9 @@ type Pilot struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
+
+// drainsHandle lets package cluster keep the votes off the processes that are drained.
+type drainsHandle = bridge.Drains
 
 // Start runs a member with an autopilot.
 //
@@ -238,6 +245,11 @@ func (p *Pilot) steer(ctx context.Context) {
 	}
 	if p.joiner != nil {
 		g.Applicants = p.joiner.applicants()
+	}
+	for i := range g.Members {
+		if m := &g.Members[i]; bridge.Drained(p, m.ID) {
+			m.Ineligible, m.Rank = true, math.MaxInt32
+		}
 	}
 	step := p.policy.Plan(&g)
 	text := step.String()

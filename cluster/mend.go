@@ -2,11 +2,12 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/mender"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,18 +20,18 @@ func (c *Cluster) startMender() error {
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
 	})
 	mender.Serve(c.rpc, c.host, admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
-		c.allowMender, c.unfitness)
+		c.allowProcess, c.unfitness)
+	bridge.SetDrained(c.pilot, c.drained)
 	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.mender.Run(ctx) })
 	return nil
 }
 
-// allowMender admits every process of the directory: this one may not know yet which of them leads.
-func (c *Cluster) allowMender(from raft.PeerID) error {
-	known := false
-	if c.dir.read(func(s *directory.State) { _, known = s.Process(from) }); !known {
-		return fmt.Errorf("%w: %s is no process of the cluster", raft.ErrNotAllowed, from)
-	}
-	return nil
+func (c *Cluster) drained(id raft.PeerID) (drained bool) {
+	c.dir.read(func(s *directory.State) {
+		p, known := s.Process(id)
+		drained = known && p.State != notice.Active
+	})
+	return drained
 }
 
 // unfitness returns why this process can't be given replicas: it stops, or learns of no changes.
