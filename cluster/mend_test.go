@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -27,21 +30,25 @@ const deadAfter = 10 * time.Second
 type ward struct {
 	*rig
 	groups int
+	writes int // to each group
 }
 
 func newWard(t *testing.T, processes, groups int) *ward {
 	w := &ward{groups: groups,
 		rig: newRig(t, processes, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })}
-	var creators sync.WaitGroup
+	const creators = 32
+	var running sync.WaitGroup
 	errs := make([]error, groups)
-	for i := range groups {
-		c, ctx := w.up["n1"], w.within(10*time.Minute)
-		creators.Go(func() { errs[i] = c.Create(ctx, fmt.Sprint("g", i)) })
+	c, ctx := w.up["n1"], w.within(10*time.Minute)
+	for first := range creators {
+		running.Go(func() {
+			for i := first; i < groups; i += creators {
+				errs[i] = c.Create(ctx, fmt.Sprint("g", i))
+			}
+		})
 	}
-	creators.Wait()
-	for _, err := range errs {
-		require.NoError(t, err)
-	}
+	running.Wait()
+	require.NoError(t, errors.Join(errs...))
 	w.awaitOrder(w.ids()...)
 	return w
 }
@@ -50,7 +57,7 @@ func (w *ward) status() mend.Status { return w.leader().mender.Status() }
 
 func (w *ward) command(cmd directory.Command) {
 	w.t.Helper()
-	require.NoError(w.t, w.leader().propose(w.ctx(), cmd))
+	require.NoError(w.t, w.leader().propose(w.within(time.Minute), cmd))
 }
 
 func (w *ward) setState(id raft.PeerID, state notice.State) {
@@ -135,6 +142,17 @@ func (w *ward) awaitOrder(on ...raft.PeerID) {
 	}
 }
 
+// write adds 1 in each group, and checks that it has all earlier writes.
+func (w *ward) write() {
+	w.t.Helper()
+	w.writes++
+	for i := range w.groups {
+		sum, err := tallyAdd.Do(w.within(time.Minute), w.leader().Group(fmt.Sprint("g", i)), 1)
+		require.NoError(w.t, err)
+		require.Equal(w.t, w.writes, sum)
+	}
+}
+
 // requireStill checks that no replica moves for a while.
 func (w *ward) requireStill(d time.Duration) {
 	w.t.Helper()
@@ -173,6 +191,7 @@ func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 5, 6)
+		w.write()
 		w.kill("n3") // the only one of its zone
 		w.requireStill(deadAfter - time.Second)
 		w.awaitOrder(w.ids()...)
@@ -187,6 +206,7 @@ func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
 		w.start("n4")
 		w.awaitOrder(w.ids()...)
 		w.requireStill(3 * deadAfter)
+		w.write()
 	})
 }
 
@@ -206,6 +226,28 @@ func TestDrainedProcessStaysEmpty(t *testing.T) {
 		w.setState("n4", notice.Active)
 		w.awaitOrder(w.ids()...)
 		require.False(t, w.up["n4"].host.Status().Drained)
+	})
+}
+
+func TestAllProcessesCanBeReplaced(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 2)
+		w.write()
+		old := w.ids()
+		for i, id := range []raft.PeerID{"n4", "n5", "n6"} {
+			w.start(id)
+			w.setState(old[i], notice.Retired)
+		}
+		w.awaitOrder(w.others(old...)...)
+		w.eventually("the directory has other voters", func() bool {
+			conf := w.up["n4"].pilot.Node().Status().Configuration
+			return !slices.ContainsFunc(old, conf.IsVoter)
+		})
+		require.True(t, w.up["n1"].host.Status().Retired)
+		w.kill(old...)
+		w.awaitOrder(w.ids()...)
+		w.write()
 	})
 }
 
@@ -286,13 +328,13 @@ var movePhases = []string{"adding a learner", "changing the members", "deleting 
 func TestLongMoveOutlivesTheLeaderOfTheDirectory(t *testing.T) {
 	onlyLong(t)
 	for _, phase := range movePhases {
-		for delay := range time.Duration(4) {
+		for _, delay := range []time.Duration{0, 6 * time.Millisecond} {
 			bubble.Run(t, fmt.Sprint(phase, " ", delay), func(t *testing.T) {
 				w := newWard(t, 6, 6)
 				w.slowDown("n7")
 				w.start("n7")
 				w.awaitMove(phase)
-				time.Sleep(delay * 4 * time.Millisecond)
+				time.Sleep(delay)
 				w.kill(w.leader().hostOpts.ID)
 				w.awaitOrder(w.ids()...)
 			})
@@ -303,14 +345,14 @@ func TestLongMoveOutlivesTheLeaderOfTheDirectory(t *testing.T) {
 func TestLongMoveDoesNotResurrectADeletedGroup(t *testing.T) {
 	onlyLong(t)
 	for _, phase := range movePhases {
-		for delay := range time.Duration(4) {
+		for _, delay := range []time.Duration{0, 6 * time.Millisecond} {
 			bubble.Run(t, fmt.Sprint(phase, " ", delay), func(t *testing.T) {
 				w := newWard(t, 3, 4)
 				w.slowDown("n4")
 				w.start("n4")
 				move := w.awaitMove(phase)
-				time.Sleep(delay * 4 * time.Millisecond)
-				require.NoError(t, w.leader().Delete(w.ctx(), w.state("n1").NameOf(move.Group)))
+				time.Sleep(delay)
+				require.NoError(t, w.leader().Delete(w.within(time.Minute), w.state("n1").NameOf(move.Group)))
 				w.groups--
 				w.awaitOrder(w.ids()...)
 				w.requireStill(2 * deadAfter)
@@ -318,4 +360,107 @@ func TestLongMoveDoesNotResurrectADeletedGroup(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLongFreshLeaderWatchesForItself(t *testing.T) {
+	onlyLong(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 6, 4)
+		leader := w.leader()
+		conf := leader.pilot.Node().Status().Configuration
+		w.kill(slices.DeleteFunc(w.ids(), conf.IsVoter)[0])
+		layout := w.layout()
+		time.Sleep(deadAfter - 2*time.Second)
+		_, err := leader.pilot.Node().TransferLeadership(w.within(time.Minute), "")
+		require.NoError(t, err)
+		time.Sleep(deadAfter - time.Second)
+		require.Equal(t, layout, w.layout())
+		w.awaitOrder(w.ids()...)
+	})
+}
+
+// mishaps befall a cluster of seven. Each lasts for some time, and then all seven run again.
+var mishaps = map[string]func(w *ward, victim raft.PeerID, last func()){
+	"crash": func(w *ward, victim raft.PeerID, last func()) {
+		w.kill(victim)
+		last()
+		w.start(victim)
+	},
+	"lost disk": func(w *ward, victim raft.PeerID, last func()) {
+		w.awaitOrder(w.ids()...) // so that it is the only loss
+		w.kill(victim)
+		w.wipe(victim)
+		last()
+		w.start(victim)
+		w.awaitOrder(w.ids()...)
+	},
+	"partition": func(w *ward, victim raft.PeerID, last func()) {
+		w.net.Partition([]string{rigAddr(victim)})
+		last()
+		w.net.Heal()
+		w.slowDown()
+	},
+	"silent zone": func(w *ward, victim raft.PeerID, last func()) {
+		zone := slices.DeleteFunc(w.ids(),
+			func(id raft.PeerID) bool { return w.up[id].opts.Zone != w.up[victim].opts.Zone })
+		w.kill(zone...)
+		last()
+		for _, id := range zone {
+			w.start(id)
+		}
+	},
+	"drain": func(w *ward, victim raft.PeerID, last func()) {
+		w.eventually("it is in the directory", func() bool {
+			_, known := w.state(w.leader().hostOpts.ID).Process(victim)
+			return known
+		})
+		w.setState(victim, notice.Drained)
+		last()
+		w.setState(victim, notice.Active)
+	},
+}
+
+func TestLongMishapsEndInOrder(t *testing.T) {
+	onlyLong(t)
+	seeds, _ := strconv.ParseUint(os.Getenv("JRAFT_MISHAPS"), 10, 64)
+	for seed := range max(seeds, 3) {
+		bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
+			w, r := newWard(t, 7, 7), rand.New(rand.NewPCG(seed, 0))
+			w.slowDown()
+			w.write()
+			for range 6 {
+				name := slices.Sorted(maps.Keys(mishaps))[r.IntN(len(mishaps))]
+				victim, d := w.ids()[r.IntN(7)], time.Duration(r.Int64N(int64(2*deadAfter)))
+				if r.IntN(3) == 0 {
+					victim = w.leader().hostOpts.ID
+				}
+				t.Logf("%s of %s for %v", name, victim, d)
+				mishaps[name](w, victim, func() { time.Sleep(d) })
+				time.Sleep(time.Duration(r.Int64N(int64(2 * deadAfter))))
+			}
+			w.awaitOrder(w.ids()...)
+			w.requireStill(2 * deadAfter)
+			w.write()
+		})
+	}
+}
+
+func TestLongGroupsFollowAProcessToItsNewAddress(t *testing.T) {
+	onlyLong(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 4, 4)
+		w.kill("n4")
+		w.adjust = append(w.adjust,
+			func(h *node.HostOptions, _ *Options) { h.Transport = w.net.Transport("elsewhere:1") })
+		host := w.start("n4").host
+		w.eventually("all configurations have the new address", func() bool {
+			return !slices.ContainsFunc(slices.Collect(host.Groups()), func(n *node.Node) bool {
+				conf := n.Status().Configuration
+				p, _ := conf.Peer("n4")
+				return p.Addr != "elsewhere:1"
+			})
+		})
+		w.awaitOrder(w.ids()...)
+		w.write()
+	})
 }

@@ -31,19 +31,21 @@ func (c Cluster) Mend(goal Goal) Plan {
 	var whole []*group
 	even, weakened := goal.Even, map[*group]int{}
 	for _, g := range p.groups {
-		switch from := p.leaver(g, goal); {
+		from := p.leaver(g, goal)
+		refill := g.certain() && len(p.missing(g)) > 0
+		if refill || from != "" && g.Down(from) {
+			weakened[g] = 1
+		}
+		switch {
 		case len(p.admit([]*group{g}, from)) == 0:
 		case from != "":
-			if g.Down(from) {
-				weakened[g] = 1
-			}
 			p.evict(g, from)
 		case len(g.Voters()) < goal.Voters[g.ID]:
 			p.grow(g, goal.Voters[g.ID])
 		default:
 			whole = append(whole, g)
 		}
-		even = even && len(g.steps) == 0
+		even = even && !refill && len(g.steps) == 0
 	}
 	if even {
 		p.spreadZones(whole)

@@ -73,6 +73,13 @@ func TestMendRepairsBeforeItDrains(t *testing.T) {
 	require.Equal(t, []string{"drain  n1", "move g2 n0", "move g0 n1", "move g1 n1"}, order)
 }
 
+func TestMendRefillsBeforeItEvensOut(t *testing.T) {
+	w, _ := bereaved(9)
+	delete(w.data, replica{"g4", "n1"})
+	require.Equal(t, []Step{{Kind: StepStart, Group: "g4", To: "n1"}},
+		w.cluster().Mend(w.goal(3)).Steps)
+}
+
 func TestMendLeavesOtherGroupsAlone(t *testing.T) {
 	w, _ := bereaved(9)
 	w.data[replica{"g0", "n5"}] = true

@@ -60,7 +60,7 @@ func (r *round) run(ctx context.Context) (settled bool) {
 		err = r.carryOut(ctx, plan)
 	}
 	if ctx.Err() == nil {
-		r.conclude(plan.Skipped, err)
+		r.conclude(plan, err)
 	}
 	return err == nil && len(plan.Steps)+len(plan.Skipped) == 0 && !r.closing.Load()
 }

@@ -17,6 +17,7 @@ import (
 type board struct {
 	mu sync.Mutex
 	mend.Status
+	stuck int // how many groups were last logged as skipped
 }
 
 // Status says what the Mender does. It asks nobody.
@@ -56,21 +57,29 @@ func (m *Mender) announce(d mend.Decision, listed roster) {
 	}
 }
 
-// conclude publishes what a round has left undone.
-func (m *Mender) conclude(skipped []balance.Skip, failure error) {
-	obstacle := ""
+// conclude publishes what a round has left undone. It logs skipped groups once there is nothing
+// else to do or to wait for.
+func (r *round) conclude(plan balance.Plan, failure error) {
+	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()
 	} else if len(skipped) > 0 {
 		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
-	b := &m.board
+	stuck := 0
+	if len(plan.Steps) == 0 && r.decision.Waiting == "" {
+		stuck = len(skipped)
+	}
+	b := &r.board
 	b.mu.Lock()
-	news := failure != nil && obstacle != b.Obstacle
-	b.Moves, b.Pending, b.Skipped, b.Obstacle = nil, 0, len(skipped), obstacle
+	before, stuckBefore := b.Obstacle, b.stuck
+	b.Moves, b.Pending, b.Skipped, b.Obstacle, b.stuck = nil, 0, len(skipped), obstacle, stuck
 	b.mu.Unlock()
-	if news {
-		m.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
+	switch {
+	case failure != nil && obstacle != before:
+		r.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
+	case stuck > 0 && stuck != stuckBefore:
+		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck, "first", obstacle)
 	}
 }
 
