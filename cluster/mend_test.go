@@ -36,7 +36,7 @@ type ward struct {
 func newWard(t *testing.T, processes, groups int) *ward {
 	w := &ward{groups: groups,
 		rig: newRig(t, processes, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })}
-	const creators = 32
+	const creators = 250
 	var running sync.WaitGroup
 	errs := make([]error, groups)
 	c, ctx := w.up["n1"], w.within(10*time.Minute)

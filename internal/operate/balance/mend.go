@@ -28,6 +28,7 @@ func (c Cluster) Mend(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followDrains(goal)
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
+	p.trustAddresses()
 	var whole []*group
 	even, weakened := goal.Even, map[*group]int{}
 	for _, g := range p.groups {
@@ -72,6 +73,16 @@ func (p *planner) followDrains(goal Goal) {
 			p.resume(id)
 		case now != closed.State && now != notice.Retired:
 			p.Cluster[id], p.first = &closed, append(p.first, Step{Kind: kind, From: id})
+		}
+	}
+}
+
+// trustAddresses takes a process's word for its address. A cluster knows no other, and its replicas
+// find a process that has moved, so no leader would miss it at the old one.
+func (p *planner) trustAddresses() {
+	for _, g := range p.groups {
+		for _, m := range filter(g.Members, p.advertisesAnother) {
+			p.unheard[address{m.ID, m.Addr}] = true
 		}
 	}
 }

@@ -176,7 +176,7 @@ var mayImport = map[string][]string{
 	},
 	"autopilot": {
 		"raft", "node", "transport", "internal/operate/discovery", "internal/operate/policy",
-		"internal/operate/health",
+		"internal/operate/health", "internal/bridge",
 		"internal/address", "internal/disk/datadir", "internal/vfs",
 		"fsm", // only in tests
 	},
