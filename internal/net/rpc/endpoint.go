@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,6 +74,7 @@ type Endpoint struct {
 	links    map[raft.Peer]*link
 	calls    map[uint64]*call
 	requests map[requestKey]*request
+	idle     []chan func() // see spawn
 }
 
 // New registers an endpoint with the transport.
@@ -101,13 +103,18 @@ func New(o Options) (*Endpoint, error) {
 func (e *Endpoint) Close() {
 	e.mu.Lock()
 	e.closing = true
-	for begun := time.Now(); len(e.requests) > 0 && time.Since(begun) < e.opts.Patience/4; {
-		e.mu.Unlock()
-		time.Sleep(time.Millisecond)
-		e.mu.Lock()
+	e.linger(func() bool { return len(e.requests) > 0 })
+	var told []*link
+	for _, l := range e.links {
+		if l.proven {
+			l.notify(kindFarewell, 0)
+			told = append(told, l)
+		}
 	}
+	e.linger(func() bool { return slices.ContainsFunc(told, (*link).sending) })
 	first := e.ctx.Err() == nil
 	e.cancel()
+	e.dismiss()
 	for _, l := range e.links {
 		l.fail(raft.ErrStopped)
 	}
@@ -119,6 +126,15 @@ func (e *Endpoint) Close() {
 		e.opts.Transport.Unregister(Group)
 	}
 	e.wg.Wait()
+}
+
+// linger waits a short while for something to end. It releases the lock meanwhile.
+func (e *Endpoint) linger(lasts func() bool) {
+	for begun := time.Now(); lasts() && time.Since(begun) < e.opts.Patience/4; {
+		e.mu.Unlock()
+		time.Sleep(time.Millisecond)
+		e.mu.Lock()
+	}
 }
 
 func (e *Endpoint) keepTime() {
@@ -136,6 +152,7 @@ func (e *Endpoint) tick() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.now++
+	e.dismiss()
 	for _, r := range e.requests {
 		if e.now-r.askedAt > orphanTicks {
 			e.abandon(r)
@@ -196,6 +213,10 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		case kindCancel:
 			if r := e.requests[key]; r != nil {
 				e.abandon(r)
+			}
+		case kindFarewell:
+			if l := e.links[from]; l != nil {
+				l.proven = false
 			}
 		case kindProbe:
 			if !e.takeProbe(key) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -145,7 +147,14 @@ func (l *link) tick() {
 			return
 		}
 	}
+	// The next request should not be the one to find out that the peer is gone.
+	calling := slices.ContainsFunc(l.queues, func(q *queue) bool { return q.requests })
+	if calling && l.proven && now-l.provenAt >= patienceTicks {
+		l.greet()
+	}
 }
+
+func (l *link) sending() bool { return len(l.notes) > 0 || len(l.flights) > 0 }
 
 // fail ends everything that is in progress, like a connection that breaks.
 func (l *link) fail(cause error) {
@@ -185,14 +194,17 @@ func (l *link) canSend() bool {
 func (l *link) wake() {
 	if l.canSend() {
 		l.starting = true
-		l.e.wg.Go(l.send)
+		l.e.spawn(l.send)
 	}
 }
+
+var buffers = sync.Pool{New: func() any { return new([transport.MaxRequestBytes]byte) }}
 
 // send sends batches, one at a time, while there is something to send.
 func (l *link) send() {
 	e := l.e
-	var body []byte
+	buffer := buffers.Get().(*[transport.MaxRequestBytes]byte)
+	defer buffers.Put(buffer)
 	for again := true; again; {
 		runtime.Gosched() // callers that are about to run join this batch
 		ctx, cancel := context.WithCancel(context.Background())
@@ -204,7 +216,7 @@ func (l *link) send() {
 			return
 		}
 		f.sentAt, l.flights[f] = e.now, true
-		body = l.fill(f, appendHead(body[:0], e.opts.Transport.Addr()))
+		body := l.fill(f, appendHead(buffer[:0], e.opts.Transport.Addr()))
 		l.wake()
 		e.mu.Unlock()
 

@@ -41,7 +41,7 @@ func onSockets(t *testing.T, test func(t *testing.T, ca *tls.Certificate, start 
 				own := meshtest.Issue(t, signer, time.Now().Add(time.Hour), name)
 				tr, err := listen(meshtest.ConfigsOf(own, &ca))
 				require.NoError(t, err)
-				return start(t, tr, id, time.Minute)
+				return start(t, tr, id, 20*time.Second)
 			})
 		})
 	}
@@ -60,6 +60,27 @@ func TestOverSockets(t *testing.T) {
 			})
 		}
 		callers.Wait()
+	})
+}
+
+func TestWaitingRequestsLeaveTheTransportToTheMembers(t *testing.T) {
+	onSockets(t, func(t *testing.T, ca *tls.Certificate, start starter) {
+		a, b := start("A", ca, "raft://c/A"), start("B", ca, "raft://c/B")
+		meshtest.Serving(t, b.opts.Transport, meshtest.ChunkOf(1))
+		const many = 2000 // more than a process serves of any kind of call
+		ctx, cancel := context.WithCancel(t.Context())
+		defer meshtest.Until(t, func() bool { return b.waiting.Load() == 0 }, "all have ended")
+		defer cancel()
+		for range many {
+			a.beginCall(ctx, b, "wait")
+		}
+		meshtest.Until(t, func() bool { return b.waiting.Load() == many }, "all are being served")
+		for _, kind := range []transport.RequestKind{transport.SnapshotRequest, transport.AdminRequest} {
+			r := meshtest.RequestTo("s")
+			r.Kind = kind
+			_, err := a.opts.Transport.Call(t.Context(), b.peer.Addr, r)
+			require.NoError(t, err)
+		}
 	})
 }
 

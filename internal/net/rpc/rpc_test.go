@@ -278,6 +278,16 @@ func TestFrozenPeer(t *testing.T) {
 	})
 }
 
+func TestSuspicionLastsUntilThePeerAnswers(t *testing.T) {
+	inPair(t, func(t *testing.T, _ *transport.Network, a, b *process) {
+		require.NoError(t, a.Trouble(b.peer, errOwn)) // it has just answered
+		time.Sleep(patience * 3 / 4)
+		require.ErrorIs(t, a.Trouble(b.peer, errOwn), errOwn)
+		time.Sleep(3 * oneWay)
+		require.NoError(t, a.Trouble(b.peer, errOwn))
+	})
+}
+
 func TestRestartedPeer(t *testing.T) {
 	inPair(t, func(t *testing.T, net *transport.Network, a, b *process) {
 		result := a.beginCall(t.Context(), b, "wait")
@@ -298,6 +308,45 @@ func TestCloseSendsTheLastReplies(t *testing.T) {
 		b.Close()
 		require.NoError(t, <-result)
 		require.ErrorIs(t, <-a.beginCall(t.Context(), b, "echo"), ErrNotServed)
+	})
+}
+
+func TestRequestForAPeerThatHasGoneIsNotServed(t *testing.T) {
+	for name, leave := range map[string]func(*process){
+		"stopped": func(b *process) { b.Close(); b.kill() },
+		"crashed": func(b *process) { b.kill(); time.Sleep(patience * 3 / 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inPair(t, func(t *testing.T, _ *transport.Network, a, b *process) {
+				leave(b)
+				require.ErrorIs(t, <-a.beginCall(t.Context(), b, "echo"), ErrNotServed)
+			})
+		})
+	}
+}
+
+// crowded is a transport whose peers are too busy for every other call.
+type crowded struct {
+	transport.Transport
+	calls atomic.Int32
+}
+
+func (c *crowded) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if c.calls.Add(1)%2 == 1 {
+		return nil, raft.ErrBusy
+	}
+	return c.Transport.Call(ctx, addr, r)
+}
+
+func TestBusyTransportAndIdleLinks(t *testing.T) {
+	inPair(t, func(t *testing.T, net *transport.Network, _, b *process) {
+		tr := &crowded{Transport: net.Transport("c:1")}
+		require.NoError(t, <-start(t, tr, "C", patience).beginCall(t.Context(), b, "echo"))
+
+		time.Sleep(2 * time.Minute)
+		calls := tr.calls.Load()
+		time.Sleep(time.Minute)
+		require.Equal(t, calls, tr.calls.Load())
 	})
 }
 

@@ -123,7 +123,7 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 		var ctx context.Context
 		ctx, r.cancel = context.WithCancel(context.Background())
 		r.running = true
-		e.wg.Go(func() { e.answer(ctx, r) })
+		e.spawn(func() { e.answer(ctx, r) })
 	}
 	return nil
 }

@@ -20,6 +20,8 @@ const (
 	// In acknowledgements.
 	kindRefusal = 6 // the request will not be served, with the error
 	kindUnknown = 7 // the answer to a probe: no reply will come
+
+	kindFarewell = 8 // in a batch: the sender is stopping
 )
 
 const (

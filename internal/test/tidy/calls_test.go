@@ -29,6 +29,8 @@ var mayPanic = allowance{
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.
 var maySleep = allowance{
+	"internal/net/rpc/endpoint.go:Endpoint.linger": "briefly, and only in Close",
+
 	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
 	"rafttest/group.go:Group.wait":       "in virtual time",
 	"rafttest/member.go:slowLog.Write":   "in virtual time",

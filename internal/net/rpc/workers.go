@@ -1,0 +1,32 @@
+package rpc
+
+// A new goroutine would spend more time growing its stack than serving a small request. So those
+// that have finished wait for more work, until the next tick.
+
+// spawn runs f in a goroutine that Close waits for. The caller holds the lock.
+func (e *Endpoint) spawn(f func()) {
+	if last := len(e.idle) - 1; last >= 0 {
+		e.idle[last] <- f
+		e.idle = e.idle[:last]
+		return
+	}
+	e.wg.Go(func() {
+		next := make(chan func(), 1)
+		for ; f != nil; f = <-next {
+			f()
+			e.mu.Lock()
+			if e.idle = append(e.idle, next); e.ctx.Err() != nil {
+				e.dismiss()
+			}
+			e.mu.Unlock()
+		}
+	})
+}
+
+// dismiss ends the goroutines that wait for work.
+func (e *Endpoint) dismiss() {
+	for _, next := range e.idle {
+		close(next)
+	}
+	e.idle = nil
+}
