@@ -27,7 +27,7 @@ type Group struct {
 }
 
 // routeHandle lets package typed send queries to the Group that embeds it.
-type routeHandle = bridge.Handle
+type routeHandle = bridge.Handle[node.ReadOption]
 
 // Group returns the target for the commands and queries of a group. It costs next to nothing, so
 // call it for each request:
@@ -51,7 +51,7 @@ func (g *Group) Apply(
 ) (result node.Result, err error) {
 	call := groupCall{op: opApply, body: cmd}
 	if len(opts) > 0 {
-		if call.command, err = bridge.CommandOf(opts); call.command.InSession {
+		if call.command, err = g.route.c.router.host.Command(opts); call.command.InSession {
 			err = fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
 				errors.ErrUnsupported)
 		}
@@ -77,11 +77,16 @@ type route struct {
 func (r *route) StateMachine() fsm.StateMachine { return r.c.router.sample }
 
 // Query implements bridge.Router.
-func (r *route) Query(ctx context.Context, q bridge.Query) ([]byte, error) {
-	answer, err := r.do(ctx, &groupCall{
-		op: opQuery, name: q.Name, body: q.Arg, read: q.Read, unless: q.Unless,
+func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]byte, error) {
+	read, err := r.c.router.host.Read(q.Options)
+	call := groupCall{
+		op: opQuery, name: q.Name, body: q.Arg, read: read, unless: q.Unless,
 		patience: readTimeouts * r.c.timeout,
-	})
+	}
+	if err != nil {
+		return nil, r.fail(&call, raft.NotAppended, err)
+	}
+	answer, err := r.do(ctx, &call)
 	return answer.reply, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -23,13 +24,14 @@ const (
 	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
 	// query. It doubles each time that it was too short.
 	readTimeouts = 2
-	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has slowed
-	// down.
+	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has
+	// slowed down.
 	roundsPerTimeout = 20
 )
 
 // router is what a process needs for the calls of [Group].
 type router struct {
+	host   bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
 	sample fsm.StateMachine // tells package typed which application the groups have
 
 	mu      sync.RWMutex
@@ -38,6 +40,7 @@ type router struct {
 
 func (c *Cluster) startRouter() error {
 	r := &c.router
+	r.host = bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host)
 	r.sample, r.leaders = c.newMachine(), map[raft.GroupID]raft.PeerID{}
 	c.rpc.Handle(groupService, rpc.Service{Allow: c.allowProcess, Serve: c.serveRemote})
 	c.rpc.Handle(watchService, rpc.Service{
@@ -177,7 +180,7 @@ func (c *Cluster) choose(call *groupCall, replicas []raft.PeerID, s *search) (ra
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
 		if first = c.hostOpts.ID; !call.anyVoter() {
-			first = bridge.StandingOf(n).Leader.ID
+			first = c.router.host.Leader(n).ID
 		}
 	}
 	for _, ids := range [][]raft.PeerID{{s.hint.ID, first, c.router.leader(call.group)}, replicas} {
@@ -215,7 +218,7 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 		return to, fmt.Errorf("process %s is not in the directory", id)
 	}
 	var suspicion error
-	if bridge.SeemsDown(c.host, id) {
+	if c.router.host.SeemsDown(id) {
 		suspicion = errMissed
 	}
 	return to, c.rpc.Trouble(to, suspicion)

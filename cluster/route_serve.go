@@ -80,12 +80,12 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	}
-	s := bridge.StandingOf(n)
-	if call.anyVoter() && s.Settled || !call.anyVoter() && s.Leader.ID == c.hostOpts.ID {
+	leader := c.router.host.Leader(n)
+	if call.anyVoter() && c.router.host.Settled(n) || !call.anyVoter() && leader.ID == c.hostOpts.ID {
 		return n, nil
 	}
 	refusal := call.refuse(fmt.Errorf("process %s: %w", c.hostOpts.ID, raft.ErrNotLeader))
-	refusal.Leader = s.Leader
+	refusal.Leader = leader
 	return nil, refusal
 }
 

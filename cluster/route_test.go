@@ -53,8 +53,8 @@ func withRoutes(t *testing.T, test func(t *testing.T, r *routes)) {
 	bubble.Test(t, func(t *testing.T) {
 		r := &routes{rig: newRig(t, 4)}
 		n1 := r.up["n1"]
-		require.NoError(t, n1.propose(r.ctx(), directory.Command{Pause: new(true)}))
-		require.NoError(t, n1.Create(r.ctx(), "acme"))
+		require.NoError(t, n1.propose(r.minute(), directory.Command{Pause: new(true)}))
+		require.NoError(t, n1.Create(r.minute(), "acme"))
 		time.Sleep(time.Second)
 		r.id = n1.dir.group("acme").ID
 		for _, c := range r.up {
@@ -89,14 +89,14 @@ func (r *routes) freeze(c *Cluster) { r.setLinksOf(c, transport.Link{Drop: 1}) }
 
 func (r *routes) add(c *Cluster, n int, opts ...typed.DoOption) int {
 	r.t.Helper()
-	sum, err := tallyAdd.Do(r.ctx(), c.Group("acme"), n, opts...)
+	sum, err := tallyAdd.Do(r.minute(), c.Group("acme"), n, opts...)
 	require.NoError(r.t, err)
 	return sum
 }
 
 func (r *routes) sum(c *Cluster, opts ...node.ReadOption) int {
 	r.t.Helper()
-	sum, err := tallySum.Do(r.ctx(), c.Group("acme"), struct{}{}, opts...)
+	sum, err := tallySum.Do(r.minute(), c.Group("acme"), struct{}{}, opts...)
 	require.NoError(r.t, err)
 	return sum
 }
@@ -134,7 +134,7 @@ func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
 			return 0, nil
 		})
 		for _, c := range []*Cluster{r.leader, r.outsider} {
-			g, ctx := c.Group("acme"), r.ctx()
+			g, ctx := c.Group("acme"), r.minute()
 			refused := func(is error) func(any, error) {
 				return func(_ any, err error) {
 					t.Helper()
@@ -163,12 +163,12 @@ func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
 			_, err = foreign.Do(ctx, g, 1)
 			require.ErrorContains(t, err, "another App")
 		}
-		_, err := tallyZeros.Do(r.ctx(), r.outsider.Group("acme"), -1)
+		_, err := tallyZeros.Do(r.minute(), r.outsider.Group("acme"), -1)
 		require.ErrorContains(t, err, "panicked")
 		require.Equal(t, 1, r.sum(r.outsider))
 
 		r.stop(r.outsider.hostOpts.ID)
-		_, err = tallyAdd.Do(r.ctx(), r.outsider.Group("acme"), 1, typed.Key("late"))
+		_, err = tallyAdd.Do(r.minute(), r.outsider.Group("acme"), 1, typed.Key("late"))
 		require.ErrorIs(t, err, raft.ErrStopped)
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 	})
@@ -177,10 +177,10 @@ func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
 func TestRoutedLargeCommandsAndResults(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
 		g, large := r.outsider.Group("acme"), slices.Repeat([]byte("0123456789"), 100_000)
-		echoed, err := tallyEcho.Do(r.ctx(), g, large)
+		echoed, err := tallyEcho.Do(r.minute(), g, large)
 		require.NoError(t, err)
 		require.True(t, slices.Equal(large, echoed))
-		zeros, err := tallyZeros.Do(r.ctx(), g, 10<<20)
+		zeros, err := tallyZeros.Do(r.minute(), g, 10<<20)
 		require.NoError(t, err)
 		require.Equal(t, 10<<20, len(zeros))
 	})
@@ -193,7 +193,7 @@ func TestRoutePassesOverAFrozenLeader(t *testing.T) {
 		r.freeze(r.leader)
 		var calls sync.WaitGroup
 		calls.Go(func() { // it may have arrived, so it is not sent again
-			_, err := tallyAdd.Do(r.ctx(), r.outsider.Group("acme"), 100)
+			_, err := tallyAdd.Do(r.minute(), r.outsider.Group("acme"), 100)
 			assert.ErrorIs(t, err, rpc.ErrNoAnswer)
 			assert.Equal(t, raft.Unknown, raft.OutcomeOf(err))
 		})
@@ -208,12 +208,12 @@ func TestRoutePassesOverAFrozenLeader(t *testing.T) {
 
 func TestRouteHeedsTheBeat(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
-		r.add(r.follower, 1)
 		frozen := r.leader.hostOpts.ID
 		r.freeze(r.leader)
 		time.Sleep(2 * time.Second)
 		_, err := r.follower.reach(frozen, raft.Peer{})
-		require.ErrorIs(t, err, errMissed)
+		require.ErrorIs(t, err, rpc.ErrNotServed) // although no call has tried it
+		require.True(t, r.follower.router.host.SeemsDown(frozen))
 
 		r.setLinksOf(r.leader, transport.Link{})
 		r.eventually("it is used again", func() bool {
@@ -231,7 +231,7 @@ func TestRoutedCommandWhoseReplyIsLost(t *testing.T) {
 		r.net.SetLink(from, to, transport.Link{Drop: 1})
 		var calls sync.WaitGroup
 		calls.Go(func() { r.add(r.outsider, 1, typed.Key("k")) })
-		_, err := tallyAdd.Do(r.ctx(), r.outsider.Group("acme"), 10)
+		_, err := tallyAdd.Do(r.minute(), r.outsider.Group("acme"), 10)
 		require.Error(t, err)
 		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
 		r.net.SetLink(from, to, transport.Link{})
@@ -243,7 +243,7 @@ func TestRoutedCommandWhoseReplyIsLost(t *testing.T) {
 func TestRoutesNeedNoDirectory(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
 		for _, c := range r.up {
-			require.NoError(t, c.pilot.Stop(r.ctx()))
+			require.NoError(t, c.pilot.Stop(r.minute()))
 		}
 		r.kill(r.leader.hostOpts.ID)
 		time.Sleep(time.Second)
@@ -260,7 +260,7 @@ func TestRoutesNeedNoDirectory(t *testing.T) {
 func TestNoRetryReachesALaterGroup(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
 		held := r.follower.Group("acme")
-		_, err := tallyAdd.Do(r.ctx(), held, 1)
+		_, err := tallyAdd.Do(r.minute(), held, 1)
 		require.NoError(t, err)
 		r.add(r.outsider, 1)
 		r.freeze(r.outsider)
@@ -270,12 +270,12 @@ func TestNoRetryReachesALaterGroup(t *testing.T) {
 			retried <- err
 		}()
 		time.Sleep(5 * time.Second)
-		require.NoError(t, r.leader.Delete(r.ctx(), "acme"))
-		require.NoError(t, r.leader.Create(r.ctx(), "acme"))
+		require.NoError(t, r.leader.Delete(r.minute(), "acme"))
+		require.NoError(t, r.leader.Create(r.minute(), "acme"))
 		r.setLinksOf(r.outsider, transport.Link{})
 
 		require.ErrorIs(t, <-retried, ErrNoGroup)
-		_, err = tallyAdd.Do(r.ctx(), held, 1)
+		_, err = tallyAdd.Do(r.minute(), held, 1)
 		require.ErrorIs(t, err, ErrNoGroup)
 		require.Zero(t, r.sum(r.leader))
 	})
@@ -285,7 +285,7 @@ func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.outsider, 1)
 		if r.rig.leader() == r.outsider {
-			_, err := r.outsider.pilot.Node().TransferLeadership(r.ctx(), "")
+			_, err := r.outsider.pilot.Node().TransferLeadership(r.minute(), "")
 			require.NoError(t, err)
 		}
 		// The outsider's copy stands still, and it is given no replica.
@@ -293,11 +293,11 @@ func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
 		r.outsider.dir.watch(func(directory.Changes) { <-resume })
 		thaw := sync.OnceFunc(func() { close(resume) })
 		defer thaw()
-		require.NoError(t, r.leader.propose(r.ctx(), directory.Command{
+		require.NoError(t, r.leader.propose(r.minute(), directory.Command{
 			SetState: &directory.SetState{ID: r.outsider.hostOpts.ID, State: notice.Drained},
 		}))
-		require.NoError(t, r.leader.Delete(r.ctx(), "acme"))
-		require.NoError(t, r.leader.Create(r.ctx(), "acme"))
+		require.NoError(t, r.leader.Delete(r.minute(), "acme"))
+		require.NoError(t, r.leader.Create(r.minute(), "acme"))
 		require.Equal(t, r.id, r.outsider.dir.group("acme").ID)
 
 		time.AfterFunc(time.Second, thaw)
@@ -319,12 +319,13 @@ func TestCommandsApplyOnceWhileReplicasMove(t *testing.T) {
 		for id, c := range r.up {
 			clients.Go(func() {
 				for i := 0; sleep(running, 100*time.Millisecond); i++ {
+					key := typed.Key(fmt.Sprint(id, "/", i))
 					for range 2 {
-						_, err := tallyAdd.Do(r.ctx(), c.Group("acme"), keyed, typed.Key(fmt.Sprint(id, "/", i)))
+						_, err := tallyAdd.Do(r.minute(), c.Group("acme"), keyed, key)
 						assert.NoError(t, err)
 					}
 					keys.Add(1)
-					switch _, err := tallyAdd.Do(r.ctx(), c.Group("acme"), 1); raft.OutcomeOf(err) {
+					switch _, err := tallyAdd.Do(r.minute(), c.Group("acme"), 1); raft.OutcomeOf(err) {
 					case raft.Committed:
 						acknowledged.Add(1)
 					case raft.Unknown:
@@ -368,14 +369,14 @@ func (r *routes) moveLeader() {
 	_, err := to.startReplica(node.Options{Group: r.id})
 	require.NoError(t, err)
 	peer := raft.Peer{ID: to.hostOpts.ID, Addr: rigAddr(to.hostOpts.ID)}
-	conf, err := n.ChangePeers(r.ctx(), node.Add(peer), node.Remove(from.hostOpts.ID))
+	conf, err := n.ChangePeers(r.minute(), node.Add(peer), node.Remove(from.hostOpts.ID))
 	require.NoError(t, err)
-	require.NoError(t, from.host.Remove(r.ctx(), r.id))
+	require.NoError(t, from.host.Remove(r.minute(), r.id))
 	moved := directory.Assignment{ID: r.id, Voters: len(conf.Voters), Conf: conf.Index}
 	for _, p := range conf.Voters {
 		moved.Replicas = append(moved.Replicas, p.ID)
 	}
-	require.NoError(t, to.propose(r.ctx(), directory.Command{Assign: []directory.Assignment{moved}}))
+	require.NoError(t, to.propose(r.minute(), directory.Command{Assign: []directory.Assignment{moved}}))
 	r.outsider = from
 	findLeader()
 }
@@ -398,7 +399,7 @@ func TestWatchFollowsTheGroup(t *testing.T) {
 				case 0:
 					r.add(r.follower, 1, typed.Key(fmt.Sprint(sum)))
 				default:
-					assert.NoError(t, r.follower.Delete(r.ctx(), "acme"))
+					assert.NoError(t, r.follower.Delete(r.minute(), "acme"))
 				}
 			}()
 		}
@@ -421,19 +422,19 @@ func TestOnlyListedProcessesAreServed(t *testing.T) {
 			{op: opQuery, group: r.id, name: "sum"},
 		} {
 			for _, service := range []string{groupService, watchService} {
-				_, err = stranger.Call(r.ctx(), leader, service, call.encode())
+				_, err = stranger.Call(r.minute(), leader, service, call.encode())
 				require.ErrorIs(t, err, raft.ErrNotAllowed)
 			}
 			// Not even a listed process reaches the directory this way.
 			call.group = directory.GroupID
-			_, err = r.outsider.rpc.Call(r.ctx(), leader, groupService, call.encode())
+			_, err = r.outsider.rpc.Call(r.minute(), leader, groupService, call.encode())
 			require.ErrorContains(t, err, "runs no replica")
 		}
 
 		removed := r.outsider
 		r.add(removed, 1)
-		require.NoError(t, removed.pilot.Stop(r.ctx())) // or it would join again
-		require.NoError(t, r.leader.propose(r.ctx(), directory.Command{Forget: removed.hostOpts.ID}))
+		require.NoError(t, removed.pilot.Stop(r.minute())) // or it would join again
+		require.NoError(t, r.leader.propose(r.minute(), directory.Command{Forget: removed.hostOpts.ID}))
 		time.Sleep(time.Second)
 		_, err = tallyAdd.Do(context.Background(), removed.Group("acme"), 1)
 		require.ErrorIs(t, err, raft.ErrNotAllowed)

@@ -18,6 +18,7 @@ import (
 // groups, see [Host.Err].
 type Host struct {
 	adminHandle
+	clusterHandle
 
 	opts    HostOptions
 	runtime *replica.Host
@@ -45,7 +46,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, err
 	}
 	o.Logger = h.Logger()
-	return &Host{notice.Wrap(h.Keeper()), o, h}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h}, nil
 }
 
 // ID returns HostOptions.ID.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -70,7 +69,7 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 	cmd, keyed, err := c.encode(&arg, opts)
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = c.method.machineOf(n)
-	} else if r := bridge.RouterOf(to); err == nil && r != nil {
+	} else if r := routerOf(to); err == nil && r != nil {
 		err = c.method.checkRouter(r)
 	}
 	if err != nil {
@@ -97,7 +96,7 @@ func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte) (R
 // doOnce repeats a command that has a key until the group has answered it.
 func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R, error) {
 	begun, unanswered := time.Now(), unanswered
-	if bridge.RouterOf(to) != nil {
+	if routerOf(to) != nil {
 		unanswered = unansweredByGroup
 	}
 	result, err := c.attempt(ctx, to, cmd)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -41,12 +40,12 @@ func Query[S, A, R any](
 func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) (R, error) {
-	if router := bridge.RouterOf(to); router != nil {
-		call, err := q.routed(router, &arg, opts)
+	if routed := routerOf(to); routed != nil {
+		call, err := q.routed(routed, &arg, opts)
 		if err != nil {
 			return *new(R), err
 		}
-		return q.ask(ctx, router, &call, false)
+		return q.ask(ctx, routed, &call, false)
 	}
 	r, err := q.reader(to, &arg)
 	if err != nil {
@@ -74,8 +73,8 @@ func (q *QueryOf[A, R]) Watch(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
-		if router := bridge.RouterOf(to); router != nil {
-			q.watchRouted(ctx, router, &arg, opts, yield)
+		if routed := routerOf(to); routed != nil {
+			q.watchRouted(ctx, routed, &arg, opts, yield)
 			return
 		}
 		r, err := q.reader(to, &arg)

@@ -13,8 +13,16 @@ import (
 
 // This file has what calls need whose target is a group of package cluster.
 
+type (
+	router      = bridge.Router[node.ReadOption]
+	routedQuery = bridge.Query[node.ReadOption]
+)
+
+// routerOf returns nil for any other target.
+func routerOf(to Target) router { return bridge.RouterOf[node.ReadOption](to) }
+
 // checkRouter returns an error unless the group is one of the method's application.
-func (m *method) checkRouter(r bridge.Router) error {
+func (m *method) checkRouter(r router) error {
 	if l := localOf(r.StateMachine()); l == nil || l.registry() != m.app {
 		return errors.New("the cluster was started with another App")
 	}
@@ -29,13 +37,9 @@ func unansweredByGroup(err error) bool {
 }
 
 // routed returns the first call of the query.
-func (q *QueryOf[A, R]) routed(r bridge.Router, arg *A, opts []node.ReadOption) (bridge.Query,
-	error) {
-	call := bridge.Query{Name: q.method.name}
+func (q *QueryOf[A, R]) routed(r router, arg *A, opts []node.ReadOption) (routedQuery, error) {
+	call := routedQuery{Name: q.method.name, Options: opts}
 	err := q.method.checkRouter(r)
-	if err == nil && len(opts) > 0 {
-		call.Read, err = bridge.ReadOf(opts)
-	}
 	if err != nil {
 		return call, querying.fail(q.method, raft.NotAppended, "%w", err)
 	}
@@ -46,7 +50,7 @@ func (q *QueryOf[A, R]) routed(r bridge.Router, arg *A, opts []node.ReadOption) 
 }
 
 // ask returns the result of a call, and makes that the call for the next result of a watch.
-func (q *QueryOf[A, R]) ask(ctx context.Context, r bridge.Router, call *bridge.Query, watch bool) (
+func (q *QueryOf[A, R]) ask(ctx context.Context, r router, call *routedQuery, watch bool) (
 	R, error) {
 	reply, err := r.Query(ctx, *call)
 	if err != nil {
@@ -55,13 +59,13 @@ func (q *QueryOf[A, R]) ask(ctx context.Context, r bridge.Router, call *bridge.Q
 	if watch {
 		// A linearizable read never goes back behind this one, whichever replica serves it.
 		sum := sha256.Sum256(reply)
-		call.Read, call.Unless = bridge.Read{}, sum[:]
+		call.Options, call.Unless = nil, sum[:]
 	}
 	return decodeReply(querying, q.method, q.results, reply)
 }
 
 func (q *QueryOf[A, R]) watchRouted(
-	ctx context.Context, r bridge.Router, arg *A, opts []node.ReadOption, yield func(R, error) bool,
+	ctx context.Context, r router, arg *A, opts []node.ReadOption, yield func(R, error) bool,
 ) {
 	call, err := q.routed(r, arg, opts)
 	if err != nil {

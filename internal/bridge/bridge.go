@@ -28,22 +28,35 @@ type Read struct {
 	MaxStale time.Duration
 }
 
-// Standing is what a replica knows about its place in its group.
-type Standing struct {
-	Leader raft.Peer // zero: none is known
-	// Settled: it is a voter that has applied something, and has not diverged. So it is not one that
-	// is being built.
-	Settled bool
+// Inside is what routing needs of a Host. The type parameters are *node.Node, node.ApplyOption and
+// node.ReadOption, which this package can't name.
+type Inside[N, A, R any] interface {
+	// Command returns what the options of a command say, or why they are invalid.
+	Command(opts []A) (Command, error)
+	// Read does the same for those of a read.
+	Read(opts []R) (Read, error)
+	// Leader returns the leader that a replica knows, or zero.
+	Leader(replica N) raft.Peer
+	// Settled reports whether a replica is a voter that has applied something, and has not diverged.
+	Settled(replica N) bool
+	// SeemsDown reports whether the beat misses a peer.
+	SeemsDown(peer raft.PeerID) bool
 }
 
-// Package node sets these functions. Their arguments have its types, which this package can't name.
-var (
-	CommandOf  func(applyOptions any) (Command, error)
-	ReadOf     func(readOptions any) (Read, error)
-	StandingOf func(node any) Standing
-	// SeemsDown reports whether the beat of a Host misses a peer.
-	SeemsDown func(host any, peer raft.PeerID) bool
-)
+// HostHandle gives the Host that embeds it an [Inside], and no exported method or field.
+type HostHandle[N, A, R any] struct{ inside Inside[N, A, R] }
+
+// NewHostHandle returns the handle for the inside of a Host.
+func NewHostHandle[N, A, R any](i Inside[N, A, R]) HostHandle[N, A, R] {
+	return HostHandle[N, A, R]{i}
+}
+
+func (h HostHandle[N, A, R]) open() Inside[N, A, R] { return h.inside }
+
+// InsideOf returns the inside of a Host.
+func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A, R] {
+	return host.open()
+}
 
 // Machine is a state machine of package typed.
 type Machine interface {
@@ -69,34 +82,34 @@ func Find[M any](sm fsm.StateMachine) (none M) {
 	}
 }
 
-// Query is a call of a named query.
-type Query struct {
-	Name string
-	Arg  []byte
-	Read Read
+// Query is a call of a named query. R is node.ReadOption, here and below.
+type Query[R any] struct {
+	Name    string
+	Arg     []byte
+	Options []R
 	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
 	Unless []byte
 }
 
 // Router passes calls on to the replicas of one group, wherever they are.
-type Router interface {
+type Router[R any] interface {
 	// StateMachine returns a state machine of the group's application. It has no state.
 	StateMachine() fsm.StateMachine
 	// Query returns the encoded reply.
-	Query(ctx context.Context, q Query) ([]byte, error)
+	Query(ctx context.Context, q Query[R]) ([]byte, error)
 }
 
 // Handle gives the typed.Target that embeds it a [Router], and no exported method or field.
-type Handle struct{ router Router }
+type Handle[R any] struct{ router Router[R] }
 
 // NewHandle returns the handle for a router.
-func NewHandle(r Router) Handle { return Handle{r} }
+func NewHandle[R any](r Router[R]) Handle[R] { return Handle[R]{r} }
 
-func (h Handle) routed() Router { return h.router }
+func (h Handle[R]) routed() Router[R] { return h.router }
 
 // RouterOf returns the router of a target that embeds a [Handle], and otherwise nil.
-func RouterOf[T any](target T) Router {
-	if h, ok := any(target).(interface{ routed() Router }); ok {
+func RouterOf[R, T any](target T) Router[R] {
+	if h, ok := any(target).(interface{ routed() Router[R] }); ok {
 		return h.routed()
 	}
 	return nil
