@@ -376,7 +376,8 @@ func (r *routes) moveLeader() {
 	for _, p := range conf.Voters {
 		moved.Replicas = append(moved.Replicas, p.ID)
 	}
-	require.NoError(t, to.propose(r.minute(), directory.Command{Assign: []directory.Assignment{moved}}))
+	assign := directory.Command{Assign: []directory.Assignment{moved}}
+	require.NoError(t, to.propose(r.minute(), assign))
 	r.outsider = from
 	findLeader()
 }
