@@ -152,7 +152,8 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 		case c.life.Err() != nil:
 			return raft.Peer{}, raft.ErrStopped
 		case ctx.Err() != nil && s.refusal != nil:
-			return raft.Peer{}, fmt.Errorf("%w: %w: %v", ctx.Err(), raft.ErrNoLeader, s.refusal)
+			return raft.Peer{}, fmt.Errorf("%w: %w; the last attempt: %v", ctx.Err(), raft.ErrNoLeader,
+				s.refusal)
 		case ctx.Err() != nil:
 			return raft.Peer{}, ctx.Err()
 		}
@@ -161,11 +162,15 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 		}
 		var g directory.Group
 		c.dir.read(func(s *directory.State) { g, _ = s.GroupByID(call.group) })
-		if g.Phase != directory.Ready {
+		switch g.Phase {
+		case directory.Ready:
+			if to, ok := c.choose(call, g.Replicas, s); ok {
+				return to, nil
+			}
+		case directory.Deleting:
+			s.refusal = errDeleting
+		default:
 			return raft.Peer{}, errDeleted
-		}
-		if to, ok := c.choose(call, g.Replicas, s); ok {
-			return to, nil
 		}
 		s.pause = min(max(2*s.pause, time.Millisecond), c.timeout/roundsPerTimeout)
 		s.asked, s.waited = s.asked[:0], s.waited+s.pause
@@ -173,7 +178,12 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 	}
 }
 
-var errDeleted = fmt.Errorf("%w: it was deleted", ErrNoGroup)
+// Until a deletion is complete, a process with a stale copy may still be served. So nobody is told
+// before then that there is no group.
+var (
+	errDeleting = fmt.Errorf("%w: the group is being deleted", raft.ErrNoLeader)
+	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
+)
 
 // choose returns the most promising process that was not asked in this round, and is not silent.
 func (c *Cluster) choose(call *groupCall, replicas []raft.PeerID, s *search) (raft.Peer, bool) {

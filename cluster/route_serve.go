@@ -67,15 +67,17 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 
 // replicaFor returns this process's replica, if that should serve the call.
 func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
-	var deleted bool
+	var deleting, deleted bool
 	c.dir.read(func(s *directory.State) {
 		g, _ := s.GroupByID(call.group)
-		deleted = g.Phase == directory.Deleting || s.Dead(call.group)
+		deleting, deleted = g.Phase == directory.Deleting, s.Dead(call.group)
 	})
 	n, runs := c.host.Group(call.group)
 	switch {
 	case deleted:
 		return nil, call.refuse(errDeleted)
+	case deleting:
+		return nil, call.refuse(errDeleting)
 	case !runs:
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))

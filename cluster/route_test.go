@@ -305,6 +305,38 @@ func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
 	})
 }
 
+func TestRoutedCallAwaitsTheEndOfADeletion(t *testing.T) {
+	withRoutes(t, func(t *testing.T, r *routes) {
+		g := r.outsider.Group("acme")
+		_, err := tallyAdd.Do(r.minute(), g, 1)
+		require.NoError(t, err)
+		// The copies of the replicas' processes stand still at the next change.
+		resume := make(chan struct{})
+		thaw := sync.OnceFunc(func() { close(resume) })
+		defer thaw()
+		for _, c := range r.up {
+			if c != r.outsider {
+				c.dir.watch(func(directory.Changes) { <-resume })
+			}
+		}
+		record := r.outsider.dir.group("acme")
+		for _, cmd := range []directory.Command{
+			{SetState: &directory.SetState{ID: r.outsider.hostOpts.ID, State: notice.Drained}},
+			{Delete: &directory.Delete{Name: "acme", Created: record.Created}},
+		} {
+			require.NoError(t, r.outsider.propose(r.minute(), cmd))
+		}
+
+		_, err = tallyAdd.Do(r.within(time.Second), g, 1)
+		require.ErrorContains(t, err, "being deleted")
+		require.NotErrorIs(t, err, ErrNoGroup)
+		require.Equal(t, 1, r.sum(r.leader))
+		thaw()
+		_, err = tallyAdd.Do(r.minute(), g, 1)
+		require.ErrorIs(t, err, ErrNoGroup)
+	})
+}
+
 // Without keys the sum lies between what was acknowledged and what may have been applied. With keys
 // it is exact.
 func TestCommandsApplyOnceWhileReplicasMove(t *testing.T) {
