@@ -153,6 +153,7 @@ var mayImport = map[string][]string{
 		"internal/operate/directory", "internal/operate/notice",
 		"internal/operate/mend", "internal/operate/mender",
 		"internal/operate/adminjson", "internal/operate/oversee", "internal/operate/relay",
+		"transport/tcptransport", // only in tests
 	},
 	"internal/operate/relay": {"raft"},
 	"internal/operate/oversee": {
