@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -35,6 +36,27 @@ func TestGroupsServeAfterARestartWithoutTheDirectory(t *testing.T) {
 		_, err = c.Groups(r.within(10 * time.Second))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorContains(t, err, "the directory does not answer")
+	})
+}
+
+func TestALostDirectoryIsRebuiltByAdoption(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		id, all := r.createWith("acme", 7), r.ids()
+		r.stop(all...)
+		for _, p := range all {
+			require.NoError(t, os.RemoveAll(filepath.Join(r.dirs[p], "directory")))
+			r.start(p)
+		}
+		r.awaitRegistered(all...)
+		time.Sleep(30 * time.Second)
+		c := r.up["n1"]
+
+		row := adminjson.GroupRow{Group: id, Voters: all, Index: 2}
+		require.NoError(t, operated{c}.Adopt(r.minute(), row))
+		sum, err := tallySum.Do(r.minute(), c.Group("acme"), struct{}{})
+		require.NoError(t, err)
+		require.Equal(t, 7, sum)
 	})
 }
 

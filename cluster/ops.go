@@ -124,8 +124,10 @@ func (c operated) Mending() *oversee.Mending {
 
 // Adopt implements [oversee.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
+	var name string
+	c.dir.read(func(s *directory.State) { name = s.NameOf(g.Group) })
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
-		Name: string(g.Group), ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
+		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
 		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups,
 	}})
 }

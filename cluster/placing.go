@@ -114,7 +114,7 @@ func newTag(s *directory.State) string {
 		for i := range tag {
 			tag[i] = directory.TagAlphabet[rand.IntN(len(directory.TagAlphabet))]
 		}
-		if s.Issued(string(tag)) == 0 {
+		if directory.MarkedTag(string(tag)) && s.Issued(string(tag)) == 0 {
 			return string(tag)
 		}
 	}

@@ -220,12 +220,19 @@ func (s *State) Dead(id raft.GroupID) bool {
 	return !recorded && (s.buried[id] || s.issued(id))
 }
 
-// NameOf returns the name of a Raft group, or a good guess if the directory does not have it.
+// MarkedTag reports whether a tag has the marks that leaders give to theirs: a digit first, and a
+// round checksum. They tell such an id from one like "db.shards-1", which a program has chosen.
+func MarkedTag(tag string) bool {
+	return '0' <= tag[0] && tag[0] <= '9' && raft.Checksum([]byte(tag))%32 == 0
+}
+
+// NameOf returns the name of a Raft group. If the directory does not have the group, that is the
+// name under which another directory has created it, or else the id.
 func (s *State) NameOf(id raft.GroupID) string {
 	if name, ok := s.names[id]; ok {
 		return name
 	}
-	if name, _, _, ok := splitID(id); ok {
+	if name, tag, _, ok := splitID(id); ok && MarkedTag(tag) {
 		return name
 	}
 	return string(id)

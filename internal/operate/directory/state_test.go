@@ -71,6 +71,12 @@ func TestOnlyWhatTheDirectoryHasHadIsDead(t *testing.T) {
 	}
 }
 
+func TestAnIDThatAProgramHasChosenIsItsName(t *testing.T) {
+	for _, id := range []raft.GroupID{"users", "db.shards-1", "db.2024q1-7", "a.b-1", "-", "."} {
+		require.EqualValues(t, id, New().NameOf(id))
+	}
+}
+
 func TestLateCommandsMissALaterGroup(t *testing.T) {
 	d := newTester(t)
 	d.do(Command{Create: &Create{"acme", 10}})
