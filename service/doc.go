@@ -14,7 +14,8 @@
 //	})
 //
 // Without flags that is a group of one on loopback. docs/TUTORIAL.md takes it to three machines,
-// and [Flags] lists the settings.
+// and [Flags] lists the settings. [RunCluster] runs the same application with many groups, such as
+// one for each tenant.
 //
 // # Safe defaults
 //

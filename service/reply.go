@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -14,13 +17,15 @@ import (
 // the error with an HTTP status.
 //
 //	any  the status of an [Error]
+//	400  a cluster can't have a group of that name
+//	404  the cluster has no such group
 //	409  the command or query has itself returned the error, or a session has expired
 //	413  the request or the command is too large
 //	422  the idempotency key was used for another request
 //	501  the command needs a version that not all members run yet
 //	503  nothing was changed, and the request may be repeated on any member
 //	504  the write may have happened: repeat it only with the same idempotency key
-//	507  the disk is full, and nothing was changed
+//	507  the disk or the cluster is full, and nothing was changed
 //	500  any other error
 //
 // The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
@@ -74,6 +79,9 @@ var refusals = []struct {
 	{raft.ErrTooLarge, http.StatusRequestEntityTooLarge, "make the request smaller"},
 	{raft.ErrVersion, http.StatusNotImplemented, "repeat the request when all members are upgraded"},
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "repeat the request when there is room"},
+	{cluster.ErrNoGroup, http.StatusNotFound, "correct the name, or create the group"},
+	{directory.ErrName, http.StatusBadRequest, "correct the name"},
+	{node.ErrTooManyGroups, http.StatusInsufficientStorage, "repeat the request when there is room"},
 }
 
 func fail(w http.ResponseWriter, err error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -40,6 +41,8 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 		{&http.MaxBytesError{Limit: 1}, 413, "no"},
 		{failed(raft.ErrVersion, raft.NotAppended), 501, "no"},
 		{failed(raft.ErrDiskFull, raft.NotAppended), 507, "no"},
+		{failed(cluster.ErrNoGroup, raft.NotAppended), 404, "no"},
+		{failed(cluster.ErrNoGroup, raft.Unknown), 504, "maybe"},
 		{errors.New("anything"), 500, "maybe"},
 	} {
 		w := httptest.NewRecorder()

@@ -45,6 +45,19 @@ func RunMachine(
 ) error {
 	c := *config
 	c.Node.StateMachine = m
+	return c.run(ctx, func(ctx context.Context, s *Server, mux *http.ServeMux) (Backend, error) {
+		running, err := c.start(ctx, s)
+		if err == nil {
+			routes(running.Node, mux)
+		}
+		return running, err
+	})
+}
+
+// run completes c, opens the ports, and serves what start has started until it is told to stop.
+func (c *Config) run(
+	ctx context.Context, start func(context.Context, *Server, *http.ServeMux) (Backend, error),
+) error {
 	if err := c.complete(); err != nil {
 		return err
 	}
@@ -69,15 +82,14 @@ func RunMachine(
 	c.log().Info("service: listening", "id", c.Node.ID, "addr", c.Node.Transport.Addr(),
 		"dir", c.Node.Dir, "admin", server.AdminURL()+"/")
 
-	running, err := c.start(ctx, server)
+	mux := http.NewServeMux()
+	running, err := start(ctx, server, mux)
 	if err != nil {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return nil // told to stop while it waited for a group
 		}
 		return err
 	}
-	mux := http.NewServeMux()
-	routes(running.Node, mux)
 	return server.Serve(ctx, running, mux)
 }
 

@@ -10,10 +10,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// ErrName is in the errors of [CheckName].
+var ErrName = errors.New("invalid name")
+
 // CheckName returns why a new group can't have a name, or nil.
 func CheckName(name string) error {
 	if len(name) > MaxNameBytes || raft.GroupID(name).Validate() != nil {
-		return fmt.Errorf(`the name %.80q must have 1 to %d letters, digits or any of "._-"`, name,
+		return fmt.Errorf(`%w: %.80q must have 1 to %d letters, digits or any of "._-"`, ErrName, name,
 			MaxNameBytes)
 	}
 	return nil

@@ -123,6 +123,7 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
+		"cluster", "internal/operate/directory", // a program without RunCluster links neither
 		"transport", // only in tests
 	},
 	// for users, who can't open these stores on a disk that loses power
@@ -167,7 +168,9 @@ var mayImport = map[string][]string{
 	},
 	"internal/test/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",
-		"autopilot", "placement", // only in tests
+		// only in tests
+		"autopilot", "placement", "cluster", "typed", "internal/operate/adminjson",
+		"internal/operate/directory", "internal/operate/oversee",
 	},
 	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {

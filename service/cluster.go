@@ -1,0 +1,100 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// never is the DeadAfter of a cluster that replaces nobody. To package cluster, 0 is the default.
+const never = 100 * 365 * 24 * time.Hour
+
+// RunCluster is [Run] for a service with many groups, which routes creates, deletes and calls by
+// name. It runs one process of a [cluster.Cluster], with the same flags, safe defaults, probes and
+// graceful shutdown. The routes below /raft/ are those of [admin.ClusterHandler]. A program that
+// does not call RunCluster does not link the cluster's code.
+//
+// --voters is the number of replicas of each group, and "--label zone=NAME" names the zone. With
+// seeds, the process joins the cluster, or waits for "raftctl bootstrap". Meanwhile its readiness
+// probe fails, and calls to the cluster wait. Without seeds it is a cluster of one, which
+// RunCluster allows only on loopback.
+//
+// The options in Config.Node that are about a group, such as Snapshot, apply to every group. Group,
+// Peers, Learners, Store and Snapshots must not be set. The functions in adjust may change what
+// RunCluster has made of the Config, for instance to raise MaxGroups.
+func RunCluster[S any](
+	ctx context.Context, config *Config, app *typed.App[S],
+	routes func(*cluster.Cluster, *http.ServeMux),
+	adjust ...func(*node.HostOptions, *cluster.Options),
+) error {
+	c := *config
+	c.Node.Version = app.Version()
+	if err := c.checkCluster(); err != nil {
+		return err
+	}
+	return c.run(ctx, func(ctx context.Context, s *Server, mux *http.ServeMux) (Backend, error) {
+		host, opts := c.clusterOptions()
+		for _, f := range adjust {
+			f(&host, &opts)
+		}
+		running, err := cluster.Start(ctx, host, app, opts)
+		if err != nil {
+			return nil, err
+		}
+		s.HandleAdmin(func(o ...admin.Option) http.Handler {
+			return admin.ClusterHandler(running, o...)
+		})
+		routes(running, mux)
+		return running, nil
+	})
+}
+
+func (c *Config) checkCluster() error {
+	n := &c.Node
+	if n.Group != "" || len(n.Peers)+len(n.Learners) > 0 || n.Store != nil || n.Snapshots != nil {
+		return errors.New("service: a cluster chooses its groups, their members and their stores: " +
+			"leave Group, Peers, Learners, Store and Snapshots of Config.Node unset")
+	}
+	if !c.hasSeeds() && !c.isAlone() {
+		return errors.New("service: with Node.Bootstrap, a cluster needs --seeds or --seed-name")
+	}
+	return nil
+}
+
+// clusterOptions divides a Config that is complete among the process, the cluster and each group.
+func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
+	n, a := &c.Node, &c.Autopilot
+	host := node.HostOptions{
+		ID: n.ID, Cluster: n.Cluster, Dir: n.Dir, Transport: n.Transport, Logger: n.Logger,
+		ElectionTimeout: n.ElectionTimeout, HeartbeatInterval: n.HeartbeatInterval,
+		SuspicionTimeout: n.SuspicionTimeout,
+	}
+	opts := cluster.Options{
+		Seeds: a.Seeds, SeedName: a.SeedName, LookupHost: a.LookupHost, Admit: a.Admit,
+		Bootstrap: n.Bootstrap, Replicas: a.Voters, DeadAfter: cmp.Or(a.DeadAfter, never),
+		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels,
+		Configure: func(_ string, o *node.Options) {
+			own := *n
+			own.ID, own.Cluster, own.Dir, own.Transport, own.Logger = "", "", "", nil, nil
+			own.ElectionTimeout, own.HeartbeatInterval, own.SuspicionTimeout = 0, 0, 0
+			own.Labels = nil // they describe the process, and would be stored once for each group
+			own.Group, own.StateMachine = o.Group, o.StateMachine
+			*o = own
+		},
+	}
+	if c.isAlone() {
+		opts.Seeds, opts.Replicas = []string{n.Transport.Addr()}, 1
+		if opts.Admit == nil {
+			opts.Admit = autopilot.AdmitAll // on loopback
+		}
+	}
+	return host, opts
+}
