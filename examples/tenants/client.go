@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	secure "crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"time"
+)
+
+// patience bounds each wait of the demo. Only a cluster that is stuck uses it up.
+const patience = 2 * time.Minute
+
+var errRefused = errors.New("the request was refused")
+
+// request sends a request to any process, and repeats it on others until it has an answer. The key
+// makes that safe. It stores the answer in result, unless that is nil.
+func (m *machines) request(ctx context.Context, method, path string, result any) error {
+	key := secure.Text()
+	return retry(ctx, func(ctx context.Context) error {
+		all := m.running()
+		return send(ctx, method, all[rand.IntN(len(all))].url+path, key, result)
+	})
+}
+
+func send(ctx context.Context, method, url, key string, result any) error {
+	r, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Idempotency-Key", key)
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	switch {
+	case err != nil:
+		return err
+	case answer.StatusCode == http.StatusNotFound:
+		return fmt.Errorf("%w: %s %s: %s", errRefused, method, url, body)
+	case answer.StatusCode != http.StatusOK:
+		return fmt.Errorf("%s %s: %s: %s", method, url, answer.Status, body)
+	case result == nil:
+		return nil
+	}
+	return json.Unmarshal(body, result)
+}
+
+// retry calls f until it succeeds, or is refused.
+func retry(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		err := f(ctx)
+		if err == nil || errors.Is(err, errRefused) {
+			return err
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		}
+	}
+}

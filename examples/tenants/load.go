@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// tenants stay for the whole demo. Guests are the tenants that come and go.
+var tenants = []string{
+	"acme", "bolt", "cask", "dune", "echo", "fern", "gale", "hive", "iris", "jade", "kelp", "loom",
+}
+
+// load is the clients: one for each tenant, and one for the guests.
+type load struct {
+	*machines
+	ctx     context.Context // its cause is the first failure
+	fail    context.CancelCauseFunc
+	clients sync.WaitGroup
+	ending  atomic.Bool
+
+	jobs, guests atomic.Int64
+	enqueued     []uint64 // for each tenant
+}
+
+func newLoad(ctx context.Context, m *machines) *load {
+	l := &load{machines: m, enqueued: make([]uint64, len(tenants))}
+	l.ctx, l.fail = context.WithCancelCause(ctx)
+	return l
+}
+
+func (l *load) start() error {
+	for i, name := range tenants {
+		if err := l.request(l.ctx, "PUT", "/tenants/"+name, nil); err != nil {
+			return err
+		}
+		l.repeat(func() error { return l.enqueue(name, &l.enqueued[i]) })
+	}
+	l.repeat(l.visit)
+	return nil
+}
+
+func (l *load) repeat(f func() error) {
+	l.clients.Go(func() {
+		for tick := time.Tick(100 * time.Millisecond); !l.ending.Load() && l.ctx.Err() == nil; <-tick {
+			if err := f(); err != nil {
+				l.fail(err)
+			}
+		}
+	})
+}
+
+// enqueue adds a job. A queue numbers its jobs, and has only one client. So the job's id shows
+// whether an earlier one was lost, or was added twice.
+func (l *load) enqueue(tenant string, count *uint64) error {
+	var job struct{ ID uint64 }
+	if err := l.request(l.ctx, "POST", "/tenants/"+tenant+"/jobs?payload=work", &job); err != nil {
+		return err
+	}
+	if *count++; job.ID != *count {
+		return fmt.Errorf("job number %d of %s has got the id %d", *count, tenant, job.ID)
+	}
+	l.jobs.Add(1)
+	return nil
+}
+
+// visit creates a guest, uses it, and deletes it.
+func (l *load) visit() error {
+	name := fmt.Sprint("guest", l.guests.Add(1))
+	if err := l.request(l.ctx, "PUT", "/tenants/"+name, nil); err != nil {
+		return err
+	}
+	if err := l.enqueue(name, new(uint64)); err != nil {
+		return err
+	}
+	return l.request(l.ctx, "DELETE", "/tenants/"+name, nil)
+}
+
+// finish lets the clients end their requests, and checks the last job of each tenant by adding
+// another.
+func (l *load) finish() error {
+	l.ending.Store(true)
+	l.clients.Wait()
+	for i, name := range tenants {
+		if err := l.enqueue(name, &l.enqueued[i]); err != nil {
+			l.fail(err)
+		}
+	}
+	return context.Cause(l.ctx)
+}
+
+func (l *load) stop() {
+	l.fail(nil)
+	l.clients.Wait()
+}

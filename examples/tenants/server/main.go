@@ -1,0 +1,64 @@
+// Server is the job queue of examples/queue, with one Raft group for each tenant. Any process
+// serves any tenant. docs/SHARDING.md explains it.
+package main
+
+import (
+	"context"
+	"flag"
+	"log"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/typed"
+)
+
+func main() {
+	config := service.Flags(flag.CommandLine, service.Config{Name: "tenants"})
+	flag.Parse()
+	if err := service.RunCluster(context.Background(), config, app, routes); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func routes(c *cluster.Cluster, mux *http.ServeMux) {
+	mux.HandleFunc("PUT /tenants/{name}", func(w http.ResponseWriter, r *http.Request) {
+		service.Reply(w, "created", c.Create(r.Context(), r.PathValue("name")))
+	})
+	mux.HandleFunc("DELETE /tenants/{name}", func(w http.ResponseWriter, r *http.Request) {
+		service.Reply(w, "deleted", c.Delete(r.Context(), r.PathValue("name")))
+	})
+	mux.HandleFunc("GET /tenants", func(w http.ResponseWriter, r *http.Request) {
+		names, err := c.Groups(r.Context())
+		service.Reply(w, names, err)
+	})
+
+	tenant := func(r *http.Request) typed.Target { return c.Group(r.PathValue("name")) }
+	mux.HandleFunc("POST /tenants/{name}/jobs", func(w http.ResponseWriter, r *http.Request) {
+		payload := r.FormValue("payload")
+		if payload == "" {
+			http.Error(w, "need payload=TEXT", http.StatusBadRequest)
+			return
+		}
+		job, err := enqueue.Do(r.Context(), tenant(r), payload, key(r))
+		service.Reply(w, job, err)
+	})
+	mux.HandleFunc("POST /tenants/{name}/claims", func(w http.ResponseWriter, r *http.Request) {
+		job, err := claim.Do(r.Context(), tenant(r), time.Minute, key(r))
+		service.Reply(w, job, err)
+	})
+	mux.HandleFunc("DELETE /tenants/{name}/jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
+		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no job has the ID 0
+		job, err := ack.Do(r.Context(), tenant(r), id, key(r))
+		service.Reply(w, job, err)
+	})
+	mux.HandleFunc("GET /tenants/{name}/jobs", func(w http.ResponseWriter, r *http.Request) {
+		jobs, err := list.Do(r.Context(), tenant(r), 100)
+		service.Reply(w, jobs, err)
+	})
+}
+
+// key lets a client repeat a request: all requests with one key are applied once.
+func key(r *http.Request) typed.DoOption { return typed.Key(r.Header.Get("Idempotency-Key")) }
