@@ -40,7 +40,7 @@ func (d desk) send(code int, request string) string {
 	d.t.Helper()
 	method, url, _ := strings.Cut(request, " ")
 	w := httptest.NewRecorder()
-	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.ctx(), method, url, nil))
+	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.minute(), method, url, nil))
 	require.Equal(d.t, code, w.Code, "%s: %s", request, w.Body)
 	return w.Body.String()
 }
@@ -52,7 +52,7 @@ func answerTo[T any](d desk, request string) (answer T) {
 }
 
 func (r *rig) verdictAt(id raft.PeerID) Health {
-	h, err := r.up[id].Health(r.ctx())
+	h, err := r.up[id].Health(r.minute())
 	require.NoError(r.t, err)
 	return h
 }
@@ -68,7 +68,7 @@ func TestTheVerdictFollowsFailuresAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		for _, name := range []string{"a", "b"} {
-			require.NoError(t, r.up["n1"].Create(r.ctx(), name))
+			require.NoError(t, r.up["n1"].Create(r.minute(), name))
 		}
 		asleep := func() bool { return r.up["n1"].host.Status().Sleeping == 2 }
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() && asleep() })
@@ -101,11 +101,11 @@ func TestTheVerdictFollowsFailuresAtOnce(t *testing.T) {
 func TestOperatingWithoutTheDirectorysQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
-		require.NoError(t, r.up["n1"].Create(r.ctx(), "a"))
+		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
 		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })
 		d := r.deskAt("n1")
 		for _, id := range []raft.PeerID{"n2", "n3"} {
-			require.NoError(t, r.up[id].pilot.Stop(r.ctx()))
+			require.NoError(t, r.up[id].pilot.Stop(r.minute()))
 		}
 
 		v := answerTo[adminjson.Cluster](d, "GET /cluster")

@@ -40,7 +40,9 @@ func (t *tool) bootstrap(ctx context.Context) error {
 	v, err := t.look(ctx)
 	if errors.Is(err, errHost) && t.findCluster(ctx) != nil {
 		t.client = *t.directories()
-		v, err = t.look(ctx)
+		if _, err = t.awaitsBootstrap(ctx); err == nil {
+			v, err = t.look(ctx)
+		}
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,6 +91,21 @@ func (c *client) directories() *client {
 		all.addrs, all.users[addr] = append(all.addrs, addr), user
 	}
 	return all
+}
+
+// awaitsBootstrap reports whether all members of a directory that answer wait for it to be founded.
+// One that has just started needs a moment to know.
+func (c *client) awaitsBootstrap(ctx context.Context) (bool, error) {
+	for end := time.Now().Add(answerTime); ; {
+		v, err := c.look(ctx)
+		if err != nil || slices.ContainsFunc(v.answers(), func(s *status) bool { return !s.Starting }) {
+			return false, err
+		}
+		seeking := !slices.ContainsFunc(v.answers(), func(s *status) bool { return !s.Seeking })
+		if seeking || time.Now().After(end) || !sleep(ctx, confirmPause) {
+			return seeking, nil
+		}
+	}
 }
 
 // replicasOf returns a client for a group, which asks its leader first.

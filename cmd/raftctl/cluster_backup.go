@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -167,11 +166,10 @@ func (t *tool) restoreCluster(
 	if c.id != b.archive.Cluster {
 		return otherCluster(b, c.id)
 	}
-	directories, err := t.directories().look(ctx)
+	isNew, err := t.directories().awaitsBootstrap(ctx)
 	if err != nil {
 		return err
 	}
-	isNew := !slices.ContainsFunc(directories.answers(), func(s *status) bool { return !s.Seeking })
 	chosen := map[raft.GroupID]*client{}
 	for _, name := range names {
 		chosen[name] = c.client

@@ -140,7 +140,7 @@ func (t *tool) drainProcess(
 			Changed: "yes", code: exitUnknown, partly: true,
 			Next: "the cluster goes on as soon as it can; repeat the command to wait for it"}
 	}
-	return t.done(string(id) + " has no replicas")
+	return t.done(string(id) + " has no replicas, and no vote in the directory")
 }
 
 const drainPause = 500 * time.Millisecond // between two looks
@@ -152,18 +152,24 @@ func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID)
 	for {
 		v, err := c.verdict(ctx)
 		p, others := processOf(&v, id)
+		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
+		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
+			p.Replicas++ // that move was begun before the drain
+		}
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err
 		case err != nil:
-		case p.Replicas == 0:
+		case p.Replicas == 0 && !votes && v.Directory.Quorum:
 			return nil
 		case p.ID != "" && !p.Drained && v.Directory.Quorum:
 			return errors.New("somebody has undrained it meanwhile")
-		case v.Repair.Paused:
+		case v.Repair.Paused && p.Replicas > 0:
 			return errors.New("moves are paused until raftctl resume")
 		case others < v.Replicas:
 			return fmt.Errorf("a group needs %d processes, and %d are left: start more", v.Replicas, others)
+		case p.Replicas == 0:
+			line.Store(new("the directory has not confirmed that it has no vote there"))
 		case v.Repair.Waiting != "":
 			line.Store(new(fmt.Sprintf("%d replicas are left; waiting: %s", p.Replicas, v.Repair.Waiting)))
 		default:

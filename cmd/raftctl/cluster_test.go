@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -233,6 +234,7 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 		var uploads atomic.Int32
 		s.before.Store(new(func(_ http.ResponseWriter, r *http.Request) bool {
 			if strings.HasSuffix(r.URL.Path, "/restore") && uploads.Add(1) > 4 {
+				io.Copy(io.Discard, r.Body)
 				panic(http.ErrAbortHandler)
 			}
 			return false
@@ -305,4 +307,28 @@ func TestLongHostsBecomeACluster(t *testing.T) {
 	ctl(t, 0, "drain", "n2", "--yes", "--timeout", "1m")
 	ctl(t, 0, "delete-group", "orders.shards-2", "--yes")
 	require.Equal(t, map[string]string{"orders.shards-1": "one"}, s.notes())
+}
+
+// TestLongClusterHasLostAMajority follows the runbook.
+func TestLongClusterHasLostAMajority(t *testing.T) {
+	long(t)
+	s := bootstrapped(t, "n1", "n2", "n3")
+	ctl(t, 0, "create-group", "acme")
+	s.write("acme", "kept")
+	s.notes() // so that n1 has the write
+	for _, stop := range s.stops {
+		stop()
+	}
+	t.Setenv(addrVariable, "")
+	dir := filepath.Join(s.top, "n1")
+	ctl(t, 0, "dir", "recover", dir, "--yes")
+	ctl(t, 0, "dir", "recover", filepath.Join(dir, "directory"), "--yes")
+
+	s.ids = []raft.PeerID{"n1", "n4", "n5"}
+	s.start(s.ids...)
+	for _, lost := range []string{"n2", "n3"} {
+		ctlUntil(t, 0, "done", "drain", lost, "--retire", "--yes", "--timeout", "20s")
+	}
+	ctlUntil(t, 0, "1 ok", "members", "--spare", "1")
+	require.Equal(t, map[string]string{"acme": "kept"}, s.notes())
 }

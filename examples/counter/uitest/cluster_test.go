@@ -37,7 +37,8 @@ func TestPageOfACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all, handler := startCluster(t)
+	var starts sync.RWMutex // while it is locked no replica starts, so moves stay under way
+	all, handler := startCluster(t, starts.RLocker())
 	server := httptest.NewServer(http.StripPrefix("/raft", handler))
 	t.Cleanup(server.Close)
 	ctx := open(t, browser, server.URL+"/raft/")
@@ -49,9 +50,11 @@ func TestPageOfACluster(t *testing.T) {
 	must(chromedp.Do(ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "shard-001")))
 	await(t, ctx, "the filter", says("#matches", "10 groups")+"&&"+says("#rows a", "shard-0010"))
 
-	must(all[4].Stop(t.Context()))
-	await(t, ctx, "the lost process", summary("1 process is down")+"&&"+says(".member.down", "n5"))
-	await(t, ctx, "the repair", says("#moves", "from n5"))
+	starts.Lock()
+	defer starts.Unlock()
+	must(all[2].Stop(t.Context()))
+	await(t, ctx, "the lost process", summary("1 process is down")+"&&"+says(".member.down", "n3"))
+	await(t, ctx, "the repair", says("#moves", "from n3"))
 	photograph(t, ctx, "cluster", "light")
 	must(chromedp.Do(ctx, chromedp.EmulateViewport(390, 800)))
 	await(t, ctx, "a page that fits on a phone", `document.documentElement.scrollWidth <= 390`)
@@ -70,7 +73,7 @@ func TestPageOfACluster(t *testing.T) {
 }
 
 // startCluster starts five processes with the groups, and returns the handler of the first.
-func startCluster(t *testing.T) (all []*cluster.Cluster, first http.Handler) {
+func startCluster(t *testing.T, starts sync.Locker) (all []*cluster.Cluster, first http.Handler) {
 	network, app := transport.NewNetwork(1), typed.New[struct{ Count int }]()
 	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
 	for i, zone := range []string{markup, "north", "west", markup, "north"} {
@@ -81,6 +84,10 @@ func startCluster(t *testing.T) (all []*cluster.Cluster, first http.Handler) {
 		}, app, cluster.Options{
 			Seeds: []string{"n1:7000", "n2:7000", "n3:7000"}, Admit: autopilot.AdmitAll, Zone: zone,
 			DeadAfter: 5 * time.Second,
+			Configure: func(string, *node.Options) {
+				starts.Lock()
+				defer starts.Unlock()
+			},
 		})
 		if err != nil {
 			t.Fatal(err)

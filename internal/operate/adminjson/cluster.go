@@ -44,7 +44,7 @@ type ClusterProcess struct {
 	State    string      `json:"state"`
 	Drained  bool        `json:"drained,omitempty"`
 	Retired  bool        `json:"retired,omitempty"`
-	Replicas int         `json:"replicas"` // that the directory gives it
+	Replicas int         `json:"replicas"` // that it should have, or is getting
 	Leaders  int         `json:"leaders"`
 }
 

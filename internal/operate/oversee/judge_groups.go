@@ -58,22 +58,23 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []replica) {
 	if g.State == adminjson.Deleting {
 		return
 	}
-	for _, id := range g.Replicas {
+	if g.State != adminjson.Creating {
+		if leader := j.judgeReplicas(g, replicas); leader == nil {
+			j.Health.Spare = 0
+		} else {
+			j.processes[leader.on].Leaders++
+			j.Health.Spare = min(j.Health.Spare, *leader.Spare)
+			j.judgePlaces(g)
+		}
+	}
+	// During a move the group knows of a member before the directory does.
+	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
+	slices.Sort(holders)
+	for _, id := range slices.Compact(holders) {
 		if p := j.processes[id]; p != nil {
 			p.Replicas++
 		}
 	}
-	if g.State == adminjson.Creating {
-		return
-	}
-	leader := j.judgeReplicas(g, replicas)
-	if leader == nil {
-		j.Health.Spare = 0
-		return
-	}
-	j.processes[leader.on].Leaders++
-	j.Health.Spare = min(j.Health.Spare, *leader.Spare)
-	j.judgePlaces(g)
 }
 
 func (j *judging) judgeUnlisted(id raft.GroupID, replicas []replica) {
@@ -127,7 +128,10 @@ func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []replica) (
 		return nil
 	}
 	g.Leader, g.Sleeping = best.on, best.Sleeping
-	answered := func(f adminjson.Finding) bool { return j.silent[f.Member] == nil }
+	answered := func(f adminjson.Finding) bool { // of the others, all is said
+		return f.Member == "" || !slices.Contains(members, f.Member) ||
+			slices.ContainsFunc(replicas, func(r replica) bool { return r.on == f.Member })
+	}
 	g.Problems = merged(g.Problems, best.Problems, answered)
 	g.Warnings = merged(g.Warnings, best.Warnings, answered)
 	for _, r := range replicas { // a member that has just restarted is still confirmed to its leader

@@ -102,6 +102,9 @@ func (o *Overseer) Look(ctx context.Context, since time.Time) (*View, error) {
 
 // Confirm reports whether the copy of the directory could be brought up to date in [SyncTime].
 func (o *Overseer) Confirm(ctx context.Context) bool {
+	if o.Pilot().Node() == nil {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, SyncTime)
 	defer cancel()
 	return o.Sync(ctx) == nil
