@@ -157,3 +157,45 @@ groups:
           summary: All groups of {{ $labels.peer }} have ended, because what they share has failed.
           description: Run "raftctl members" for the cause. Check the disk, then restart the process.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  - name: jraft-cluster
+    rules:
+      - alert: RaftClusterUnhealthy
+        expr: min by (cluster, namespace, job, raft_cluster) (jraft_cluster_healthy) == 0
+        for: 20m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster has had a problem for longer than its repair should take.
+          description: Run "raftctl members" for the problem, and for why repair waits.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterGroupsUnavailable
+        expr: min by (cluster, namespace, job, raft_cluster) (jraft_cluster_groups{state="unavailable"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} groups of the cluster take no commands.'
+          description: Run "raftctl members" for the causes, and "raftctl groups --state unavailable" for the groups.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterNoDirectory
+        expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_directory_quorum) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The directory has no quorum, so no group is created, deleted or repaired.
+          description: Run "raftctl members", and start the directory's voters.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterPaused
+        expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_paused) == 1
+        for: 4h
+        labels:
+          severity: warning
+        annotations:
+          summary: Repair has been paused for hours.
+          description: If the maintenance is over, run "raftctl resume".
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
