@@ -98,8 +98,8 @@ func (c *Cluster) whyUnfinished(g directory.Group) string {
 }
 
 func whyNotDeleted(g directory.Group) string {
-	return fmt.Sprintf("the processes %v may still have a majority of its replicas; it waits until they "+
-		"return, or count as dead", g.Replicas)
+	return fmt.Sprintf("the processes %v may still have a majority of its replicas; it waits "+
+		"until they return, or count as dead", g.Replicas)
 }
 
 // Delete deletes a group for good, with all its data. It returns when too few replicas are left to
