@@ -153,6 +153,8 @@ step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
 step_histories() { go test -count=1 -vet=off ./internal/test/history -run TestHistories -histories 1000 -fresh -timeout 0; }
 
+step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
+
 step_explore() { go test -count=1 -vet=off ./internal/test/explore -run TestExploreLarge -large -timeout 0 -v; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }

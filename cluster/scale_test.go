@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"flag"
 	"fmt"
 	"runtime"
 	"testing"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
 )
+
+var large = flag.Bool("large", false, "compare 200 groups with 2,000")
 
 // effort is what a cluster has spent. Allocations stand for CPU work, because they don't depend on
 // the machine. They are those of the whole test program, so these tests run alone.
@@ -97,5 +100,9 @@ func TestCostsGrowWithTheGroups(t *testing.T) { testScale(t, 4, 8, 4) }
 
 func TestLongCostsGrowWithTheGroups(t *testing.T) {
 	onlyLong(t)
-	testScale(t, 12, 200, 10)
+	if *large {
+		testScale(t, 12, 200, 10)
+	} else {
+		testScale(t, 12, 50, 5)
+	}
 }
