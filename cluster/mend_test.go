@@ -295,7 +295,12 @@ func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 		for _, id := range zone {
 			w.setState(id, notice.Drained)
 		}
-		w.awaitOrder(w.ids()...)
+		rest := w.ids()
+		w.awaitOrder(rest...)
+
+		w.start(zone[0]) // it was forgotten, and has never heard of its drain
+		w.eventually("it knows", func() bool { return w.up[zone[0]].host.Status().Drained })
+		w.awaitOrder(rest...)
 	})
 }
 

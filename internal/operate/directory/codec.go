@@ -28,6 +28,7 @@ type Image struct {
 	Groups    []Group        `json:"groups,omitempty"`
 	Series    []Series       `json:"series,omitempty"`
 	Buried    []raft.GroupID `json:"buried,omitempty"`
+	Departed  []SetState     `json:"departed,omitempty"`
 }
 
 // step is a line that follows the image in a journal.
@@ -86,6 +87,7 @@ func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
 		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Keys(s.buried)),
+		Departed: slices.Clone(s.departed),
 	}
 }
 
@@ -120,6 +122,9 @@ func DecodeState(data []byte) (*State, error) {
 	}
 	for _, series := range m.Series {
 		errs = append(errs, series.check())
+	}
+	for _, p := range m.Departed {
+		errs, s.departed = append(errs, p.ID.Validate(), checkState(p.State)), append(s.departed, p)
 	}
 	for _, id := range m.Buried {
 		errs, s.buried[id] = append(errs, id.Validate()), true

@@ -177,6 +177,10 @@ func (s *State) join(c *Join) error {
 	if !known && len(s.processes) >= c.Limit {
 		return ErrFull
 	}
+	if at := slices.IndexFunc(s.departed, func(d SetState) bool { return d.ID == p.ID }); at >= 0 {
+		before.State = s.departed[at].State
+		s.departed = slices.Delete(s.departed, at, at+1)
+	}
 	p.State = cmp.Or(before.State, p.State, notice.Active)
 	s.processes[p.ID] = p
 	return nil
@@ -196,8 +200,11 @@ func (s *State) setState(c *SetState) error {
 }
 
 // forget removes a process that is given up. Deletions no longer wait for it. If it runs all the
-// same, it joins again.
+// same, it joins again. A drain outlasts that: the process may never have heard of it.
 func (s *State) forget(id raft.PeerID, ch *Changes) {
+	if p, known := s.processes[id]; known && p.State != notice.Active {
+		s.departed = append(s.departed[max(0, len(s.departed)+1-maxDeparted):], SetState{id, p.State})
+	}
 	delete(s.processes, id)
 	for _, g := range slices.Collect(s.In(Deleting)) {
 		s.drop(g, id, ch)

@@ -99,6 +99,8 @@ const (
 	MaxInSeries = 99_999_999
 	// maxSeries is part of the format. Replicas from a series that was forgotten are kept.
 	maxSeries = 4096
+	// maxDeparted is part of the format. A process that has dropped out returns with its own word.
+	maxDeparted = 4096
 )
 
 // NewID returns the id of a Raft group: no other attempt to create any group has the same.
@@ -125,6 +127,7 @@ type State struct {
 	processes map[raft.PeerID]Process
 	groups    map[string]Group
 	series    []Series              // the oldest first
+	departed  []SetState            // forgotten while they were drained or retired; the oldest first
 	buried    map[raft.GroupID]bool // deleted groups whose ids are from no series
 
 	// These follow from groups.
