@@ -65,10 +65,10 @@ func (c operated) Lists(id raft.PeerID) (listed bool) {
 	return listed
 }
 
-// Deleted implements [oversee.Cluster].
-func (c operated) Deleted(id raft.GroupID) (dead bool) {
-	c.dir.read(func(s *directory.State) { dead = s.Dead(id) })
-	return dead
+// Stray implements [oversee.Cluster].
+func (c operated) Stray(id raft.GroupID) (name string, deleted bool) {
+	c.dir.read(func(s *directory.State) { name, deleted = s.NameOf(id), s.Dead(id) })
+	return name, deleted
 }
 
 // Intent implements [oversee.Cluster].
@@ -124,8 +124,7 @@ func (c operated) Mending() *oversee.Mending {
 
 // Adopt implements [oversee.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
-	var name string
-	c.dir.read(func(s *directory.State) { name = s.NameOf(g.Group) })
+	name, _ := c.Stray(g.Group)
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
 		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
 		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups,

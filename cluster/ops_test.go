@@ -192,3 +192,21 @@ func TestTheProcessThatIsAskedAuthorizes(t *testing.T) {
 		require.Equal(t, []string{"/", "/cluster", "/groups", "/members"}, asked)
 	})
 }
+
+func TestBothSidesOfAPartitionGiveAVerdictInTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
+		r.eventually("all is well", func() bool { return r.verdictAt("n1").OK() })
+		r.net.Partition([]string{rigAddr("n1")})
+		begin := time.Now()
+		alone := r.verdictAt("n1")
+		require.LessOrEqual(t, time.Since(begin), 5*time.Second)
+		require.Equal(t, []any{false, 1}, []any{alone.Quorum, alone.Groups["unavailable"]})
+		r.eventually("the majority misses only n1", func() bool {
+			h := r.verdictAt("n2")
+			return h.Quorum && h.Groups["degraded"] == 1 &&
+				slices.Equal(findingKinds(h.Problems), []string{"n1:silent"})
+		})
+	})
+}

@@ -126,8 +126,6 @@ func (r *rig) ids() (ids []raft.PeerID) {
 // minute returns a context that ends after a minute.
 func (r *rig) minute() context.Context { return r.within(time.Minute) }
 
-func (r *rig) ctx() context.Context { return r.minute() }
-
 func (r *rig) within(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(r.t.Context(), d)
 	r.t.Cleanup(cancel)

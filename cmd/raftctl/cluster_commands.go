@@ -34,6 +34,12 @@ func (t *tool) clusterCommands() []*cobra.Command {
 				return do(ctx, c, args, yes)
 			})})
 	}
+	var except []string
+	adopt := command("adopt [ID...]", "Enter the groups of former Hosts in a cluster's directory",
+		cobra.ArbitraryArgs, func(ctx context.Context, c *clusterClient, ids []string, yes bool) error {
+			return t.adopt(ctx, c, ids, items(except...), yes)
+		})
+	exceptFlag(adopt, &except)
 	return []*cobra.Command{
 		command("create-group NAME", "Create a group in a cluster, unless it exists",
 			cobra.ExactArgs(1), t.createGroup),
@@ -43,8 +49,7 @@ func (t *tool) clusterCommands() []*cobra.Command {
 			t.ordering("pause", "No move begins, not even a repair, until raftctl resume")),
 		command("resume", "Let a cluster repair and balance itself again", cobra.NoArgs,
 			t.ordering("resume", "The cluster repairs and balances itself")),
-		yesFlag(command("adopt [GROUP...]", "Enter the groups of former Hosts in a cluster's directory",
-			cobra.ArbitraryArgs, t.adopt), &yes),
+		yesFlag(adopt, &yes),
 	}
 }
 
@@ -184,7 +189,7 @@ func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID)
 // adoptBatch is how many groups one request names.
 const adoptBatch = 2000
 
-func (t *tool) adopt(ctx context.Context, c *clusterClient, ids []string, yes bool) error {
+func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string, yes bool) error {
 	if len(ids) == 0 {
 		list, err := c.groups(ctx, url.Values{"state": {adminjson.Unlisted}})
 		if err != nil {
@@ -194,9 +199,10 @@ func (t *tool) adopt(ctx context.Context, c *clusterClient, ids []string, yes bo
 			ids = append(ids, string(g.Group))
 		}
 	}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(except, id) })
 	if len(ids) == 0 {
-		return t.print(changed{}, "nothing to do: the directory lists every group of the processes "+
-			"that have joined, and answer")
+		return t.print(changed{}, "nothing to do: no process that answers has another group that the "+
+			"directory lacks")
 	}
 	var groups []raft.GroupID
 	for _, id := range ids {

@@ -13,19 +13,24 @@ import (
 // list yet. It fails unless each has a leader, and only members that are processes of the cluster:
 // the cluster would take any other member for dead, and replace it.
 func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
-	states := map[raft.GroupID]string{}
+	groups, holders := map[string]adminjson.ClusterGroup{}, map[string]raft.GroupID{}
 	for _, g := range v.Groups {
-		states[g.Group] = g.State
+		if groups[string(g.Group)] = g; g.State != adminjson.Unlisted {
+			holders[g.Name] = g.Group
+		}
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		leader, led := v.unlisted[raft.GroupID(id)]
-		switch state := states[raft.GroupID(id)]; {
-		case state == "":
+		g, stored := groups[id]
+		switch holder, taken := holders[g.Name]; {
+		case !stored:
 			return nil, fmt.Errorf("no process that answers has the group %q", id)
-		case state != adminjson.Unlisted:
+		case g.State != adminjson.Unlisted:
 			continue
-		case directory.CheckName(id) != nil: // its backup could not be restored
-			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(id))
+		case directory.CheckName(g.Name) != nil: // its backup could not be restored
+			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
+		case taken:
+			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s", holder, id, g.Name)
 		case !led:
 			return nil, fmt.Errorf("group %s has no leader, or has replicas of another group of that "+
 				"name: start a majority of its voters as processes of the cluster, and no others", id)
@@ -37,7 +42,7 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 					"it as a process of the cluster, or remove it from the group", member, id)
 			}
 		}
-		leaders = append(leaders, leader)
+		holders[g.Name], leaders = g.Group, append(leaders, leader)
 	}
 	return leaders, nil
 }

@@ -31,8 +31,8 @@ type Cluster interface {
 	Sync(ctx context.Context) error
 	// Lists reports whether that copy has a process.
 	Lists(id raft.PeerID) bool
-	// Deleted reports whether that copy has had a group, and has it no longer.
-	Deleted(id raft.GroupID) bool
+	// Stray returns the name that a group would get if it were adopted, and whether it was deleted.
+	Stray(id raft.GroupID) (name string, deleted bool)
 	// Intent returns the whole copy.
 	Intent() Intent
 	// Lookup returns the group of a name from that copy, if it is ready.

@@ -49,7 +49,7 @@ type facts struct {
 	unjoined bool   // the directory does not list this process
 	starting string // if it lists none, what the directory's member waits for
 
-	deleted func(raft.GroupID) bool
+	stray   func(raft.GroupID) (name string, deleted bool)
 	reports map[raft.PeerID]*report
 	silent  map[raft.PeerID]error // the other processes
 }

@@ -45,8 +45,8 @@ func (j *judging) judgeGroups() {
 		delete(stored, g.Group)
 	}
 	for id, replicas := range stored {
-		if !j.deleted(id) { // or its processes are about to delete these replicas
-			j.judgeUnlisted(id, replicas)
+		if name, deleted := j.stray(id); !deleted { // or these replicas are about to be deleted
+			j.judgeUnlisted(adminjson.ClusterGroup{Name: name, Group: id}, replicas)
 		}
 	}
 	slices.SortFunc(j.Groups, func(a, b adminjson.ClusterGroup) int {
@@ -77,12 +77,11 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []replica) {
 	}
 }
 
-func (j *judging) judgeUnlisted(id raft.GroupID, replicas []replica) {
-	g := adminjson.ClusterGroup{Name: string(id), Group: id}
+func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []replica) {
 	leader := j.judgeReplicas(&g, replicas)
 	stranger := func(r replica) bool { return r.Life != "" && r.Life != leader.Life }
 	if leader != nil && !slices.ContainsFunc(replicas, stranger) {
-		j.unlisted[id] = *leader.GroupRow
+		j.unlisted[g.Group] = *leader.GroupRow
 	}
 	for _, r := range replicas {
 		g.Replicas = append(g.Replicas, r.on)

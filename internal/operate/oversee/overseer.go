@@ -113,7 +113,7 @@ func (o *Overseer) Confirm(ctx context.Context) bool {
 func (o *Overseer) gather(ctx context.Context) *facts {
 	self := o.Host().Status()
 	f := &facts{id: self.ID, cluster: self.Cluster, time: time.Now(), quorum: o.Confirm(ctx),
-		deleted: o.Deleted, reports: map[raft.PeerID]*report{}, silent: map[raft.PeerID]error{}}
+		stray: o.Stray, reports: map[raft.PeerID]*report{}, silent: map[raft.PeerID]error{}}
 	if f.intent = o.Intent(); len(f.intent.Processes) == 0 {
 		f.starting = o.Pilot().Doing()
 	}
