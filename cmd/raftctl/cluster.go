@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -91,6 +92,12 @@ func (c *client) directories() *client {
 		all.addrs, all.users[addr] = append(all.addrs, addr), user
 	}
 	return all
+}
+
+// clusterOfDirectory returns the address through which a member of a directory has answered.
+func clusterOfDirectory(r *replica) (addr string, ok bool) {
+	addr, ok = strings.CutSuffix(r.host.addr, "/directory")
+	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == directory.GroupID
 }
 
 // awaitsBootstrap reports whether all members of a directory that answer wait for it to be founded.

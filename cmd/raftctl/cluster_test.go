@@ -147,6 +147,9 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	s.write("acme", "first")
 	ctlUntil(t, 0, "3 groups of cluster shop, 3 ok", "members", "--check")
 	ctl(t, exitFailed, "members", "--spare", "2")
+	for _, path := range []string{"/directory", "/~n4/directory"} { // a voter's, and a learner's
+		ctlUntil(t, 0, "1 voter to spare", "members", "--check", "-a", os.Getenv(addrVariable)+path)
+	}
 	ctlUntil(t, 0, "\n1 group", "groups", "--prefix", "ac", "--state", "ok")
 
 	require.Contains(t, ctl(t, 0, "delete-group", "zenith"), "Nothing was changed")

@@ -52,6 +52,15 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	guide, ids := c.guide, map[string]raft.PeerID{}
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
+	if base, ok := clusterOfDirectory(guide); ok { // its labels are those of the whole processes
+		for _, id := range guide.members() {
+			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
+				tried[id], finder.addrs = true, append(finder.addrs, addr)
+				finder.users[addr], ids[addr] = guide.host.user, id
+			}
+		}
+		return finder, ids
+	}
 	for _, d := range guide.status.Descriptions {
 		addr := strings.TrimRight(d.Labels[admin.URLLabel], "/")
 		m := guide.status.memberWith(d.ID)

@@ -195,7 +195,7 @@ func (j *judging) judgeProcesses() {
 			j.problem(p.ID, health.Silent, "is dead, and its replicas are to be rebuilt elsewhere")
 		default:
 			j.problem(p.ID, health.Silent, "does not answer: start it, or drain it if it is gone for "+
-				"good (%v)", j.silent[p.ID])
+				"good. The error is: %v", j.silent[p.ID])
 		}
 	}
 }
