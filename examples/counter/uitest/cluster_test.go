@@ -45,7 +45,7 @@ func TestPageOfACluster(t *testing.T) {
 	await(t, ctx, "all groups", summary("groups on 5 processes, no problems"))
 	await(t, ctx, "a zone's name as text", says(".zone h3", markup))
 
-	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next"))))
+	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next:enabled"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
 	must(chromedp.Do(ctx, chromedp.SendKeys(chromedp.CSS("[name=prefix]"), "shard-001")))
 	await(t, ctx, "the filter", says("#matches", "10 groups")+"&&"+says("#rows a", "shard-0010"))
