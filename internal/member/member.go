@@ -32,7 +32,7 @@ type Member[C Proposer] struct {
 	core      *core.Core
 	commands  Commands[C]
 	reads     readGroups
-	admin     *AdminServer
+	admin     AdminServer
 	resets    []Reset // that are not durable yet
 	installed Installed
 	tenure    tenure
@@ -71,7 +71,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	}
 	m := &Member[C]{
 		id: o.Core.ID, host: o.Host, hooks: o.Hooks, sharedLog: o.SharedLog,
-		core: c, admin: NewAdminServer(o.Core.ElectionTimeout),
+		core: c, admin: *NewAdminServer(o.Core.ElectionTimeout),
 		levels: Levels{Room: UnlimitedRoom}, applied: o.Applier.Applied(),
 		minApplyBytes: o.MinApplyBytes, maxApplyBytes: o.Core.MaxApplyBytes,
 	}

@@ -27,10 +27,11 @@ type Runner struct {
 	state   bool             // the cut has to contain the state
 	shrinks bool             // see Shrink
 
-	wake  chan struct{}
-	cause error // why it was stopped; set before stop is closed
-	stop  chan struct{}
-	ended chan struct{}
+	stopped atomic.Bool // says what stop does, without a cache miss for each entry
+	wake    chan struct{}
+	cause   error // why it was stopped; set before stopped
+	stop    chan struct{}
+	ended   chan struct{}
 }
 
 const takenByStop = -1
@@ -47,12 +48,10 @@ func newRunner(a *Applier, report func(), failed func(error)) *Runner {
 	r := &Runner{applier: a, report: report, failed: failed,
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	a.Halted = func() error {
-		select {
-		case <-r.stop:
+		if r.stopped.Load() {
 			return r.cause
-		default:
-			return nil
 		}
+		return nil
 	}
 	a.Claim = r.claim
 	return r
@@ -127,6 +126,7 @@ func (r *Runner) Stop(cause error) (waiters []Waiter, late []Late) {
 		return nil, nil
 	}
 	r.cause = cause
+	r.stopped.Store(true)
 	close(r.stop)
 	r.wakeUp()
 	for _, w := range []*Work{&r.current, &r.queue} {
