@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/jraft-go/jraft/internal/core/envelope"
+import "github.com/jraft-go/jraft/internal/envelope"
 
 // Message is a message between two members of a group. It may be lost, delayed, duplicated and
 // reordered. The receiver must not change it, because the sender may share its entries with the

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core/beat"
 	"github.com/jraft-go/jraft/internal/core/clock"
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
 	"github.com/jraft-go/jraft/internal/core/forward"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )

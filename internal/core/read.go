@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
 	"github.com/jraft-go/jraft/internal/core/forward"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"

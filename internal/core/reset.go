@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/sim/record"

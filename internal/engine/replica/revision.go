@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/jraft-go/jraft/internal/core/envelope"
+import "github.com/jraft-go/jraft/internal/envelope"
 
 // revision returns the newest one of the protocol that the member may speak. The protocols of other
 // libraries have no envelopes.

@@ -1,6 +1,6 @@
 package mesh
 
-import "github.com/jraft-go/jraft/internal/core/envelope"
+import "github.com/jraft-go/jraft/internal/envelope"
 
 // What the tests with real carriers need. They are of another package, because carriers import this
 // one.

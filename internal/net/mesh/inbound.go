@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 

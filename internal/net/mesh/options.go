@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"

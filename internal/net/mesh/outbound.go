@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 )
 
 // outbound is a connection to a peer, with the stream that a lane sends over.

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/netproxy"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/envelope"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/raft"

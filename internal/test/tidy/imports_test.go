@@ -18,7 +18,7 @@ var mayImport = map[string][]string{
 	"internal/net/certs":           nil,
 	"internal/net/certs/certstest": nil,
 	"internal/disk/backupfile":     {"raft", "snapshot"},
-	"internal/core/envelope":       nil,
+	"internal/envelope":            nil,
 	"internal/vfs":                 nil,
 	"internal/invariant":           nil,
 	"internal/test/launch":         nil,
@@ -259,7 +259,7 @@ func forbidden(f *goFile, p string) string {
 	if f.in(programs...) || slices.Contains(mayImport[f.dir], ours) || ours == f.dir {
 		return ""
 	}
-	if ours == "internal/core/envelope" {
+	if ours == "internal/envelope" {
 		return "" // a part of raft.Message
 	}
 	if ours == "internal/message" && slices.Contains(mayImport[f.dir], "raft") {
