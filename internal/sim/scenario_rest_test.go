@@ -79,12 +79,16 @@ func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
 }
 
 // The last replies are older than an election timeout when the beat stops vouching for a moment.
-// That must not look like the loss of the quorum.
+// That must not look like the loss of the quorum. The followers suspect the leader meanwhile, and
+// might elect each other before it answers, so their requests to each other are lost.
 func TestScenarioHostsRestThroughABlip(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, terms := g.leader(), s.terms()
 		s.elapse(s.election * 3 / 2)
-		s.loses = func(msg *raft.Message) bool { return msg.To == l.ID && msg.Group == beat.Group }
+		s.loses = func(msg *raft.Message) bool {
+			_, asks := msg.Body.(*message.RequestVote)
+			return msg.To == l.ID && msg.Group == beat.Group || asks && msg.To != l.ID
+		}
 		for _, i := range g.others(l.Index) {
 			s.hosts[i].beatLinks[l.Index].disconnect()
 		}
