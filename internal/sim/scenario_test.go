@@ -264,8 +264,11 @@ func TestScenarioFigure8(t *testing.T) {
 		c.filter = func(_, to int, data []byte) int {
 			msg := c.decoded(data)
 			e := entriesOf(&msg)
-			return int(record.Bit(len(e) == 0 || e[len(e)-1].Index <= index ||
-				c.members[to].Current.Last() < index))
+			if len(e) == 0 || e[len(e)-1].Index <= index {
+				return 1
+			}
+			rejected := msg.Body.(*message.AppendEntries).Probe != 0 && c.members[to].Current.Last() < index
+			return int(record.Bit(rejected))
 		}
 		l := c.elect(s[0], s[1])
 		c.elapse(c.swarm.Election / 2)
