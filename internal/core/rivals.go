@@ -10,7 +10,7 @@ import (
 // get their reason at once. Neither holds when processes start one by one, or thousands of groups
 // wait in the same queues. So requests for pre-votes put members in order, too:
 //
-//	on seeing a rival, the better member asks in its next turn, and the other waits.
+//	on seeing a rival, the better member asks at once, and the other waits.
 //
 // Both are limited, in case the better one can't win. After that, chance decides, as in the paper.
 
@@ -36,7 +36,7 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 		c.giveWay(r.from)
 	case no == goesFirst, r.last.Less(c.tail.Last()) && c.leader == "" && c.mayOutdo(r.from):
 		c.leaderless.outdone = append(c.leaderless.outdone, r.from)
-		c.askWithin(c.turn())
+		c.askWithin(0)
 	}
 }
 
