@@ -35,10 +35,14 @@ func (t *Transport) watchCertificate() {
 		}
 		told = problem
 		t.expires.Store(expires)
+		pause := t.o.Times.Certificate
+		if problem != "" { // an operator who renews it waits for the warning to end
+			pause = min(pause, t.o.Times.Renewal)
+		}
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-time.After(t.o.Times.Certificate):
+		case <-time.After(pause):
 		}
 	}
 }

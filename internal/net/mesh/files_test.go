@@ -134,3 +134,18 @@ func TestExpiringCertificateIsReported(t *testing.T) {
 		require.Equal(t, 1, logs.Count("expires soon"))
 	})
 }
+
+func TestARenewalIsNoticedBeforeTheNextRoutineLook(t *testing.T) {
+	onBoth(t, func(t *testing.T, via carrier) {
+		ca, own := meshtest.NewAuthority(t), newFiles(t)
+		own.write(t, meshtest.Issue(t, &ca, time.Now().Add(-time.Minute), "raft://c/A"), &ca)
+		a := via.openWith(t, func(o *mesh.Options) {
+			o.Times.Certificate, o.Times.Renewal = time.Hour, time.Millisecond
+		}, own.option())
+		meshtest.Until(t, func() bool { return !a.CertificateExpires().IsZero() }, "it has expired")
+
+		own.write(t, meshtest.Issue(t, &ca, time.Now().Add(time.Hour), "raft://c/A"), &ca)
+
+		meshtest.Until(t, func() bool { return a.CertificateExpires().IsZero() }, "it was renewed")
+	})
+}

@@ -59,6 +59,7 @@ type Times struct {
 	Request     time.Duration // from the headers of a request to its end
 	Write       time.Duration // for one write to a connection, if the peer does not read
 	Certificate time.Duration // between two looks at the certificate of this process
+	Renewal     time.Duration // likewise, while it should be renewed
 }
 
 // Defaults returns the default options of the public package with that name.
@@ -82,6 +83,7 @@ func Defaults(name string) *Options {
 			Request:     5 * time.Second,
 			Write:       20 * time.Second,
 			Certificate: time.Minute,
+			Renewal:     2 * time.Second,
 		},
 	}
 }
