@@ -108,11 +108,18 @@ func (h pilotHandler) bootstrap(
 		ctx, cancel = context.WithTimeout(ctx, bootstrapTime)
 		defer cancel()
 	}
+	waited := h.pilot.Node() == nil
 	switch err := h.pilot.Bootstrap(ctx); {
 	case errors.Is(err, errors.ErrUnsupported):
 		return nil, badRequest(errors.New(err.Error() + ": set Expect on all machines"))
 	case err != nil:
 		return nil, err
+	}
+	if n := h.pilot.Node(); waited && n != nil {
+		// Until its first election, a new group looks like one that has lost its quorum.
+		ctx, cancel := context.WithTimeout(ctx, leaderTime)
+		defer cancel()
+		_, _ = n.Read(ctx) // the group exists in any case, and the status says who leads
 	}
 	return h.report(), nil
 }

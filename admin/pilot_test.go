@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -59,5 +60,30 @@ func TestPilotHandlerServesBeforeThereIsAGroup(t *testing.T) {
 		want("GET", "/status", 200, `"autopilot": "the group has 1 voters and should have 3`)
 		want("POST", "/bootstrap", 200, `"role": "leader"`)
 		want("POST", "/snapshot", 200, "index")
+	})
+}
+
+func TestBootstrapAnswersWhenTheGroupHasALeader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		network, seeds := transport.NewNetwork(1), []string{"n1:1", "n2:1", "n3:1"}
+		var p *autopilot.Pilot
+		for _, addr := range seeds {
+			port := network.Transport(addr)
+			defer port.Close()
+			var err error
+			p, err = autopilot.Launch(t.Context(), node.Options{
+				ID: raft.PeerID(addr[:2]), Dir: t.TempDir(), StateMachine: stateless{}, Transport: port,
+				Bootstrap: node.BootstrapNever, Logger: slog.New(slog.DiscardHandler),
+			}, autopilot.Options{Seeds: seeds, Expect: 3, Admit: autopilot.AdmitAll})
+			require.NoError(t, err)
+			defer p.Stop(context.Background())
+		}
+		h := admin.PilotHandler(p, admin.WithAuthorize(func(*http.Request) error { return nil }))
+
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest("POST", "/bootstrap", nil))
+
+		require.Equal(t, 200, w.Code, w.Body)
+		require.NotEmpty(t, p.Node().Status().Leader.ID)
 	})
 }
