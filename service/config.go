@@ -57,8 +57,8 @@ type Config struct {
 	Authorize func(*http.Request) error
 
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
-	// ends with an error when the group has no quorum. A stream ends then too, and its client has to
-	// reconnect. With 0 there is no limit, unless a handler sets one; [Flags] sets 10s.
+	// ends with an error when the group has no quorum. For a stream, use [StreamContext]. With 0 there
+	// is no limit, unless a handler sets one; [Flags] sets 10s.
 	RequestTimeout time.Duration
 	// Drain is for how long a process that was told to stop fails its readiness probe and still
 	// serves. Make it longer than your load balancer needs to notice.

@@ -21,7 +21,7 @@ import (
 //	503  nothing was changed, and the request may be repeated on any member
 //	504  the write may have happened: repeat it only with the same idempotency key
 //	507  the disk is full, and nothing was changed
-//	500  any other error
+//	500  any other error, such as a write that has happened and whose result is lost
 //
 // The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
 // "changed" is "no", "yes" or "maybe", and "next" says what to do. The program's own errors have
@@ -112,11 +112,20 @@ func classify(err error) (status int, changed, next string) {
 			}
 		}
 		return http.StatusServiceUnavailable, changed, "repeat the request, on any member"
+	case outcome == raft.Committed && !interrupted(err):
+		// A client that repeated it until its key had expired would apply it again.
+		return http.StatusInternalServerError, changed, "don't repeat the request: read the state"
 	case isRaft || raft.IsTimeout(err):
 		return http.StatusGatewayTimeout, changed,
 			"repeat the request only with the same idempotency key, or if it may be applied twice"
 	}
 	return http.StatusInternalServerError, changed, ""
+}
+
+// interrupted reports whether a call has ended early, so that a retry may still get its result.
+func interrupted(err error) bool {
+	return raft.IsTimeout(err) || errors.Is(err, raft.ErrStopped) || errors.Is(err, raft.ErrFailed) ||
+		errors.Is(err, raft.ErrRemoved)
 }
 
 // write writes nothing if it returns an error.

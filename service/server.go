@@ -56,6 +56,8 @@ type Server struct {
 
 	admin, routes atomic.Pointer[http.Handler] // nil until they are set
 	draining      atomic.Bool
+	streams       context.Context // ends when the server takes no more requests
+	endStreams    context.CancelFunc
 
 	ended chan struct{} // closed when the server accepts no more connections
 	cause error         // why; set before that
@@ -70,6 +72,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 		return nil, err
 	}
 	s := &Server{config: *c, ended: make(chan struct{})}
+	s.streams, s.endStreams = context.WithCancel(context.Background())
 	s.url = url.URL{Scheme: "http", Path: adminPath}
 	s.http = &http.Server{
 		Handler:           s.handler(),
@@ -194,20 +197,21 @@ func (s *Server) serveRoutes(w http.ResponseWriter, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
+	ctx := context.WithValue(r.Context(), streamKey{}, streamEnds{r.Context(), s.streams})
 	if limit := s.config.RequestTimeout; limit > 0 {
-		ctx, cancel := context.WithTimeout(r.Context(), limit)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
-		r = r.WithContext(ctx)
 	}
-	(*h).ServeHTTP(w, r)
+	(*h).ServeHTTP(w, r.WithContext(ctx))
 }
 
 // Serve serves the program's routes until ctx ends, and then shuts down gracefully, in the order
 // in which no request fails:
 //
 //  1. For the time of [Config].Drain, /raft/readyz fails and each response closes its connection.
-//  2. The server accepts no more requests, and finishes the open ones. It cuts off those that take
-//     five seconds longer than [Config].RequestTimeout.
+//  2. The server accepts no more requests, ends each [StreamContext], and finishes the open
+//     requests. It cuts off those that take five seconds longer than [Config].RequestTimeout.
 //  3. The backend hands leadership over, and stops.
 //
 // If the backend or the listener fails first, Serve skips the first step, and returns the cause.
@@ -222,6 +226,7 @@ func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) (err
 		err = s.await(drain, b)
 	}
 
+	s.endStreams()
 	finish, cancel := context.WithTimeout(context.Background(), s.config.RequestTimeout+finishTime)
 	defer cancel()
 	if late := s.http.Shutdown(finish); late != nil {

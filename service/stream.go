@@ -1,0 +1,33 @@
+package service
+
+import (
+	"context"
+	"net/http"
+)
+
+// StreamContext returns the context for a response that is meant to last, such as a stream of
+// events. Unlike the request's own context, it does not end after [Config].RequestTimeout. It ends
+// when the client leaves, when the handler returns, or when a shutdown has finished draining.
+//
+//	for jobs, err := range list.Watch(service.StreamContext(r), n, Filter{}) { ... }
+//
+// For a request that no [Server] has passed on, it returns the request's context.
+func StreamContext(r *http.Request) context.Context {
+	ends, ok := r.Context().Value(streamKey{}).(streamEnds)
+	if !ok {
+		return r.Context()
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	forget := context.AfterFunc(ends.server, cancel)
+	context.AfterFunc(ends.request, func() {
+		forget()
+		cancel()
+	})
+	return ctx
+}
+
+// streamKey is the key of the [streamEnds] in the context of a request.
+type streamKey struct{}
+
+// streamEnds are the contexts with which a stream ends. Neither has the time limit of requests.
+type streamEnds struct{ request, server context.Context }
