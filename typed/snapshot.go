@@ -18,6 +18,11 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
 	}
+	return m.encode(m.app.state.coder.check)
+}
+
+// encode encodes the state now. Check, unless it is nil, is called when that is saved.
+func (m *machine[S]) encode(check func([]byte) error) (fsm.Saver, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	b, err := m.app.state.append(make([]byte, 0, m.encoded+m.encoded/8), m.state)
@@ -25,7 +30,23 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 		return nil, fmt.Errorf("typed: the state can't be encoded: %w", err)
 	}
 	m.encoded = len(b)
-	return m.saver(fsm.Bytes(b)), nil
+	return m.saver(encodedState{b, check}), nil
+}
+
+// encodedState is saved only if it can be decoded, which is not certain with the user's methods or
+// codec. A snapshot replaces the log, so one that can't be restored would lose the state.
+type encodedState struct {
+	fsm.Bytes
+	check func([]byte) error
+}
+
+func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
+	if s.check != nil {
+		if err := s.check(s.Bytes); err != nil {
+			return fmt.Errorf("typed: the state is not saved, because it could not be restored: %w", err)
+		}
+	}
+	return s.Bytes.Save(ctx, w)
 }
 
 // pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
@@ -71,7 +92,7 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
 		pinned, err = m.pin(func(s *S) (fsm.Saver, error) { return any(s).(fsm.Digester).Digest() })
 	} else {
-		pinned, err = m.Snapshot()
+		pinned, err = m.encode(nil)
 	}
 	if s, ok := pinned.(*saver); ok {
 		s.keys.replies = nil

@@ -16,6 +16,7 @@ type Type struct {
 	fields    []field // of a struct, sorted by name
 	zero      []byte  // what the zero value of formBinary marshals to; nil: see zeroBinary
 	trusts    bool    // only of what Compile returns, see ReadsBack
+	maxDepth  int     // likewise
 }
 
 // ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if
@@ -70,7 +71,10 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 	if err != nil {
 		return nil, err
 	}
-	compiled.trusts = c.trusts
+	compiled.trusts, compiled.maxDepth = c.trusts, maxDepth
+	if r.Lasting {
+		compiled.maxDepth = maxLastingDepth
+	}
 	return compiled, nil
 }
 

@@ -130,8 +130,8 @@ func (r *reader) container(f form, length uint64) item {
 
 // value reads into v, which is zero and addressable.
 func (r *reader) value(t *Type, v reflect.Value) {
-	if r.depth++; r.depth > 2*maxDepth {
-		r.fail(errTooDeep)
+	if r.depth++; r.depth > 2*maxLastingDepth {
+		r.fail(tooDeep(2 * maxLastingDepth))
 	}
 	if t.form == formPointer && len(r.b) > 0 && r.b[0] != codeNil {
 		v.Set(reflect.New(v.Type().Elem()))

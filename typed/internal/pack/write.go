@@ -12,23 +12,26 @@ import (
 	"time"
 )
 
-// maxDepth is how deeply values may be nested. The reader accepts twice as many levels.
-const maxDepth = 500
+// How deeply values may be nested. A lasting one is built from the others, so it needs more levels.
+// The reader accepts twice as many as that.
+const maxDepth, maxLastingDepth = 500, 10_000
 
-var errTooDeep = fmt.Errorf("the value is nested more than %d levels deep, or contains itself",
-	maxDepth)
+func tooDeep(levels int) error {
+	return fmt.Errorf("the value is nested more than %d levels deep, or contains itself", levels)
+}
 
 // Append appends the encoding of what v points to. Equal values have equal encodings.
 func (t *Type) Append(b []byte, v any) ([]byte, error) {
-	w := writer{b: b}
+	w := writer{b: b, maxDepth: t.maxDepth}
 	w.value(t, reflect.ValueOf(v).Elem())
 	return w.b, w.err
 }
 
 type writer struct {
-	b     []byte
-	depth int
-	err   error // once it is set, nothing more is written
+	b        []byte
+	depth    int
+	maxDepth int
+	err      error // once it is set, nothing more is written
 }
 
 // The first bytes of MessagePack. Each of the sized ones is followed by its wider forms.
@@ -91,8 +94,8 @@ func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
 		w.b = append(w.b, codeNil)
 		return true
 	}
-	if w.depth++; w.depth > maxDepth {
-		w.fail(errTooDeep)
+	if w.depth++; w.depth > w.maxDepth {
+		w.fail(tooDeep(w.maxDepth))
 	}
 	zero = w.err == nil && w.composite(t, v)
 	w.depth--
