@@ -56,6 +56,7 @@ func New[S any](opts ...Option) *App[S] {
 	a.limits = defaultLimits
 	err := a.options.set(forNew, opts)
 	if err == nil {
+		a.version = a.since
 		a.state, err = newStateType[S](a.codec)
 	}
 	if err != nil {
@@ -79,7 +80,7 @@ func (a *App[S]) NewMachine() fsm.StateMachine {
 	return m
 }
 
-// Version returns the highest version of any command, see [Since], for node.Options.Version.
+// Version returns the highest version that [Since] was given, for node.Options.Version.
 func (a *App[S]) Version() uint32 {
 	a.mu.Lock()
 	defer a.mu.Unlock()

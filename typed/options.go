@@ -67,8 +67,11 @@ func Errors(sentinels ...error) Option {
 // Since marks a [Command] that was added in that version of the application. It fails with
 // raft.ErrVersion, and has no effect, until all members run with that node.Options.Version or a
 // later one. So a rolling upgrade never gives it to a member that does not know it.
+//
+// With [New] it only raises [App.Version], for a release that changes the digest of the state and
+// adds no command.
 func Since(version uint32) Option {
-	return Option{"Since", []usage{forCommand}, func(o *options) error {
+	return Option{"Since", []usage{forCommand, forNew}, func(o *options) error {
 		o.since = version
 		return nil
 	}}

@@ -156,3 +156,9 @@ func TestSinceNeedsTheVersionInTheOptions(t *testing.T) {
 		t.Log(err)
 	})
 }
+
+func TestAnApplicationRaisesItsVersionWithoutANewCommand(t *testing.T) {
+	q := newQueue(typed.Since(3))
+	require.EqualValues(t, 3, q.Version())
+	require.Equal(t, newQueue().enqueue.Encode("a"), q.enqueue.Encode("a"), "it needs no version")
+}

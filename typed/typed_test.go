@@ -225,10 +225,12 @@ func TestMistakesAreFoundAtRegistration(t *testing.T) {
 		`typed.Query "a": in the result, interface {} is an interface`: func() {
 			typed.Query(q.App, "a", func(*Queue, none) (any, error) { return 0, nil })
 		},
-		"use the struct itself":         func() { typed.New[*Queue]() },
-		"needs both Snapshot":           func() { typed.New[savesOnly]() },
-		"would never be called":         func() { typed.New[leads]() },
-		"Since is an option of Command": func() { typed.New[Queue](typed.Since(2)) },
+		"use the struct itself": func() { typed.New[*Queue]() },
+		"needs both Snapshot":   func() { typed.New[savesOnly]() },
+		"would never be called": func() { typed.New[leads]() },
+		"Since is an option of Command": func() {
+			typed.Query(q.App, "a", (*Queue).Next, typed.Since(2))
+		},
 		"must not be negative":          func() { typed.New[Queue](typed.KeyLimits(0, -1, 0)) },
 		"a function is nil":             func() { typed.New[Queue](typed.Codec(nil, nil)) },
 		"KeyLimits is an option of New": enqueue(q, "a", typed.KeyLimits(0, 0, 0)),
