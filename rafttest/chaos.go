@@ -3,6 +3,7 @@ package rafttest
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 	if g.command == nil && len(repeated) == 0 {
 		g.t.Fatal("rafttest: Chaos has no commands: call Apply before, or use rafttest.WithCommands")
 	}
+	repeated = slices.Concat(repeated, withoutKeys(g.members[0].observer.machine, repeated))
 	c := &chaos{Group: g, rng: g.begin(seed), repeated: repeated}
 	// A long run has longer breaks, so that it does not take much longer than a short one.
 	pause := max(50*time.Millisecond, d/5000)

@@ -12,7 +12,21 @@ type typedMachine interface {
 	TypedVersion() uint32
 	TypedState() any
 	TypedCommand(cmd []byte) (name string, arg any, key []byte)
+	TypedWithoutKey(cmd []byte) []byte
 	TypedResult(cmd []byte, value any) any
+}
+
+// withoutKeys returns the commands that have an idempotency key, without it. To repeat them only as
+// they are would change nothing.
+func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
+	if t, ok := m.(typedMachine); ok {
+		for _, cmd := range commands {
+			if plain := t.TypedWithoutKey(cmd); plain != nil {
+				all = append(all, plain)
+			}
+		}
+	}
+	return all
 }
 
 // versionOf returns the version that the commands of a state machine need, as far as it says.

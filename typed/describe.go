@@ -23,6 +23,16 @@ func (m *machine[S]) TypedCommand(cmd []byte) (name string, arg any, key []byte)
 	return command.name, command.anyArg(c.arg), key
 }
 
+// TypedWithoutKey returns a command without its key, or nil if it has none.
+func (m *machine[S]) TypedWithoutKey(cmd []byte) []byte {
+	c, err := decodeEnvelope(cmd)
+	if err != nil || !c.keyed {
+		return nil
+	}
+	c.keyed = false
+	return c.append(nil)
+}
+
 // TypedResult returns the result or the error for what Apply has returned.
 func (m *machine[S]) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)

@@ -96,6 +96,16 @@ func TestChaosRepeatsWhatDoHasApplied(t *testing.T) {
 	})
 }
 
+func TestChaosAlsoRepeatsCommandsWithoutTheirKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := newQueue()
+		g := rafttest.New(t, 3, q.NewMachine, quiet)
+		must(q.enqueue.Do(t.Context(), g.Node("n1"), "a", typed.Key("k")))
+		g.Chaos(1, 5*time.Second)
+		require.Greater(t, len(must(q.all.Do(t.Context(), g.Node("n1"), none{})).Jobs), 1)
+	})
+}
+
 func TestAStateThatSavesItself(t *testing.T) {
 	app := typed.New[Journal]()
 	add := typed.Command(app, "append", (*Journal).Append)
