@@ -9,7 +9,7 @@ import (
 )
 
 // mayImport is the import table: the packages of this module that each package may import. A new
-// package needs an entry here, and one in docs/internals/ARCHITECTURE.md.
+// package needs an entry here, and one in docs/internals/PACKAGES.md.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
 	"internal/address":             nil,
@@ -214,7 +214,7 @@ func importTable(t *tree) []string {
 		}
 		if _, known := mayImport[f.dir]; !known && !f.in(programs...) {
 			out = append(out, f.path+": package "+f.dir+" is not in the import table; "+
-				"add it to internal/test/tidy/imports_test.go and docs/internals/ARCHITECTURE.md")
+				"add it to internal/test/tidy/imports_test.go and docs/internals/PACKAGES.md")
 			continue
 		}
 		for _, s := range f.ast.Imports {
