@@ -61,6 +61,7 @@ func (c *Core) flush() {
 	c.advanceTransfer()
 	if l := c.leading; l != nil {
 		for _, p := range l.peers {
+			c.answerHello(p)
 			c.replicate(p)
 		}
 		c.announceCommit()
