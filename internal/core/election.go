@@ -110,7 +110,9 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	case Follower:
 		c.challengeLeader()
 	case PreCandidate:
-		c.campaign(false, 0)
+		if c.asking() {
+			c.campaign(false, 0)
+		}
 	case Candidate:
 		if c.selfVote == 0 {
 			c.becomeLeader()
@@ -254,7 +256,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
-	asking := c.asking() || c.awaitsCandidate()
+	asking := c.role == PreCandidate || c.asking() || c.awaitsCandidate()
 	c.noteFoundingAnswer(from, b)
 	if b.Pre && b.Granted {
 		c.noteIdleVoter(from)

@@ -20,6 +20,10 @@ type founding struct {
 	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
 	refusedAt  time.Duration // of the first refusal; 0: there was none
 	blank      []raft.PeerID // voters whose last grant said that they are blank
+
+	// Rivals to which this member gave way, in this round and in the one before. They may have held
+	// back their answer (rivals.go), but an operator need not look for them.
+	goFirst, wentFirst []raft.PeerID
 }
 
 func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
@@ -79,11 +83,19 @@ func (c *Core) endFoundingRound() bool {
 	if c.role != PreCandidate || c.founded() {
 		return false
 	}
+	c.founding.wentFirst, c.founding.goFirst = c.founding.goFirst, nil
 	if !c.foundersAgree(&c.ballot) { // the other voters get their time once a majority agrees
 		c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())
 		return false
 	}
-	return c.silenceConsents()
+	return c.asking() && c.silenceConsents()
+}
+
+// noteWentFirst is called when this member gives way to a rival.
+func (c *Core) noteWentFirst(rival raft.PeerID) {
+	if f := &c.founding; !c.founded() && !slices.Contains(f.goFirst, rival) {
+		f.goFirst = append(f.goFirst, rival)
+	}
 }
 
 // noteFoundingAnswer remembers who objects to the first election.
@@ -137,7 +149,8 @@ func (c *Core) missingConsents() (list []raft.PeerID) {
 		return nil
 	}
 	for _, p := range conf.Voters {
-		if _, granted := c.previousBallot.Answer(p.ID); !granted {
+		_, granted := c.previousBallot.Answer(p.ID)
+		if !granted && !slices.Contains(c.founding.wentFirst, p.ID) {
 			list = append(list, p.ID)
 		}
 	}

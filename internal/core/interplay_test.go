@@ -24,6 +24,7 @@ func TestNoSecondGroupWhileTheOnlyLogRestarts(t *testing.T) {
 	c.pass(testElection)
 	require.Equal(t, []string{"x"}, a.commands())
 	b.empty("a", "b", "c")
+	a.restart() // as the leader it would bring the others up to date
 	c.lose = nil
 	for range 5 {
 		c.pass(30 * testElection)

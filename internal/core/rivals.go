@@ -65,6 +65,7 @@ func (c *Core) giveWay(to raft.PeerID) {
 		return
 	}
 	l.gaveWay++
+	c.noteWentFirst(to)
 	c.pauseCandidacy(c.times.headStart + c.timerSlack() + c.turn())
 }
 

@@ -1,7 +1,9 @@
 package core
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,4 +46,84 @@ func TestWorseMemberGivesWayAFewTimes(t *testing.T) {
 	c.now = worst.electionAt() - 1
 	require.True(t, worst.askedBy(line[0]))
 	require.Equal(t, c.now+1, worst.electionAt())
+}
+
+// An operator may ask any member that runs, and is told of none that runs.
+func TestEveryRivalKnowsWhomTheFirstElectionAwaits(t *testing.T) {
+	for late := range 2 {
+		for offset := range 10 {
+			c := boot(t, "a", "b", "c")
+			c.member("c").crash()
+			line := c.inLine("a", "b")
+			line[late].crash()
+			c.pass(time.Duration(offset) * testHeartbeat)
+			line[late].start()
+			c.pass(testHeartbeat)
+			line[0].restart() // the better one holds back a pre-vote of the round that follows
+			since, told := c.now, map[raft.PeerID]bool{}
+			for c.now < since+3*testElection {
+				c.pass(testHeartbeat)
+				for _, m := range line {
+					awaited := m.Status().Awaited
+					require.False(t, told[m.id] && len(awaited) == 0, "%s no longer says it", m.id)
+					told[m.id] = slices.Equal(awaited, []raft.PeerID{"c"})
+				}
+			}
+			require.Equal(t, map[raft.PeerID]bool{"a": true, "b": true}, told)
+		}
+	}
+}
+
+// The better member holds back its answer, and asks itself. So it does not keep anybody waiting.
+func TestRivalThatWentFirstIsNotAwaited(t *testing.T) {
+	c := boot(t, "a", "b", "c")
+	c.member("c").crash()
+	line := c.inLine("a", "b")
+	line[1].Tick(line[1].electionAt())
+	c.now = line[1].now
+	c.settle()
+	for range 4 * testElection / testHeartbeat {
+		c.pass(testHeartbeat)
+		require.NotContains(t, line[1].Status().Awaited, line[0].id)
+	}
+}
+
+// a and b have lost their logs. c refuses them, and is restarted for a long time.
+func TestRefusalCountsAfterGivingWay(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	c.foundAnew(nil, "a", "b", "c")
+	c.elect("c").propose("x")
+	c.settle()
+	c.member("c").restart()
+	c.foundAnew(nil, "a", "b")
+	line := c.inLine("a", "b")
+	for range 2 { // the first refusal only tells them the term
+		c.now += 2 * testElection
+		for _, m := range line {
+			m.Tick(c.now)
+		}
+		c.settle() // each sees the other's request before the refusal
+	}
+	c.member("c").crash()
+	c.pass(30 * testElection)
+	for _, m := range line {
+		require.False(t, m.founded(), "%s has founded the group again", m.id)
+	}
+}
+
+// The silent voters get their time once a majority agrees, however long two rivals were alone.
+func TestGivingWayDoesNotShortenTheFirstElection(t *testing.T) {
+	for alone := range 8 {
+		c := boot(t, "a", "b", "c", "d", "e")
+		line := c.inLine("a", "b", "c", "d", "e")
+		for _, m := range line[2:] {
+			m.crash()
+		}
+		c.pass(time.Duration(alone) * testElection)
+		line[2].start()
+		c.pass((foundingPatience - 2) * testElection) // a round may have begun two timeouts ago
+		for _, m := range line[:3] {
+			require.Zero(t, m.term(), "%s, after %d timeouts", m.id, alone)
+		}
+	}
 }

@@ -28,6 +28,26 @@ func TestScenarioRivalsOnSlowLinks(t *testing.T) {
 	})
 }
 
+// The same with every member up, so that two rivals could each get a quorum of pre-votes from the
+// others.
+func TestScenarioRivalsAmongFive(t *testing.T) {
+	const starts = 40
+	w := calm(5)
+	w.LinkDelay = w.Election / 20
+	playIn(t, w, func(c *Cluster) {
+		first := c.elect().Status.Term
+		for range starts {
+			c.elapse(c.swarm.Election)
+			for _, m := range c.members {
+				m.crash(true, time.Millisecond)
+			}
+			c.elect()
+		}
+		spent := c.elect().Status.Term - first
+		c.check(spent <= starts+3, "I34 stable leadership", "%d elections take %d terms", starts, spent)
+	})
+}
+
 // Only one member reaches a majority. It needs the pre-votes of two that can't win, and gets them
 // whether or not they have more merit.
 func TestScenarioBetterRivalCannotWin(t *testing.T) {

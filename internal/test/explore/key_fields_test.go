@@ -68,6 +68,8 @@ var omissions = []omission{
 		"core.leaderless.wasBlocked", "core.Core.blockage",
 		"core.candidacy.since", "core.detector.leader",
 	}},
+	{why: "it only shortens a list in the status",
+		fields: []string{"core.founding.goFirst", "core.founding.wentFirst"}},
 	{why: "it is a timer that is overdue whenever the clock has leapt",
 		unless: func(m *machine) bool { return m.options.leases },
 		fields: []string{"core.Core.detector", "core.candidacy.at"}},
