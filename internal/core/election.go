@@ -14,10 +14,13 @@ import (
 // one timer (candidacy.go).
 //
 //	reason           arises when                     first asks       asks if (fitness.go)
-//	noLeader         it starts, or loses its leader  after deference  its disk is not busy
+//	noLeader         it starts, or loses its leader  see below        its disk is not busy
 //	leaderSuspected  detector.go suspects a death    in its turn      it is not stalled
 //	leaderBlocked    a heartbeat says so             in its turn      it is fit, or a caretaker
 //	leaderInvites    TimeoutNow arrives              at once          it is not stalled
+//
+// Without a leader it asks every one to two election timeouts, as in the paper, and at once after
+// its start. Whatever the reason, it waits for the end of a lease that it has promised.
 //
 // The member with the highest merit (merit.go) should ask first. Turns and deference see to that
 // (turns.go), and if two ask all the same, the worse one waits (rivals.go). All of this only
@@ -34,9 +37,10 @@ import (
 // configuration lists (incarnation.go), and a group's first election waits a while for all voters
 // (identity_founding.go).
 //
-// Only steps 3 and 4 matter for safety, and they are those of the paper (§5.2, §5.4.1). Step 2
-// gives stability: no term rises while a majority hears a leader that wants to stay. Step 1 gives
-// speed, and may be wrong at any time. Its durations are in times.go.
+// Steps 3 and 4 give safety, and they are those of the paper (§5.2, §5.4.1). Step 2 gives
+// stability: no term rises while a majority hears a leader that wants to stay. In a first election
+// it also keeps a group from being founded twice. Step 1 gives speed, and may be wrong at any time.
+// Its durations are in times.go.
 
 // Why leadership ended.
 var (

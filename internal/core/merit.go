@@ -12,7 +12,8 @@ import (
 // first (turns.go), which of two rivals waits (rivals.go), to whom a leader hands over
 // (transfer.go), and whether it does so unasked (priority.go).
 //
-// Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it.
+// Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it,
+// only the answer to a rival's first request for a pre-vote.
 type merit struct {
 	fitness  fitness
 	priority int

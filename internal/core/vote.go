@@ -55,7 +55,7 @@ const (
 	// for the candidate, or when none disproves its claim: see identity_doubt.go.
 	notAVoter
 	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that
-	// leader wants a successor. It ends when the detector suspects the leader.
+	// leader wants a successor. It ends when the leader is suspected, or says that it is blocked.
 	leaderIsHeard
 	// leasePromised: the leader serves reads on this member's word that it votes for nobody else. It
 	// ends with the lease, or when the leader releases it: see lease.go.
