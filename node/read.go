@@ -45,8 +45,8 @@ func AtLeast(i raft.Index) ReadOption { return ReadOption{atLeast: i} }
 
 // MaxStale lets the read miss what was acknowledged within the last d. Then it costs no message on
 // any member, while that member hears a leader and d is at least three times
-// [Options].HeartbeatInterval. Otherwise the leader is asked. It does not matter whether the
-// members' clocks agree.
+// [Options].HeartbeatInterval. Otherwise the leader is asked, and so it often is in a [Host], whose
+// groups send few heartbeats. It does not matter whether the members' clocks agree.
 func MaxStale(d time.Duration) ReadOption { return ReadOption{maxStale: d} }
 
 // readOptions returns the options of a call. A later one replaces an earlier one.
