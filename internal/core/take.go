@@ -10,7 +10,9 @@ import (
 // Take fills o with what must be done, and reports whether there is anything. Call it until there
 // is nothing: one output has only one series of entries to apply.
 func (c *Core) Take(o *Output) bool {
+	wasTransferring := c.transferring()
 	c.flush()
+	resumes := wasTransferring && !c.transferring() // the next Take does what has waited for that
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
 		c.writes = append(c.writes, writing{c.out.Write.Seq, c.now, c.room.takeGathered()})
@@ -30,7 +32,7 @@ func (c *Core) Take(o *Output) bool {
 	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
 		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
 		o.SituationChanged || readableChanged || o.OutcomeUnknown != 0 || o.Install != nil ||
-		o.Restore != nil || o.Save || o.MakeRoom
+		o.Restore != nil || o.Save || o.MakeRoom || resumes
 }
 
 // reuse empties an output that was carried out, so that its slices can be used again.

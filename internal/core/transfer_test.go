@@ -474,3 +474,21 @@ func TestTransferToAPeerThatInstalledASnapshot(t *testing.T) {
 	c.settle()
 	require.Equal(t, []string{"x"}, f.commands())
 }
+
+// Nobody waits for the result of a transfer that the leader began by itself, so its end is silent.
+func TestChangeGoesOnAsSoonAsATransferHasFailed(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	c.add("d").crash()
+	a.change(edit(message.EditAdd, "d"))
+	c.lose = only[*message.TimeoutNow]
+	a.startTransfer("b")
+	c.member("d").start()
+	c.pass(testElection - testHeartbeat)
+	require.Zero(t, a.leading.change.askedIn)
+
+	c.now = a.leading.transfer.until
+	a.advance(c.now) // without a Tick, whose heartbeats would cause another Take
+	a.pump()
+	require.NotZero(t, a.leading.change.askedIn, "the new voters are asked whether they are there")
+}
