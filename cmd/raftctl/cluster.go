@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/operate/directory"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -97,7 +97,7 @@ func (c *client) directories() *client {
 // clusterOfDirectory returns the address through which a member of a directory has answered.
 func clusterOfDirectory(r *replica) (addr string, ok bool) {
 	addr, ok = strings.CutSuffix(r.host.addr, "/directory")
-	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == directory.GroupID
+	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == clusterdir.GroupID
 }
 
 // awaitsBootstrap reports whether all members of a directory that answer wait for it to be founded.
