@@ -62,7 +62,10 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
 	defer cancel()
 	enlist := directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}}
-	if err := c.propose(ctx, enlist); err != nil {
+	// A drained process still starts what it has stored: the mover does that before it deletes.
+	_, stored := c.replicas.unstarted.Load(o.Group)
+	err := c.propose(ctx, enlist)
+	if err != nil && (!stored || !errors.Is(err, directory.ErrDrained)) {
 		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
 	}
 	n, err := c.runReplica(o)

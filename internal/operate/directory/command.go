@@ -96,6 +96,7 @@ var (
 	ErrDeleting  = errors.New("a group of that name is being deleted")
 	ErrTaken     = errors.New("another group has that name or id, or it was deleted")
 	ErrNoProcess = errors.New("the cluster has no process of that id")
+	ErrDrained   = errors.New("the process is drained, and takes no replicas")
 	ErrRetired   = errors.New("the process is retired for good")
 )
 
@@ -263,6 +264,9 @@ func (s *State) enlist(r *Replica, ch *Changes) error {
 	g, _ := s.GroupByID(r.ID)
 	if g.Phase == Deleting || s.Dead(r.ID) {
 		return ErrNoGroup
+	}
+	if p, known := s.processes[r.On]; known && p.State != notice.Active {
+		return ErrDrained
 	}
 	if g.Phase == Ready && !slices.Contains(g.Joining, r.On) {
 		g.Joining = append(s.known(g.Joining), r.On)

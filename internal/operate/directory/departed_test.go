@@ -41,3 +41,11 @@ func TestOldestDrainIsForgotten(t *testing.T) {
 	require.Equal(t, notice.Active, d.rejoin("p0"))
 	require.Equal(t, notice.Drained, d.rejoin("p1"))
 }
+
+func TestDrainedProcessCannotEnlist(t *testing.T) {
+	d := newTester(t)
+	d.do(Command{Adopt: &Adopt{Name: "g", ID: "g", Replicas: ids{"a"}, Voters: 1, Conf: 1, Limit: 1}})
+	d.do(Command{SetState: &SetState{"d", notice.Drained}})
+	require.ErrorIs(t, d.try(Command{Enlist: &Replica{"g", "d"}}), ErrDrained)
+	require.Empty(t, d.record("g").Joining)
+}
