@@ -247,7 +247,7 @@ func (p *Pilot) steer(ctx context.Context) {
 		g.Applicants = p.joiner.applicants()
 	}
 	for i := range g.Members {
-		if m := &g.Members[i]; bridge.Drained(p, m.ID) {
+		if m := &g.Members[i]; bridge.Drained(&p.drainsHandle, m.ID) {
 			m.Ineligible, m.Rank = true, math.MaxInt32
 		}
 	}
