@@ -151,7 +151,10 @@ step_seeds() {
 
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
-step_histories() { go test -count=1 -vet=off ./internal/test/history -run TestHistories -histories 1000 -fresh -timeout 0; }
+step_histories() {
+    JRAFT_LONG=1 go test -count=1 -vet=off ./internal/test/history -run 'TestHistories|TestLongCrashes' \
+        -histories 1000 -fresh -all-crashes -timeout 0
+}
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
 

@@ -34,6 +34,27 @@ var caught = map[string]catch{
 	"the autopilot ignores zones":                {"autopilots", "everything ends", 4},
 	"the autopilot does not say why it waits":    {"autopilots", "everything ends", 1},
 	"the autopilot stores no new address":        {"autopilots", "everything ends", 1},
+
+	"each founder founds a group of its own":     {"cluster", "founded once", 1},
+	"a repeated creation starts over":            {"cluster", "founded once", 4},
+	"a creation is done before it is founded":    {"cluster", "done is true", 4},
+	"a routed command never has an open outcome": {"cluster", "nothing is lost", 1},
+	"a cluster moves replicas without its zones": {"cluster", "spare is kept", 2},
+	"a process that was down misses deletions":   {"cluster", "no trace is left", 12},
+	"a new directory leader drops old creations": {crashes, "everything ends", 3},
+}
+
+// crashes stands for the histories that kill the directory's leader at each step of a creation.
+const crashes = "crashes"
+
+// arguments returns those that play a seed, or a step, and what the command that replays it says.
+func (c catch) arguments(seed int) (args []string, replay string) {
+	if c.system == crashes {
+		return []string{"-test.run", "TestLongCrashes/create-group-own-gone", "-step", fmt.Sprint(seed)},
+			fmt.Sprintf("-step %d ", seed)
+	}
+	return []string{"-test.run", "TestHistories/" + c.system, "-histories", "1", "-from",
+		fmt.Sprint(seed)}, fmt.Sprintf("-from %d ", seed)
 }
 
 // historyMutants are those of them that the simulator is not asked to find.
@@ -67,6 +88,27 @@ var historyMutants = []mutant{
 		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
 	{"the autopilot stores no new address", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.prune, pl.follow,", "pl.prune,"}}},
+	{"each founder founds a group of its own", "cluster/tend.go", [][2]string{
+		{"o.Bootstrap = node.BootstrapIfEmpty", "o.Bootstrap = node.BootstrapIfEmpty; " +
+			"o.Peers = []raft.Peer{{ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr()}}"}}},
+	{"a repeated creation starts over", "cluster/groups.go", [][2]string{
+		{"outcome, err := c.create(ctx, name)",
+			"_, _ = c.delete(ctx, name); outcome, err := c.create(ctx, name)"}}},
+	{"a creation is done before it is founded", "cluster/groups.go", [][2]string{
+		{"now.Phase != directory.Placing && now.Phase != directory.Founding",
+			"now.Phase != directory.Placing"}}},
+	{"a routed command never has an open outcome", "cluster/route.go", [][2]string{
+		{"case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):", "case true:"}}},
+	{"a cluster moves replicas without its zones", "cluster/mend.go", [][2]string{
+		{", Zone: c.opts.Zone}", "}"}}},
+	{"a process that was down misses deletions", "cluster/tend.go", [][2]string{
+		{"if dead || g.Phase == directory.Deleting {",
+			"if dead && false || g.Phase == directory.Deleting {"}}},
+	{"a new directory leader drops old creations", "cluster/placing.go", [][2]string{
+		{"p := placer{Cluster: c, member: member}",
+			"p, began := placer{Cluster: c, member: member}, member.Status().Applied"},
+		{"due, unfinished := p.due(s)", "due, unfinished := p.due(s); " +
+			"if len(due) > 0 && due[0].Created <= began { due = due[1:] }"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,
@@ -82,13 +124,13 @@ func catchAll(t *testing.T, list []mutant) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			program, c := programs[m.name](t), caught[m.name]
-			broken := regexp.MustCompile(`BROKEN in seed \d+: ` + c.checker + `: .*`)
+			broken := regexp.MustCompile(`BROKEN in \w+ \d+: ` + c.checker + `: .*`)
 			for seed := c.seed; seed < c.seed+mutantHistories; seed++ {
-				out, _ := runPlanted(program, m.name, "-test.run", "TestHistories/"+c.system,
-					"-histories", "1", "-from", fmt.Sprint(seed))
+				args, replay := c.arguments(seed)
+				out, _ := runPlanted(program, m.name, args...)
 				if finding := broken.FindString(out); finding != "" {
 					t.Log(finding)
-					require.Contains(t, out, fmt.Sprintf("-from %d ", seed), "the command that replays it")
+					require.Contains(t, out, replay, "the command that replays it")
 					return
 				}
 			}

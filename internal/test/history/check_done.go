@@ -19,6 +19,8 @@ func (r *run) checkDone(c *command) {
 	switch r.catchUp(); c.Verb {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
+	case Create:
+		r.noteCreated(c)
 	case Delete, DeleteByAPI:
 		c.group.deleted = true
 		r.checkDeletionsLast()
@@ -58,7 +60,7 @@ func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 		other := r.machine(p.ID)
 		return other != m && (c.Flaky || !other.up || other.changed.After(c.began))
 	}
-	return m.wiped && g.lists(m.ID) && !r.system.Holds(m.ID, g.name) &&
+	return !r.Directed && m.wiped && g.lists(m.ID) && !r.system.Holds(m.ID, g.name) &&
 		slices.ContainsFunc(g.conf.Voters, silent)
 }
 

@@ -114,6 +114,9 @@ func (r *run) checkEverythingEnds() {
 	limit := mendingLimit
 	if r.Unattended {
 		r.finishRemovals()
+	} else if r.Directed {
+		r.awaitMending()
+		limit = lateness
 	} else if limit = lateness; !r.followRunbook() && !r.hasFailed(everythingEnds) {
 		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
 	}
@@ -156,7 +159,7 @@ func (r *run) followRunbook() bool {
 	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {
 		r.pause(max(time.Until(r.disturbed.Add(lateness)), 3*time.Second))
 		var list []Command
-		for _, g := range filter(r.groups, func(g *group) bool { return g.doomed && !g.deleted }) {
+		for _, g := range r.dying() {
 			list = append(list, Command{Verb: Delete, Group: g.name})
 		}
 		for _, m := range r.machines {
@@ -185,6 +188,9 @@ func (r *run) remains() string {
 			return fmt.Sprintf("%s keeps version %d", g.name, g.conf.Version)
 		}
 	}
+	if r.Directed {
+		return "" // see checkNoTraceIsLeft
+	}
 	for _, g := range filter(r.groups, func(g *group) bool { return g.doomed }) {
 		reused := slices.ContainsFunc(r.live(), func(other *group) bool { return other.name == g.name })
 		for _, m := range r.machines {
@@ -208,6 +214,11 @@ func (r *run) describe() {
 		for _, name := range names {
 			if n := r.system.Member(m.ID, name); n != nil {
 				r.logf("    %v; %v; %v", n.Status(), n.Status().Configuration, n.Health().Problems)
+			}
+		}
+		if r.Directed {
+			if n := r.directed.Directory(m.ID); n != nil {
+				r.logf("    %v; %v", n.Status(), n.Status().Configuration)
 			}
 		}
 		if why := r.system.Obstacle(m.ID); why != "" {

@@ -48,7 +48,8 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	removed := func(p raft.Peer) bool {
 		return r.Unattended && r.machine(p.ID).closed && !g.conf.IsLearner(p.ID)
 	}
-	if len(old) == 0 || len(in)+len(out) == 0 || g.doomed || slices.ContainsFunc(out, removed) {
+	if len(old) == 0 || len(in)+len(out) == 0 || !g.isWanted() ||
+		slices.ContainsFunc(out, removed) {
 		return
 	}
 	r.Counts["changes of voters"]++
@@ -84,7 +85,7 @@ func (r *run) crowding(voters []raft.Peer) (pairs int) {
 }
 
 func (r *run) checkDeletionKeepsSpare(g *group, id raft.PeerID) {
-	if !g.doomed && g.conf.IsVoter(id) {
+	if g.isWanted() && g.conf.IsVoter(id) {
 		r.failf(spareIsKept, "the replica of %s on %s was deleted, although it is a voter", g.name, id)
 	}
 }

@@ -11,7 +11,7 @@ import (
 type command struct {
 	Command
 	began   time.Time
-	alone   bool       // no other command has had an effect meanwhile
+	alone   bool       // no other command has had an effect meanwhile, nor a directory
 	group   *group     // nil: it names none
 	reopens []*machine // it may end their drains
 }
@@ -71,7 +71,7 @@ func (r *run) moveReplica(d dice) bool {
 
 // deleteGroup repeats a deletion that is not done, or else begins one.
 func (r *run) deleteGroup(d dice) bool {
-	g := pick(d, filter(r.groups, func(g *group) bool { return g.doomed && !g.deleted }))
+	g := pick(d, r.dying())
 	if g == nil && len(r.live()) > 1 {
 		g = pick(d, r.live())
 	}
@@ -111,15 +111,18 @@ func (r *run) begin(c Command) *command {
 	}
 	r.logf("%v", c)
 	own := &command{Command: c, began: time.Now()}
-	own.alone = len(r.commands) == 0 && !own.began.Before(r.busyUntil)
+	own.alone = !r.Directed && len(r.commands) == 0 && !own.began.Before(r.busyUntil)
 	for _, other := range r.commands {
 		other.alone = false
 	}
 	r.commands = append(r.commands, own)
 	for _, g := range r.groups {
-		if g.name == c.Group {
+		if g.alias == c.Group {
 			own.group = g // the latest life
 		}
+	}
+	if r.Directed && c.Group != "" {
+		r.beginByName(own)
 	}
 	switch c.Verb {
 	case Drain, Retire:

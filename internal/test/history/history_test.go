@@ -45,11 +45,13 @@ type system struct {
 	name   string
 	traits history.Traits
 	open   func(t *testing.T, seed uint64, p history.Program) history.System
+	long   uint64 // how many histories TestLongHistories plays
 }
 
 var systems = []system{
-	{"hosts", history.Traits{}, openHosts},
-	{"autopilots", history.Traits{Unattended: true}, openPilots},
+	{"hosts", history.Traits{}, openHosts, manyHistories},
+	{"autopilots", history.Traits{Unattended: true}, openPilots, manyHistories},
+	{"cluster", history.Traits{Directed: true}, openCluster, 10}, // each takes over a second
 }
 
 // TestMain keeps the directories in memory if there is room. Real syncs would take long.
@@ -66,38 +68,40 @@ func TestHistories(t *testing.T) {
 	if *freshFlag {
 		from = uint64(time.Now().Unix()) * 1000
 	}
-	playAll(t, from, *countFlag)
+	for _, s := range systems {
+		s.playAll(t, from, *countFlag)
+	}
 }
 
 func TestLongHistories(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("plays many histories: set JRAFT_LONG=1")
 	}
-	playAll(t, 1, manyHistories)
+	for _, s := range systems {
+		s.playAll(t, 1, s.long)
+	}
 }
 
 // manyHistories are enough for every operation to take place.
 const manyHistories = 40
 
-func playAll(t *testing.T, from, count uint64) {
-	for _, s := range systems {
-		t.Run(s.name, func(t *testing.T) {
-			var mu sync.Mutex
-			totals := map[string]int{}
-			t.Cleanup(func() { s.report(t, totals) })
-			for seed := from; seed < from+count; seed++ {
-				bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
-					counts := s.play(t, seed)
-					mu.Lock()
-					defer mu.Unlock()
-					totals["histories"]++
-					for name, n := range counts {
-						totals[name] += n
-					}
-				})
-			}
-		})
-	}
+func (s system) playAll(t *testing.T, from, count uint64) {
+	t.Run(s.name, func(t *testing.T) {
+		var mu sync.Mutex
+		totals := map[string]int{}
+		t.Cleanup(func() { s.report(t, totals) })
+		for seed := from; seed < from+count; seed++ {
+			bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
+				counts := s.play(t, seed)
+				mu.Lock()
+				defer mu.Unlock()
+				totals["histories"]++
+				for name, n := range counts {
+					totals[name] += n
+				}
+			})
+		}
+	})
 }
 
 func (s system) play(t *testing.T, seed uint64) map[string]int {

@@ -2,9 +2,11 @@ package history
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -71,9 +73,7 @@ func (r *run) halt(m *machine, graceful bool) {
 	r.touch(m)
 	r.unlocked(func() { r.system.Halt(m.ID, graceful) })
 	r.setCut(m, false)
-	for _, g := range r.groups {
-		delete(r.states, replica{m.ID, g.name})
-	}
+	maps.DeleteFunc(r.states, func(at replica, _ *state) bool { return at.id == m.ID })
 }
 
 // scrap ends a machine for good.
@@ -101,21 +101,24 @@ func (r *run) setCut(m *machine, cut bool) {
 // mayHarm waits a while for the moment at which, by the leaders' verdicts, every group can do
 // without some machines for good. A majority that is lost is beyond what the tools promise.
 func (r *run) mayHarm(victims ...*machine) bool {
-	bears := func(g *group) bool {
-		n := r.leader(g)
-		if g.deleted || n == nil || g.doomed {
-			return g.deleted
-		}
-		s := n.Status()
-		voters := filter(victims, func(m *machine) bool { return s.Configuration.IsVoter(m.ID) })
-		return !s.Configuration.Joint() && s.PendingChange == nil &&
-			n.Health().Spare >= max(len(voters), 1)
-	}
+	frail := func(g *group) bool { return !g.deleted && (g.doomed || !bears(r.leader(g), victims)) }
 	ok := r.await(lateness, func() bool {
-		return time.Since(r.harmed) >= lateness && len(filter(r.groups, bears)) == len(r.groups)
+		return time.Since(r.harmed) >= lateness && !slices.ContainsFunc(r.groups, frail) &&
+			r.directoryBears(victims)
 	})
 	if ok {
 		r.harmed = time.Now()
 	}
 	return ok
+}
+
+// bears reports whether a group has a leader, by whose verdict it can do without some machines.
+func bears(leader *node.Node, victims []*machine) bool {
+	if leader == nil {
+		return false
+	}
+	s := leader.Status()
+	voters := filter(victims, func(m *machine) bool { return s.Configuration.IsVoter(m.ID) })
+	return !s.Configuration.Joint() && s.PendingChange == nil &&
+		leader.Health().Spare >= max(len(voters), 1)
 }

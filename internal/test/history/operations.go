@@ -10,33 +10,35 @@ import (
 
 // operation is one thing that happens to a deployment. play reports whether it was possible.
 type operation struct {
-	name                 string
-	attended, unattended int // how often it is drawn
-	play                 func(*run, dice) bool
+	name                           string
+	attended, unattended, directed int // how often it is drawn
+	play                           func(*run, dice) bool
 }
 
 var operations = []operation{
-	{"add a machine", 2, 3, (*run).addMachine},
-	{"replace a machine", 3, 3, (*run).replaceMachine},
-	{"restart a machine", 1, 1, (*run).restartMachine},
-	{"halt a machine", 3, 3, (*run).haltMachine},
-	{"cut a machine off", 2, 2, (*run).cutMachine},
-	{"fail a zone", 1, 1, (*run).failZone},
-	{"bring machines back", 4, 4, (*run).bringBack},
-	{"lose a machine", 2, 2, (*run).loseMachine},
-	{"lose a zone", 1, 1, (*run).loseZone},
-	{"lose a disk", 2, 2, (*run).loseDisk},
-	{"readdress", 2, 3, (*run).readdress},
-	{"upgrade", 2, 1, (*run).upgrade},
-	{"roll back", 2, 1, (*run).rollBack},
-	{"drain", 6, 2, (*run).drain},
-	{"drain two at once", 2, 0, (*run).drainTwo},
-	{"give a command in an outage", 2, 0, (*run).commandInOutage},
-	{"switch off", 1, 1, (*run).switchOff},
-	{"rebalance", 4, 0, (*run).rebalance},
-	{"move a replica", 2, 0, (*run).moveReplica},
-	{"create a group", 2, 0, (*run).create},
-	{"delete a group", 2, 0, (*run).deleteGroup},
+	{"add a machine", 2, 3, 3, (*run).addMachine},
+	{"replace a machine", 3, 3, 2, (*run).replaceMachine},
+	{"restart a machine", 1, 1, 1, (*run).restartMachine},
+	{"halt a machine", 3, 3, 3, (*run).haltMachine},
+	{"cut a machine off", 2, 2, 2, (*run).cutMachine},
+	{"fail a zone", 1, 1, 1, (*run).failZone},
+	{"bring machines back", 4, 4, 4, (*run).bringBack},
+	{"lose a machine", 2, 2, 3, (*run).loseMachine},
+	{"lose a zone", 1, 1, 1, (*run).loseZone},
+	{"lose a disk", 2, 2, 2, (*run).loseDisk},
+	{"readdress", 2, 3, 1, (*run).readdress},
+	{"upgrade", 2, 1, 1, (*run).upgrade},
+	{"roll back", 2, 1, 0, (*run).rollBack},
+	{"drain", 6, 2, 3, (*run).drain},
+	{"drain two at once", 2, 0, 1, (*run).drainTwo},
+	{"give a command in an outage", 2, 0, 0, (*run).commandInOutage},
+	{"switch off", 1, 1, 1, (*run).switchOff},
+	{"rebalance", 4, 0, 0, (*run).rebalance},
+	{"move a replica", 2, 0, 0, (*run).moveReplica},
+	{"create a group", 2, 0, 0, (*run).create},
+	{"delete a group", 2, 0, 0, (*run).deleteGroup},
+	{"create by name", 0, 0, 6, (*run).createByName},
+	{"delete by name", 0, 0, 4, (*run).deleteByName},
 }
 
 const (
@@ -48,27 +50,30 @@ const (
 // Operations returns the names of the operations that a system with these traits can meet.
 func Operations(t Traits) (names []string) {
 	for _, o := range operations {
-		if o.weight(t.Unattended) > 0 {
+		if o.weight(t) > 0 {
 			names = append(names, o.name)
 		}
 	}
 	return names
 }
 
-func (o operation) weight(unattended bool) int {
-	if unattended {
+func (o operation) weight(t Traits) int {
+	switch {
+	case t.Unattended:
 		return o.unattended
+	case t.Directed:
+		return o.directed
 	}
 	return o.attended
 }
 
 // draw returns the operations of a history. Each history leaves some kinds out, so that the others
 // meet more often.
-func draw(d dice, unattended bool) (list []operation) {
+func draw(d dice, t Traits) (list []operation) {
 	urn := []operation{operations[0]}
 	for _, o := range operations {
-		if !d.oneIn(4) {
-			urn = append(urn, slices.Repeat([]operation{o}, o.weight(unattended))...)
+		if (t.Directed || o.attended > 0) && !d.oneIn(4) { // no draw for those that only it has
+			urn = append(urn, slices.Repeat([]operation{o}, o.weight(t))...)
 		}
 	}
 	for range operationsPerHistory {
@@ -280,7 +285,7 @@ func (r *run) create(d dice) bool {
 		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
 		return false
 	}
-	g := &group{name: name, tag: fmt.Sprintf("%s.%d/", name, len(r.groups))}
+	g := &group{name: name, alias: name, tag: fmt.Sprintf("%s.%d/", name, len(r.groups))}
 	r.groups = append(r.groups, g)
 	r.logf("found %s on %v", name, ids(founders))
 	var err error
@@ -292,7 +297,10 @@ func (r *run) create(d dice) bool {
 func (r *run) freeName() raft.GroupID {
 	for i := 1; ; i++ {
 		name := raft.GroupID(fmt.Sprint("g", i))
-		if !slices.ContainsFunc(r.groups, func(g *group) bool { return g.name == name && !g.deleted }) &&
+		inUse := func(g *group) bool { // a write by name would reach the next group
+			return g.alias == name && (!g.deleted || r.Directed && g.writing > 0)
+		}
+		if !slices.ContainsFunc(r.groups, inUse) &&
 			!slices.ContainsFunc(r.commands, func(c *command) bool { return c.Group == name }) {
 			return name
 		}

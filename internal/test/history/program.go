@@ -30,13 +30,27 @@ func (r *run) StateMachine(id raft.PeerID, g raft.GroupID) fsm.StateMachine {
 func (r *run) Deleted(id raft.PeerID, g raft.GroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at := replica{id, g}
-	r.logf("    %s has deleted its replica of %s", id, g)
+	r.noteDeleted(replica{id, g})
+}
+
+func (r *run) noteDeleted(at replica) {
+	r.logf("    %s has deleted its replica of %s", at.id, at.group)
 	if s := r.states[at]; s != nil {
-		r.checkDeletionKeepsSpare(s.of, id)
+		r.checkDeletionKeepsSpare(s.of, at.id)
 	}
 	delete(r.states, at)
 	r.left[at] = true
+}
+
+// Apply implements [fsm.StateMachine].
+func (s *state) Apply(e raft.Entry) any {
+	r := s.run
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.Directed && !r.checkArrival(s, string(e.Data)) {
+		return nil
+	}
+	return s.State.Apply(e)
 }
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
@@ -47,20 +61,31 @@ func (s *state) OnConfiguration(c raft.Configuration) {
 	if c.Life == 0 {
 		return
 	}
-	at := slices.IndexFunc(r.groups, func(g *group) bool { return g.conf.Life == c.Life })
+	g := r.groupOf(s, c.Life)
+	if g == nil {
+		return
+	}
+	if s.of == nil {
+		s.of, r.states[s.replica] = g, s
+	}
+	r.noteCommitted(g, c)
+}
+
+// groupOf returns the group of a member that has applied a configuration, or nil after a failure.
+func (r *run) groupOf(s *state, life uint64) *group {
+	if r.Directed {
+		return r.groupWithID(s.replica, life)
+	}
+	at := slices.IndexFunc(r.groups, func(g *group) bool { return g.conf.Life == life })
 	if at < 0 {
 		at = slices.IndexFunc(r.groups,
 			func(g *group) bool { return g.name == s.group && g.conf.Life == 0 })
 	}
 	if at < 0 {
 		r.failf(nothingIsLost, "%s belongs to a second group %s, which nobody has founded", s.id, s.group)
-		return
+		return nil
 	}
-	g := r.groups[at]
-	if s.of == nil {
-		s.of, r.states[s.replica] = g, s
-	}
-	r.noteCommitted(g, c)
+	return r.groups[at]
 }
 
 // catchUp notes the configurations that are committed, and not applied yet.
@@ -80,6 +105,7 @@ func (r *run) noteCommitted(g *group, c raft.Configuration) {
 	if before := g.conf; c.Index > before.Index {
 		g.conf = c.Clone()
 		if summary(c) != summary(before) {
+			r.moved = time.Now()
 			r.logf("    %s commits index %d: %s", g.name, c.Index, summary(c))
 		}
 		r.checkChangeKeepsSpare(g, &before)
@@ -101,6 +127,13 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 		if g == nil {
 			continue
 		}
+		if r.Directed {
+			r.noteDeletedReplicas()
+			if m.up {
+				r.spawn(func() { _ = r.writeByName(g, m.ID) }) // it is noted there
+			}
+			continue
+		}
 		n := r.member(m, g)
 		if n == nil {
 			n = r.leader(g)
@@ -112,12 +145,21 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 }
 
 // write applies a new command through a member, and notes the outcome.
-func (r *run) write(g *group, n *node.Node) (err error) {
+func (r *run) write(g *group, n *node.Node) error {
+	return r.record(g, func(ctx context.Context, command []byte) error {
+		_, err := n.Apply(ctx, command)
+		return err
+	})
+}
+
+func (r *run) record(g *group, apply func(context.Context, []byte) error) (err error) {
 	g.writes++
+	g.writing++
 	text := fmt.Sprint(g.tag, g.writes)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	r.unlocked(func() { _, err = n.Apply(ctx, []byte(text)) })
+	r.unlocked(func() { err = apply(ctx, []byte(text)) })
+	g.writing--
 	switch raft.OutcomeOf(err) {
 	case raft.Committed:
 		g.acknowledged = append(g.acknowledged, text)

@@ -34,6 +34,14 @@ type run struct {
 	system System
 	began  time.Time
 
+	// These are for a [Directed] system.
+	directed   Directed
+	unfinished []raft.GroupID          // names whose creation has begun, and is not done
+	byID       map[raft.GroupID]*group // also those that have no name yet, or never get one
+	probed     map[string]*group       // where each probe has arrived
+	probes     int
+	moved      time.Time // when the members of a group last changed
+
 	machines  []*machine
 	groups    []*group // also the deleted ones
 	states    map[replica]*state
@@ -72,13 +80,16 @@ type machine struct {
 // group is the truth about one life of a group.
 type group struct {
 	name raft.GroupID
-	tag  string             // begins each of its commands
-	conf raft.Configuration // the newest that is committed
+	// alias is the name that commands and clients use. Only in a [Directed] system is it another.
+	alias raft.GroupID
+	tag   string             // begins each of its commands
+	conf  raft.Configuration // the newest that is committed
 
 	doomed  bool // a command to delete it was given
 	deleted bool // that command is done
 
 	writes         int
+	writing        int // those that have not returned
 	acknowledged   []string
 	refused        []string  // they had the outcome raft.NotAppended
 	undecidedSince time.Time // a configuration was seen that was not committed; see noteUndecided
@@ -86,10 +97,7 @@ type group struct {
 
 // Play plays the history of a seed on the system that open returns. Call it in virtual time.
 func Play(seed uint64, open func(Program) System) Result {
-	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{}}
-	r.Counts = map[string]int{}
-	r.system = open(r)
-	r.Traits = r.system.Traits()
+	r := newRun(open)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -97,7 +105,7 @@ func Play(seed uint64, open func(Program) System) Result {
 	r.setUp(d)
 	writing, stopWriting := context.WithCancel(context.Background())
 	r.spawn(func() { r.keepWriting(writing, newDice(seed, 1)) })
-	for i, o := range draw(d, r.Unattended) {
+	for i, o := range draw(d, r.Traits) {
 		if len(r.Failures) > 0 {
 			break
 		}
@@ -116,16 +124,42 @@ func Play(seed uint64, open func(Program) System) Result {
 			r.bringBack(own)
 		}
 	}
+	return r.finish(stopWriting)
+}
+
+func newRun(open func(Program) System) *run {
+	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{},
+		byID: map[raft.GroupID]*group{}, probed: map[string]*group{}}
+	r.Counts = map[string]int{}
+	r.system = open(r)
+	if r.Traits = r.system.Traits(); r.Directed {
+		r.directed = r.system.(Directed)
+	}
+	return r
+}
+
+// finish ends the faults, and checks the end.
+func (r *run) finish(stopWriting func()) Result {
 	r.checkEverythingEnds()
 	stopWriting()
 	r.unlocked(r.background.Wait)
 	r.checkNothingIsLost()
+	if r.Directed {
+		r.checkNoTraceIsLeft()
+	}
 	return Result{slices.Clone(r.Lines), slices.Clone(r.Failures), r.Counts}
 }
 
 func (r *run) setUp(d dice) {
 	for range 3 + d.IntN(4) {
 		r.add(zones[len(r.machines)%len(zones)], d)
+	}
+	if r.Directed {
+		r.foundDirectory()
+		for range 3 {
+			r.repeat(Create, r.freeName())
+		}
+		return
 	}
 	for r.create(d); !r.Unattended && len(r.groups) < 3 && r.create(d); {
 	}
@@ -185,6 +219,14 @@ func (m *machine) runs() bool   { return m.up }
 func (m *machine) serves() bool { return m.up && !m.cut && !m.closed }
 
 func (r *run) live() []*group { return filter(r.groups, func(g *group) bool { return !g.doomed }) }
+
+// dying returns the groups whose deletion has begun, and is not done.
+func (r *run) dying() []*group {
+	return filter(r.groups, func(g *group) bool { return g.doomed && !g.deleted })
+}
+
+// isWanted reports whether a group was created, and is not to be deleted.
+func (g *group) isWanted() bool { return g.alias != "" && !g.doomed }
 
 func (g *group) lists(id raft.PeerID) bool {
 	_, member := g.conf.Peer(id)

@@ -2,8 +2,9 @@
 // it draws a history: machines come, go, move and fail, and commands are given, interrupted and run
 // at once. It plays that on real members in virtual time, and checks what the manual promises.
 //
-// Three things are kept apart. The operations (operations.go, commands.go) know a [System] only by
-// its interface. Each checker (check_*.go) has one promise. The systems are in the tests.
+// Three things are kept apart. The operations (operations.go, commands.go, directed.go) know a
+// [System] only by its interface. Each checker (check_*.go) has one promise. The systems are in the
+// tests.
 //
 // A seed fixes the operations and their pauses. It does not fix the order of goroutines or the
 // members' random timeouts, so a failure may need several runs to show again.
@@ -52,7 +53,9 @@ type Traits struct {
 	// Unattended: there is one group, which every machine joins, and which mends itself. The only
 	// command is Drain. Otherwise there are several groups, and nothing changes without a command.
 	Unattended bool
-	Voters     int // that each group should have
+	// Directed: the system is a [Directed] one. Its commands are Create, Delete, Drain and Retire.
+	Directed bool
+	Voters   int // that each group should have
 }
 
 // Program is the application on the machines. A system must run it, so that the checkers see what
@@ -80,7 +83,8 @@ const (
 	Retire      Verb = "retire"
 	Rebalance   Verb = "rebalance"
 	Move        Verb = "move-replica"
-	Delete      Verb = "delete-group"
+	Create      Verb = "create-group"     // through the machine From
+	Delete      Verb = "delete-group"     // likewise, in a [Directed] system
 	DeleteByAPI Verb = "Node.DeleteGroup" // on the member From
 )
 

@@ -1,0 +1,97 @@
+package history
+
+import (
+	"context"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Stepped is a [Directed] system that can crash in the middle of its work. What counts as a step is
+// up to it.
+type Stepped interface {
+	Directed
+	// CrashAt silences a machine at the very moment of a step, counted from 1 and from now. It then
+	// sends on the channel what that step was. With 0 it crashes nothing any more.
+	CrashAt(victim raft.PeerID, step int) <-chan string
+}
+
+// Crash is a history with one command, during which the directory's leader is killed.
+type Crash struct {
+	Verb Verb // Create, Delete, or Drain for a move
+	Step int
+	// Own: the command goes through the leader, or drains it. Otherwise it is another machine's.
+	Own bool
+	// Returns: the leader is back before it is taken for dead. Otherwise it is gone for good.
+	Returns bool
+}
+
+// PlayCrash plays a crash on six machines in three zones. The count "crashes" is 0 if the work had
+// fewer steps. Call it in virtual time.
+func PlayCrash(c Crash, open func(Program) System) Result {
+	r := newRun(open)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	d := newDice(uint64(c.Step), 0)
+	for i := range 6 {
+		r.add(zones[i%len(zones)], d)
+	}
+	r.foundDirectory()
+	r.repeat(Create, "g1")
+	if r.pause(lateness); len(r.live()) == 1 && r.mayHarm() {
+		_ = r.writeByName(r.groups[0], r.machines[0].ID) // it is noted there
+		r.crash(c, d)
+	} else {
+		r.failf(everythingEnds, "without faults, g1 has not become whole")
+	}
+	return r.finish(func() {})
+}
+
+func (r *run) crash(c Crash, d dice) {
+	g, leader := r.groups[0], r.machine(r.directoryLeader().Status().ID)
+	command := Command{Verb: c.Verb, Group: g.alias, From: leader.ID}
+	if !c.Own || c.Verb == Drain && !g.lists(leader.ID) {
+		command.From = pick(d, filter(r.machines, func(m *machine) bool {
+			return m != leader && (c.Verb != Drain || g.lists(m.ID))
+		})).ID
+	}
+	switch c.Verb {
+	case Create:
+		command.Group = "g2"
+	case Drain:
+		command.Group = ""
+	}
+
+	system := r.system.(Stepped)
+	crashed := system.CrashAt(leader.ID, c.Step)
+	defer system.CrashAt("", 0)
+	working, done := context.WithCancel(context.Background())
+	running := r.begin(command)
+	r.spawn(func() {
+		defer done()
+		_ = r.execute(running, 0) // it is checked there
+		r.pause(aftermath)
+	})
+	var step string
+	r.unlocked(func() {
+		select {
+		case step = <-crashed:
+		case <-working.Done():
+		}
+	})
+	if step == "" {
+		return
+	}
+	r.logf("step %d: %s", c.Step, step)
+	r.Counts["crashes"]++
+	if c.Returns {
+		r.halt(leader, false)
+	} else {
+		r.scrap(leader, false)
+	}
+	r.spawn(func() { r.keepWriting(working, d) })
+	r.pause(d.upTo(8 * time.Second))
+}
+
+// aftermath is for the steps that follow the return of a command.
+const aftermath = 2 * time.Second
