@@ -52,13 +52,18 @@ func (c *client) askForCluster(ctx context.Context) (found *clusterClient, silen
 		switch a := <-answers; {
 		case a.err != nil:
 			silent = errors.Join(silent, a.err)
-		case a.status.Clustered && !strings.HasPrefix(path.Base(a.through.addrs[0]), "~"):
+		case isCluster(a.through.addrs[0], &a.status):
 			return &clusterClient{a.through, a.status.Cluster}, nil
 		default:
 			return nil, nil
 		}
 	}
 	return nil, silent
+}
+
+// isCluster reports whether an address stands for a whole cluster, and not for one of its Hosts.
+func isCluster(addr string, s *adminjson.HostStatus) bool {
+	return s.Clustered && !strings.HasPrefix(path.Base(addr), "~")
 }
 
 // needCluster is [client.findCluster] for the commands that only a cluster has.

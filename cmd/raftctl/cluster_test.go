@@ -207,6 +207,14 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 		old.write(name, text)
 	}
 
+	// A cluster that misses one question is not taken for a Host.
+	var asked atomic.Int32
+	old.before.Store(new(func(_ http.ResponseWriter, _ *http.Request) bool {
+		return asked.Add(1) == 2
+	}))
+	require.Contains(t, ctl(t, exitFailed, "backup", filepath.Join(t.TempDir(), "some"), "--partial"),
+		"is a process of a cluster")
+
 	// When the backup has its list, one group is deleted, one is replaced, and one is created.
 	meddle := sync.OnceValue(func() error {
 		c, ctx := old.up["n2"], t.Context()

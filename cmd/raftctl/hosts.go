@@ -77,11 +77,15 @@ func getJSONWithin[T any](
 
 // askHost returns the status of a Host, with all its groups.
 func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
-	process, err := getJSON[adminjson.Process](ctx, c, addr, "/status")
+	s, err := getJSON[adminjson.HostStatus](ctx, c, addr, "/status")
 	if err != nil {
 		return nil, err
 	}
-	h := &host{Process: process, addr: addr}
+	if isCluster(addr, &s) { // taken for a Host, it would give a backup of only some groups
+		return nil, failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
+			addr), "name only addresses of that cluster, and repeat the command")
+	}
+	h := &host{Process: s.Process, addr: addr}
 	if h.Groups == nil {
 		return nil, failed(fmt.Errorf("%s is not a process with many groups", addr),
 			"name the addresses of admin.HostHandler; for one group, use raftctl members")
