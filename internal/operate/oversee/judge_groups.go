@@ -107,7 +107,11 @@ func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []replica) (
 		at := slices.IndexFunc(replicas, func(r replica) bool { return r.on == id })
 		switch {
 		case at >= 0: // what a member says about itself goes before what its leader says
-			own := func(f adminjson.Finding) bool { return f.Member == id }
+			// The target of a move knows no leader until it is first reached. That is only unconfirmed.
+			arriving := slices.Contains(g.Learners, id) && len(replicas[at].Voters) == 0
+			own := func(f adminjson.Finding) bool {
+				return f.Member == id && !(arriving && f.Kind == health.NoLeader)
+			}
 			g.Problems = merged(g.Problems, replicas[at].Problems, own)
 			g.Warnings = merged(g.Warnings, replicas[at].Warnings, own)
 		case j.reports[id] == nil:
