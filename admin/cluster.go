@@ -153,7 +153,7 @@ func (h *clusterHandler) dispatch(w http.ResponseWriter, r *http.Request) {
 }
 
 func noProcess(id raft.PeerID) error {
-	return &refusal{fmt.Errorf("the directory has no process %q", id), http.StatusNotFound}
+	return declined{fmt.Errorf("%w %q", errNoProcess, id)}
 }
 
 func (h *clusterHandler) relay(w http.ResponseWriter, r *http.Request, to raft.PeerID) {

@@ -22,6 +22,11 @@ const (
 	pagingTime = 10 * time.Second
 )
 
+var (
+	errNoProcess   = errors.New("the directory has no process")
+	errNoDirectory = errors.New("this process reaches no quorum of the directory")
+)
+
 // clusterRoutes adds the routes below /cluster.
 func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	mux.Handle("GET /cluster", h.get(h.verdict))
@@ -54,8 +59,7 @@ func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
 	if err := h.cluster.Sync(ctx); err != nil {
-		return &refusal{fmt.Errorf("%w: the directory does not answer: %v", raft.ErrNoLeader, err),
-			http.StatusServiceUnavailable}
+		return declined{fmt.Errorf("%w: %v", errNoDirectory, err)}
 	}
 	return nil
 }
@@ -137,8 +141,7 @@ func (h *clusterHandler) findGroup(w http.ResponseWriter, r *http.Request) {
 			Next: "correct the name, which is case-sensitive; raftctl groups lists them",
 		})
 	default:
-		fail(w, &refusal{fmt.Errorf("%w: the directory does not answer, and its copy here has no "+
-			"group %q", raft.ErrNoLeader, name), http.StatusServiceUnavailable})
+		fail(w, declined{fmt.Errorf("%w, and its copy here has no group %q", errNoDirectory, name)})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -31,7 +32,12 @@ var advice = []struct {
 	{raft.ErrTransferring, http.StatusConflict, "repeat the request after a moment"},
 	{node.ErrGroupInUse, http.StatusConflict, "repeat the request after a moment"},
 	{raft.ErrConfigurationStale, http.StatusConflict, "look at /members, and decide anew"},
-	{oversee.ErrRefused, http.StatusConflict, "look at /cluster, and decide anew"},
+	{directory.ErrRetired, http.StatusConflict,
+		"stop the process, and start it with a new id and an empty directory"},
+	{oversee.ErrRefused, http.StatusConflict, "look at /cluster (raftctl members), and decide anew"},
+	{errNoProcess, http.StatusNotFound, "correct the id: /cluster (raftctl members) lists them"},
+	{errNoDirectory, http.StatusServiceUnavailable,
+		"repeat the request; if this lasts, /cluster (raftctl members) says what the directory needs"},
 	{node.ErrTooManyGroups, http.StatusInsufficientStorage, "make room, then repeat the request"},
 	{raft.ErrNotElectable, http.StatusConflict, "choose another voter, or see why none responds"},
 
@@ -58,7 +64,7 @@ var advice = []struct {
 // soon lists the causes that pass by themselves, so that the same request may succeed soon.
 var soon = []error{
 	raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrBusy, raft.ErrTransferring,
-	raft.ErrChangeInProgress,
+	raft.ErrChangeInProgress, errNoDirectory,
 }
 
 // refusal is the error of a request that was not carried out.
@@ -66,6 +72,12 @@ type refusal struct {
 	error
 	code int
 }
+
+// declined is a refusal that takes its status from the [advice] for its cause.
+type declined struct{ error }
+
+// Unwrap is for [errors.Is].
+func (d declined) Unwrap() error { return d.error }
 
 // ErrPassword is what a function of [WithAuthorize] returns if the user name or password of HTTP
 // Basic authentication is wrong or missing. The status is 401 then, and browsers ask for them.
@@ -88,7 +100,7 @@ func fail(w http.ResponseWriter, err error) {
 	switch outcome := raft.OutcomeOf(err); {
 	case errors.As(err, &refused):
 		f.Changed, code = "no", refused.code
-	case outcome == raft.NotAppended:
+	case outcome == raft.NotAppended, errors.As(err, new(declined)):
 		f.Changed = "no"
 	case outcome == raft.Committed:
 		f.Changed = "yes"

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,6 +107,21 @@ func placesItself(context.Context, *clusterClient, []string, bool) error {
 		"raftctl drain empties a process, and one that stops hands its leadership over first")
 }
 
+// editsMembers makes a command that was meant for a cluster's processes say what to use instead.
+func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
+	do := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		err := do(c, args)
+		if errors.Is(err, errHost) && t.findCluster(c.Root().Context()) != nil {
+			return failed(errors.New("these processes are a cluster, which keeps its own members"),
+				"a process joins, or gives its new address, when it starts. To remove one, run "+
+					"raftctl drain ID --retire")
+		}
+		return err
+	}
+	return c
+}
+
 func processOf(v *adminjson.Cluster, id raft.PeerID) (p adminjson.ClusterProcess, others int) {
 	for _, q := range v.Processes {
 		if q.ID == id {
@@ -161,6 +177,7 @@ func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID)
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
 			p.Replicas++ // that move was begun before the drain
 		}
+		held := cmp.Or(v.Repair.Obstacle, v.Repair.Waiting)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err
@@ -175,8 +192,8 @@ func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID)
 			return fmt.Errorf("a group needs %d processes, and %d are left: start more", v.Replicas, others)
 		case p.Replicas == 0:
 			line.Store(new("the directory has not confirmed that it has no vote there"))
-		case v.Repair.Waiting != "":
-			line.Store(new(fmt.Sprintf("%d replicas are left; waiting: %s", p.Replicas, v.Repair.Waiting)))
+		case held != "":
+			line.Store(new(fmt.Sprintf("%d replicas are left; waiting: %s", p.Replicas, held)))
 		default:
 			line.Store(new(fmt.Sprintf("%d replicas are left", p.Replicas)))
 		}

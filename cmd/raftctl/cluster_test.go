@@ -48,6 +48,7 @@ type site struct {
 	top      string
 	ids      []raft.PeerID
 	replicas int
+	zones    map[raft.PeerID]string
 	up       map[raft.PeerID]*cluster.Cluster
 	stops    map[raft.PeerID]func()
 	// before may answer a request in place of the first process.
@@ -69,7 +70,7 @@ func (s *site) start(ids ...raft.PeerID) *site {
 	for _, id := range ids {
 		h := s.hostOptions(id)
 		o := cluster.Options{Admit: autopilot.AdmitAll, Bootstrap: node.BootstrapNever,
-			Replicas: s.replicas}
+			Replicas: s.replicas, Zone: s.zones[id]}
 		for _, seed := range s.ids[:s.replicas] {
 			o.Seeds = append(o.Seeds, peerOf(seed).Addr)
 		}
@@ -193,6 +194,45 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	s.stops["n4"]()
 	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "the directory has no quorum")
 	require.Contains(t, ctl(t, exitFailed, "backup", file+"2"), "add --partial")
+}
+
+// TestLongClusterSaysWhatToDo follows the advice of errors, which must not be that for Hosts.
+func TestLongClusterSaysWhatToDo(t *testing.T) {
+	long(t)
+	s := newSite(t, 3, "n1", "n2", "n3", "n4", "n5")
+	s.zones = map[raft.PeerID]string{"n1": "a", "n2": "b", "n3": "c", "n4": "c", "n5": "b"}
+	s.start(s.ids...)
+	require.NotContains(t, ctl(t, 0, "members"), "no quorum", "it only waits for its bootstrap")
+	ctl(t, 0, "bootstrap")
+	ctlUntil(t, 0, "n4", "members", "--check")
+	ctlUntil(t, 0, "done", "drain", "n5", "--yes", "--timeout", "1m")
+	ctl(t, 0, "create-group", "acme")
+
+	for _, args := range []string{"remove n2", "remove n2 --yes", "add n9=n9:1", "demote n2"} {
+		require.Contains(t, ctl(t, exitFailed, strings.Fields(args)...), "raftctl drain ID --retire")
+	}
+	require.Contains(t, ctl(t, exitFailed, "undrain", "n9"), "What to do: correct the id")
+
+	file := filepath.Join(t.TempDir(), "acme.backup")
+	ctl(t, 0, "backup", file, "--group", "acme")
+	ctl(t, 0, "delete-group", "acme", "--yes")
+	require.Contains(t, ctl(t, exitFailed, "restore", file, "--group", "acme", "--yes"),
+		"run raftctl create-group acme")
+	ctl(t, 0, "create-group", "acme")
+	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
+
+	// The last process of a zone can't be emptied until the zone has another.
+	ctlUntil(t, exitUnknown, "acme: no process can take the replica",
+		"drain", "n2", "--yes", "--timeout", "1s")
+	ctlUntil(t, 0, "until raftctl undrain). Add a process to the zone of n2\n", "members")
+	ctl(t, 0, "undrain", "n5")
+	ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
+	require.Contains(t, ctl(t, exitFailed, "undrain", "n2"), "start it with a new id")
+
+	for _, id := range s.ids[1:] {
+		s.stops[id]()
+	}
+	require.Contains(t, ctl(t, exitFailed, "pause"), "says what the directory needs")
 }
 
 func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {

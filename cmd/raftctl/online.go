@@ -14,7 +14,8 @@ import (
 
 func (t *tool) onlineCommands() []*cobra.Command {
 	all := []*cobra.Command{
-		t.membersCommand(), t.topCommand(), t.addCommand(), t.removeCommand(),
+		t.membersCommand(), t.topCommand(),
+		t.editsMembers(t.addCommand()), t.editsMembers(t.removeCommand()),
 		t.changeCommand("promote ID...", "Make learners voters", "promote"),
 		t.changeCommand("demote ID...", "Make voters learners", "demote"),
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
@@ -55,10 +56,11 @@ func (t *tool) limited(c *cobra.Command) *cobra.Command {
 }
 
 func (t *tool) changeCommand(use, short, parameter string) *cobra.Command {
-	return t.limited(&cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
+	return t.editsMembers(t.limited(&cobra.Command{Use: use, Short: short,
+		Args: cobra.MinimumNArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
 			return t.changeMembers(ctx, url.Values{parameter: args})
-		})})
+		})}))
 }
 
 func (t *tool) addCommand() *cobra.Command {

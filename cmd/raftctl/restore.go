@@ -40,7 +40,9 @@ bootstrap get it. They may be other machines than before, and fewer or more.`,
 			if b.archive != nil {
 				return t.restoreAll(ctx, b, items(except...), yes)
 			}
-			if err := t.resolveGroup(ctx); err != nil {
+			if err := t.resolveGroup(ctx); isAbsent(err) && string(b.Group) == t.group {
+				return failed(err, "run raftctl create-group "+t.group+", and repeat the command")
+			} else if err != nil {
 				return err
 			}
 			if yes {

@@ -26,6 +26,7 @@ type Goal struct {
 // The groups that miss a voter come first.
 func (c Cluster) Mend(goal Goal) Plan {
 	p := c.newPlanner()
+	p.mending = true
 	p.followDrains(goal)
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	p.trustAddresses()

@@ -216,6 +216,7 @@ var (
 	errIsMember  = errors.New("the target is a member already")
 	errUnmanaged = errors.New("the target takes no replicas: it does not use admin.WithReplicas")
 	errDrained   = errors.New("the target is drained, until a rebalance names it")
+	errUndrain   = errors.New("the target is drained, until raftctl undrain") // in a cluster
 	errRetired   = errors.New("the target is retired")
 	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
 	errZone      = errors.New("the move would put more of the voters into one zone")

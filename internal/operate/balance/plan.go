@@ -166,6 +166,7 @@ type planner struct {
 	first             []Step // before those of the groups
 	unheard           map[address]bool
 	deleted           []Step // purges of the replicas that have missed the deletion of their group
+	mending           bool   // for a cluster, whose operators have other commands than those of Hosts
 }
 
 func (c Cluster) newPlanner() *planner {
@@ -224,7 +225,7 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 			g.skipped = errForked
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
-		case !g.led && p.abandoned(g):
+		case !g.led && !p.mending && p.abandoned(g):
 			g.skipped = fmt.Errorf("it has no leader, and most of its voters have no replica. If it was "+
 				"meant to be deleted, run raftctl delete-group %s; otherwise it has lost its majority", g.ID)
 		case !g.led:

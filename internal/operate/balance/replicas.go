@@ -109,13 +109,20 @@ func (c Cluster) best(
 func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	seen, reasons := []error{errIsMember}, []string(nil)
 	for _, to := range p.ids {
-		if err := p.objection(g, from, to); !slices.Contains(seen, err) {
+		err := p.objection(g, from, to)
+		if p.mending && err == errDrained {
+			err = errUndrain
+		}
+		if !slices.Contains(seen, err) {
 			seen, reasons = append(seen, err), append(reasons, fmt.Sprintf("%s: %v", to, err))
 		}
 	}
 	text := "no process can take the replica (" +
 		cmp.Or(strings.Join(reasons, "; "), "each is a member already") + "). Add a process"
-	if from != "" && len(g.Voters()) > 1 {
+	switch {
+	case p.mending && slices.Contains(seen, errZone):
+		text += " to the zone of " + string(from)
+	case !p.mending && from != "" && len(g.Voters()) > 1:
 		text += fmt.Sprintf(", or shrink the group with raftctl remove %s --group %s", from, g.ID)
 	}
 	return errors.New(text)

@@ -204,15 +204,16 @@ func (j *judging) judgeRepair() {
 	j.Repair = j.mending.Repair
 	j.Repair.Paused, j.Repair.Moves = j.intent.Paused, append([]adminjson.Move{}, j.Repair.Moves...)
 	for i, m := range j.Repair.Moves {
-		its := func(g adminjson.ClusterGroup) bool { return string(g.Group) == m.Group }
-		if at := slices.IndexFunc(j.Groups, its); at >= 0 {
-			j.Repair.Moves[i].Group = j.Groups[at].Name
-		}
+		j.Repair.Moves[i].Group = j.nameOf(m.Group)
+	}
+	if id, why, ok := strings.Cut(j.Repair.Obstacle, ": "); ok {
+		j.Repair.Obstacle = j.nameOf(id) + ": " + why
 	}
 	switch {
 	case j.Repair.Paused:
 		j.Repair.Waiting = ""
 		j.warn("", kindPaused, "repair and balancing are paused: raftctl resume ends that")
+	case j.starting != "": // there is nothing to repair, and no quorum to bring back
 	case !j.quorum:
 		j.Repair.Waiting = "the directory has no quorum"
 	case j.mending.Blind:
@@ -220,6 +221,16 @@ func (j *judging) judgeRepair() {
 	case j.Repair.Obstacle != "":
 		j.warn("", kindWaiting, "repair has met an obstacle: %s", j.Repair.Obstacle)
 	}
+}
+
+// nameOf returns the name of the group with an id. It returns any other text as it is.
+func (j *judging) nameOf(id string) string {
+	for _, g := range j.Groups {
+		if string(g.Group) == id {
+			return g.Name
+		}
+	}
+	return id
 }
 
 // sumUpGroups adds one finding for all groups that share it.
