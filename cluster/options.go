@@ -30,8 +30,8 @@ type Options struct {
 	// raftctl bootstrap once: otherwise seeds that have lost their disks can form a second cluster.
 	Bootstrap node.BootstrapMode
 
-	// Replicas is how many voters each new group has, and the directory. It is an odd number up to
-	// 15. Default 3.
+	// Replicas is how many voters each group has, and the directory. It is an odd number up to 15.
+	// Default 3. If you raise it, existing groups grow. If you lower it, they keep their voters.
 	Replicas int
 	// DeadAfter is how long a process must have been silent before its replicas are rebuilt elsewhere.
 	// Allow for a reboot. Default 10 minutes.

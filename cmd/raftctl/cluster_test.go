@@ -208,6 +208,7 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 	ctlUntil(t, 0, "done", "drain", "n5", "--yes", "--timeout", "1m")
 	ctl(t, 0, "create-group", "acme")
 
+	require.NotContains(t, ctl(t, 0, "members"), "has Replicas")
 	for _, args := range []string{"remove n2", "remove n2 --yes", "add n9=n9:1", "demote n2"} {
 		require.Contains(t, ctl(t, exitFailed, strings.Fields(args)...), "raftctl drain ID --retire")
 	}

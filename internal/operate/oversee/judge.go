@@ -21,6 +21,7 @@ const (
 	kindMissing   = "missing"
 	kindFewVoters = "few-voters"
 	kindOneZone   = "one-zone"
+	kindSettings  = "settings"
 )
 
 // States lists the states of a cluster's groups, from the best to the worst.
@@ -184,6 +185,11 @@ func (j *judging) judgeDirectory() {
 // judgeProcesses counts a process that is gone as a problem for as long as anything depends on it.
 func (j *judging) judgeProcesses() {
 	for _, p := range j.Processes {
+		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
+			j.warn(p.ID, kindSettings, "has Replicas (--voters) %d, and %s has %d: give all processes "+
+				"the same, because all groups grow to that of the directory's leader", r.Replicas, j.id,
+				j.Replicas)
+		}
 		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)
 		switch {
 		case p.State == adminjson.Up:

@@ -31,3 +31,14 @@ func TestAMoveThatHasJustBegunDegradesNoGroup(t *testing.T) {
 	cutOff := adminjson.GroupRow{Term: 1, Voters: []raft.PeerID{"n1"}, Learners: []raft.PeerID{"n2"}}
 	require.Equal(t, health.Degraded, withLearner(cutOff).State)
 }
+
+func TestProcessesThatDisagreeAboutReplicasAreNamed(t *testing.T) {
+	v := judge(&facts{id: "n1", quorum: true,
+		intent: Intent{Replicas: 3,
+			Processes: []adminjson.ClusterProcess{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}}},
+		reports: map[raft.PeerID]*report{"n1": {Replicas: 3}, "n2": {Replicas: 5}, "n3": {Replicas: 3}},
+	})
+	require.Len(t, v.Health.Warnings, 2) // n4 is silent
+	require.Equal(t, kindSettings, v.Health.Warnings[0].Kind)
+	require.Contains(t, v.Health.Warnings[0].String(), "n2: has Replicas (--voters) 5, and n1 has 3")
+}

@@ -12,6 +12,7 @@ import (
 type report struct {
 	ID        raft.PeerID          `json:"id"`
 	Fault     string               `json:"fault,omitempty"`
+	Replicas  int                  `json:"replicas"`            // its setting
 	Directory *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
 	Mending   *Mending             `json:"mending,omitempty"`
 	Groups    []adminjson.GroupRow `json:"groups"`
@@ -19,7 +20,7 @@ type report struct {
 
 func (o *Overseer) report() *report {
 	host := o.Host()
-	r := &report{ID: host.ID(), Mending: o.Mending()}
+	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, Mending: o.Mending()}
 	if err := host.Err(); err != nil {
 		r.Fault = err.Error()
 	}
