@@ -78,6 +78,20 @@ func TestScenarioLeadersPause(t *testing.T) {
 	})
 }
 
+// Only the new leader hears that the old one had merely paused. It tells the others (I34).
+func TestScenarioOnlyTheSuccessorLearnsOfAPause(t *testing.T) {
+	electsAtMost(t, defaultTimes(5), 1, func(c *Cluster, old *member) {
+		old.pause(500 * time.Millisecond)
+		l := c.elect(c.but(old)...)
+		for _, m := range c.but(old, l) {
+			c.cutFor(3*time.Second, []int{old.Index}, []int{m.Index})
+		}
+		c.elapse(5 * time.Second)
+		l.pause(500 * time.Millisecond)
+		c.elapse(5 * time.Second)
+	})
+}
+
 // Pauses that grow, as under a rising load, never cause a false alarm (I34).
 func TestScenarioPausesGrow(t *testing.T) {
 	electsAtMost(t, defaultTimes(3), 0, func(c *Cluster, l *member) {
@@ -122,16 +136,18 @@ func TestScenarioLargeCommandOnAThinLink(t *testing.T) {
 	})
 }
 
-// The voter with the longest log, and first in line, has a state machine that is far behind. The
-// leader hands over to the other one (I33).
+// One voter has a state machine that is far behind. The leader hands over to the other one,
+// whichever is first in line (I33).
 func TestScenarioSuccessorIsReady(t *testing.T) {
-	electsAtMost(t, defaultTimes(3), 1, func(c *Cluster, l *member) {
-		behind, ready := c.but(l)[0], c.but(l)[1]
-		behind.hang()
-		c.writeOne(l)
-		c.elapse(3 * c.swarm.Election)
-		c.askTransfer(l, "")
-		c.elapse(c.swarm.Heartbeat)
-		c.check(c.leader() == ready, "I33 convergence", "m%d does not lead%s", ready.Index, c.summary())
-	})
+	for i := range 2 {
+		electsAtMost(t, defaultTimes(3), 1, func(c *Cluster, l *member) {
+			behind, ready := c.but(l)[i], c.but(l)[1-i]
+			behind.hang()
+			c.writeOne(l)
+			c.elapse(3 * c.swarm.Election)
+			c.askTransfer(l, "")
+			c.elapse(c.swarm.Heartbeat)
+			c.check(c.leader() == ready, "I33 convergence", "m%d does not lead%s", ready.Index, c.summary())
+		})
+	}
 }
