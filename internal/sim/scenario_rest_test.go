@@ -74,7 +74,7 @@ func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
 		s.writeEvery(s.election/10, g, 1)
 		s.loses = nil
 		s.elapse(s.election / 2)
-		g.check(m.Status.Applied == l.Status.Applied, catchesUp, "m%d still lacks the entry", m.Index)
+		g.check(m.Status.Committed == l.Status.Last.Index, catchesUp, "m%d lacks the entry", m.Index)
 	})
 }
 
