@@ -20,7 +20,7 @@ func TestScenarioRejectionFromBeforeARemoval(t *testing.T) {
 		var late [][]byte
 		c.filter = func(_, to int, data []byte) int {
 			msg := c.decoded(data)
-			if b, ok := msg.Body.(*message.AppendEntriesReply); ok && b.Reject && len(late) < 3 {
+			if b, ok := msg.Body.(*message.AppendEntriesReply); ok && b.Reject && len(late) < 12 {
 				late = append(late, slices.Clone(data))
 				return 0
 			}
