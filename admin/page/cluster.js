@@ -57,7 +57,7 @@ function showMoves({ paused, waiting, moves, pending }) {
   const hold = paused ? "Paused." : waiting ? `Waiting: ${waiting}` : "";
   show($("repair"), amount + hold || "None.");
   fill($("moves"), moves.slice(0, shownMoves).map(m => make("li", "",
-    make("p", "", make("b", "", m.group),
+    make("p", "", make("b", "", m.name),
       `: ${m.kind}${m.from ? ` from ${m.from}` : ""}${m.to ? ` to ${m.to}` : ""}`),
     make("p", "facts", m.phase ?? ""))));
 }

@@ -105,7 +105,7 @@ func (r clusterReport) String() string {
 }
 
 func describeMove(m adminjson.Move) string {
-	text := m.Group + ": " + m.Kind
+	text := m.Name + ": " + m.Kind
 	if m.From != "" {
 		text += " from " + string(m.From)
 	}

@@ -67,7 +67,8 @@ type Repair struct {
 
 // Move is a step that changes the members or the leader of a group.
 type Move struct {
-	Group string      `json:"group"` // its name
+	Name  string      `json:"name"`
+	Group string      `json:"group"` // its id, as in [ClusterGroup]
 	Kind  string      `json:"kind"`
 	From  raft.PeerID `json:"from,omitempty"`
 	To    raft.PeerID `json:"to,omitempty"`

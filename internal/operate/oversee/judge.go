@@ -210,7 +210,7 @@ func (j *judging) judgeRepair() {
 	j.Repair = j.mending.Repair
 	j.Repair.Paused, j.Repair.Moves = j.intent.Paused, append([]adminjson.Move{}, j.Repair.Moves...)
 	for i, m := range j.Repair.Moves {
-		j.Repair.Moves[i].Group = j.nameOf(m.Group)
+		j.Repair.Moves[i].Name = j.nameOf(m.Group)
 	}
 	if id, why, ok := strings.Cut(j.Repair.Obstacle, ": "); ok {
 		j.Repair.Obstacle = j.nameOf(id) + ": " + why

@@ -42,3 +42,15 @@ func TestProcessesThatDisagreeAboutReplicasAreNamed(t *testing.T) {
 	require.Equal(t, kindSettings, v.Health.Warnings[0].Kind)
 	require.Contains(t, v.Health.Warnings[0].String(), "n2: has Replicas (--voters) 5, and n1 has 3")
 }
+
+func TestRepairCallsGroupsAsTheirListDoes(t *testing.T) {
+	v := judge(&facts{id: "n1", quorum: true,
+		intent: Intent{Processes: []adminjson.ClusterProcess{{ID: "n1"}},
+			Groups: []adminjson.ClusterGroup{{Name: "acme", Group: "g"}}},
+		reports: map[raft.PeerID]*report{"n1": {Directory: &adminjson.GroupRow{Term: 1},
+			Mending: &Mending{Repair: adminjson.Repair{
+				Moves: []adminjson.Move{{Group: "g"}}, Obstacle: "g: it has no leader"}}}},
+	})
+	require.Equal(t, []adminjson.Move{{Name: "acme", Group: "g"}}, v.Repair.Moves)
+	require.Equal(t, "acme: it has no leader", v.Repair.Obstacle)
+}
