@@ -79,13 +79,28 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, nil
 	}
 	goal := balance.Goal{Voters: map[raft.GroupID]int{}, Drained: r.decision.Drained,
-		Retired: r.retired, Dead: r.decision.Dead, Even: r.decision.Even}
+		Retired: r.retired, Dead: slices.Concat(r.decision.Dead, r.strangers()), Even: r.decision.Even}
 	for id := range groups {
 		goal.Voters[id] = r.Voters
 	}
 	plan := processes.Mend(goal)
 	plan.Skipped = append(plan.Skipped, unseen(groups, processes)...)
 	return plan, r.forget(ctx, processes)
+}
+
+// strangers returns the members of groups that are no processes of the directory. Nobody watches
+// them, so they count as dead as soon as their group's leader misses them.
+func (r *round) strangers() (ids []raft.PeerID) {
+	r.Read(func(s *directory.State) {
+		for g := range s.In(directory.Ready) {
+			for _, id := range g.Replicas {
+				if _, known := s.Process(id); !known && !slices.Contains(ids, id) {
+					ids = append(ids, id)
+				}
+			}
+		}
+	})
+	return ids
 }
 
 // survey fails unless all processes that were heard report: a plan would misjudge the others.
