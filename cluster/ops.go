@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/net/rpc"
@@ -125,9 +126,10 @@ func (c operated) Mending() *oversee.Mending {
 // Adopt implements [oversee.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	name, _ := c.Stray(g.Group)
+	life, _ := strconv.ParseUint(g.Life, 16, 64) // empty: the group has none
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
 		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
-		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups,
+		Voters: len(g.Voters), Conf: g.Index, Limit: directory.MaxGroups, Life: life,
 	}})
 }
 

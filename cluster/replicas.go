@@ -78,14 +78,11 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 // runReplica starts a replica with the application's state machine. In o, only Group, Peers and
 // Bootstrap count. It refuses a group that the copy knows to be deleted.
 func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
-	name, deleted := "", false
-	c.dir.read(func(s *directory.State) {
-		g, _ := s.GroupByID(o.Group)
-		name, deleted = s.NameOf(o.Group), g.Phase == directory.Deleting || s.Dead(o.Group)
-	})
-	if deleted {
+	if st := c.standingOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
 	}
+	var name string
+	c.dir.read(func(s *directory.State) { name = s.NameOf(o.Group) })
 	all := node.Options{
 		Group: o.Group, Peers: slices.Clone(o.Peers), Bootstrap: o.Bootstrap,
 		StateMachine: c.newMachine(), Version: c.version,

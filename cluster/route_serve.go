@@ -67,18 +67,14 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 
 // replicaFor returns this process's replica, if that should serve the call.
 func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
-	var deleting, deleted bool
-	c.dir.read(func(s *directory.State) {
-		g, _ := s.GroupByID(call.group)
-		deleting, deleted = g.Phase == directory.Deleting, s.Dead(call.group)
-	})
+	st := c.standingOf(call.group)
 	n, runs := c.host.Group(call.group)
 	switch {
-	case deleted:
+	case st.dead || st.givenUp:
 		return nil, call.refuse(errDeleted)
-	case deleting:
+	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
-	case !runs:
+	case !runs || st.namesake:
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	}

@@ -13,17 +13,19 @@ import (
 // The copy may be stale: a deletion is final, and a founding needs a ticket.
 func (c *Cluster) tend(id raft.GroupID) error {
 	ticket, current := c.replicas.takeTicket(id), c.dir.current.Load()
-	var g directory.Group
-	var dead bool
-	c.dir.read(func(s *directory.State) {
-		g, _ = s.GroupByID(id)
-		dead = s.Dead(id)
-	})
+	st := c.standingOf(id)
+	g := st.Group
 	if g.Phase != directory.Founding {
 		c.replicas.dismissHerald(id)
 	}
-	if dead || g.Phase == directory.Deleting {
+	switch {
+	case st.deleted():
 		return c.dropDeleted(id, g)
+	case st.givenUp:
+		ticket = nil
+	case st.namesake:
+		c.log.Warn("cluster: this process stores another group than the one that the cluster has "+
+			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
 	// A founder without a ticket has restarted. It takes part with an empty replica, which can found
 	// nothing by itself, unless the copy is only replaying that phase.
@@ -43,9 +45,29 @@ func (c *Cluster) tend(id raft.GroupID) error {
 		}
 	}
 	c.replicas.unstarted.Delete(id)
-	if n != nil && g.Phase == directory.Founding {
+	switch {
+	case g.Phase == directory.Deleting: // only a namesake is here
+		return c.reportDropped(id, g)
+	case n != nil && st.givenUp:
+		return c.dropUnused(id, n)
+	case n != nil && g.Phase == directory.Founding:
 		c.appointHerald(id, n)
 	}
+	return nil
+}
+
+// dropUnused deletes the replica of a founding that was given up, unless it has data.
+func (c *Cluster) dropUnused(id raft.GroupID, n *node.Node) error {
+	used, err := c.hasData(n)
+	if err != nil {
+		return err
+	}
+	if !used {
+		return c.host.Remove(c.life, id)
+	}
+	c.log.Error("cluster: the directory has gone back in time, and taken a group with data for a "+
+		"failed creation. Its name may now lead to an empty group. The replica is kept; see raftctl "+
+		"adopt", "group", string(id))
 	return nil
 }
 
@@ -56,12 +78,18 @@ func peersOf(founders []directory.Founder) (peers []raft.Peer) {
 	return peers
 }
 
-// dropDeleted deletes the replica of a deleted group, and tells the directory if that waits for it.
+// dropDeleted deletes the replica of a deleted group.
 func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	if err := c.host.Remove(c.life, id); err != nil {
 		return err
 	}
-	if c.replicas.unstarted.Delete(id); !g.Lists(c.hostOpts.ID) {
+	c.replicas.unstarted.Delete(id)
+	return c.reportDropped(id, g)
+}
+
+// reportDropped tells the directory, if that waits for it, that this process has no replica.
+func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
+	if !g.Lists(c.hostOpts.ID) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
@@ -77,6 +105,7 @@ func (r *replicas) takeTicket(id raft.GroupID) []directory.Founder {
 }
 
 // appointHerald has the directory told when a founder leads its group, and has committed an entry.
+// A replica with data tells it at once: that directory has gone back in time.
 func (c *Cluster) appointHerald(id raft.GroupID, n *node.Node) {
 	r := &c.replicas
 	r.mu.Lock()
@@ -87,11 +116,15 @@ func (c *Cluster) appointHerald(id raft.GroupID, n *node.Node) {
 	ctx, cancel := context.WithCancel(c.life)
 	r.heralds[id] = cancel
 	c.spawn(func() {
+		ready := directory.Command{Ready: id}
+		if used, _ := c.hasData(n); used && c.propose(ctx, ready) == nil {
+			return
+		}
 		for e := range n.Events(ctx) {
 			if e.Status.Role != node.Leader {
 				continue
 			}
-			if _, err := n.Read(ctx); err == nil && c.propose(ctx, directory.Command{Ready: id}) == nil {
+			if _, err := n.Read(ctx); err == nil && c.propose(ctx, ready) == nil {
 				return
 			}
 		}

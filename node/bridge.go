@@ -26,6 +26,8 @@ func (inside) Read(opts []ReadOption) (bridge.Read, error) {
 func (inside) Leader(n *Node) raft.Peer { return n.replica.View().Leader }
 func (inside) Settled(n *Node) bool     { return n.replica.Settled() }
 
+func (inside) HasData(n *Node) (bool, error) { return n.replica.HasData() }
+
 func newClusterHandle(h *replica.Host) clusterHandle {
 	return bridge.NewHostHandle[*Node, ApplyOption, ReadOption](inside{h})
 }

@@ -28,8 +28,8 @@ type Read struct {
 	MaxStale time.Duration
 }
 
-// Inside is what routing needs of a Host. The type parameters are *node.Node, node.ApplyOption and
-// node.ReadOption, which this package can't name.
+// Inside is what a cluster needs of a Host. The type parameters are *node.Node, node.ApplyOption
+// and node.ReadOption, which this package can't name.
 type Inside[N, A, R any] interface {
 	// Command returns what the options of a command say, or why they are invalid.
 	Command(opts []A) (Command, error)
@@ -39,6 +39,8 @@ type Inside[N, A, R any] interface {
 	Leader(replica N) raft.Peer
 	// Settled reports whether a replica is a voter that has applied something, and has not diverged.
 	Settled(replica N) bool
+	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
+	HasData(replica N) (bool, error)
 	// SeemsDown reports whether the beat misses a peer.
 	SeemsDown(peer raft.PeerID) bool
 }

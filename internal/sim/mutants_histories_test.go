@@ -102,8 +102,7 @@ var historyMutants = []mutant{
 	{"a cluster moves replicas without its zones", "cluster/mend.go", [][2]string{
 		{", Zone: c.opts.Zone}", "}"}}},
 	{"a process that was down misses deletions", "cluster/tend.go", [][2]string{
-		{"if dead || g.Phase == directory.Deleting {",
-			"if dead && false || g.Phase == directory.Deleting {"}}},
+		{"case st.deleted():", "case st.deleted() && !st.dead:"}}},
 	{"a new directory leader drops old creations", "cluster/placing.go", [][2]string{
 		{"p := placer{Cluster: c, member: member}",
 			"p, began := placer{Cluster: c, member: member}, member.Status().Applied"},

@@ -90,7 +90,7 @@ func (p *Place) check() error {
 	if p.First == 0 || p.First > MaxInSeries || len(p.Groups) == 0 {
 		return fmt.Errorf("it places %d groups from number %d", len(p.Groups), p.First)
 	}
-	errs := []error{Series{p.Tag, p.First + uint64(len(p.Groups)) - 1}.check()}
+	errs := []error{Series{Tag: p.Tag, Last: p.First + uint64(len(p.Groups)) - 1}.check()}
 	for _, g := range p.Groups {
 		var ids []raft.PeerID
 		for _, f := range g.Founders {
@@ -108,6 +108,13 @@ func (s Series) check() error {
 	if len(s.Tag) != TagBytes || strings.Trim(s.Tag, TagAlphabet) != "" || s.Last == 0 ||
 		s.Last > MaxInSeries {
 		return fmt.Errorf("the series %.20q with %d ids is malformed", s.Tag, s.Last)
+	}
+	var before uint64
+	for _, span := range s.GivenUp {
+		if span.First <= before || span.Last < span.First || span.Last > s.Last {
+			return fmt.Errorf("the series %s can't have given up the numbers %v", s.Tag, span)
+		}
+		before = span.Last
 	}
 	return nil
 }

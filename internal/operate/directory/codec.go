@@ -22,13 +22,13 @@ const (
 
 // Image is a state as it is stored. It shares nothing with the state that a command changes.
 type Image struct {
-	Index     raft.Index     `json:"index"`
-	Paused    bool           `json:"paused,omitempty"`
-	Processes []Process      `json:"processes,omitempty"`
-	Groups    []Group        `json:"groups,omitempty"`
-	Series    []Series       `json:"series,omitempty"`
-	Buried    []raft.GroupID `json:"buried,omitempty"`
-	Departed  []SetState     `json:"departed,omitempty"`
+	Index     raft.Index `json:"index"`
+	Paused    bool       `json:"paused,omitempty"`
+	Processes []Process  `json:"processes,omitempty"`
+	Groups    []Group    `json:"groups,omitempty"`
+	Series    []Series   `json:"series,omitempty"`
+	Buried    []Grave    `json:"buried,omitempty"`
+	Departed  []SetState `json:"departed,omitempty"`
 }
 
 // step is a line that follows the image in a journal.
@@ -86,7 +86,7 @@ func DecodeCommand(data []byte) (*Command, error) {
 func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
-		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Keys(s.buried)),
+		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Values(s.buried)),
 		Departed: slices.Clone(s.departed),
 	}
 }
@@ -94,7 +94,7 @@ func (s *State) Image() *Image {
 // Encode returns a snapshot, or the first line of a journal. Equal states give equal bytes.
 func (m *Image) Encode() []byte {
 	slices.SortFunc(m.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	slices.Sort(m.Buried)
+	slices.SortFunc(m.Buried, func(a, b Grave) int { return cmp.Compare(a.ID, b.ID) })
 	return encode(m)
 }
 
@@ -126,8 +126,8 @@ func DecodeState(data []byte) (*State, error) {
 	for _, p := range m.Departed {
 		errs, s.departed = append(errs, p.ID.Validate(), checkState(p.State)), append(s.departed, p)
 	}
-	for _, id := range m.Buried {
-		errs, s.buried[id] = append(errs, id.Validate()), true
+	for _, g := range m.Buried {
+		errs, s.buried[g.ID] = append(errs, g.ID.Validate()), g
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, corrupt(err)

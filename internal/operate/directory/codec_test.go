@@ -39,11 +39,13 @@ func goldenCommands() (all []Command) {
 		Command{Enlist: &Replica{"ready.abc123-1", "c"}},
 		Command{Delete: &Delete{"deleting", 7}},
 		Command{Dropped: &Replica{"deleting.abc123-3", "a"}},
-		Command{Adopt: &Adopt{"buried", "buried", ids{"d"}, 1, 4, 100}},
+		Command{Adopt: &Adopt{"buried", "buried", ids{"d"}, 1, 4, 100, 1 << 61}},
 		Command{Delete: &Delete{"buried", 16}},
 		Command{Forget: "d"},
 		Command{SetState: &SetState{"b", notice.Drained}},
 		Command{Pause: new(true)},
+		Command{Place: &Place{"abc123", 4, []Placement{{"founding", 9, founders}}}},
+		Command{Adopt: &Adopt{"adopted", "adopted", ids{"a"}, 1, 4, 100, 1<<61 + 1}},
 	)
 }
 

@@ -87,6 +87,7 @@ type Adopt struct {
 	Voters   int           `json:"voters"`
 	Conf     raft.Index    `json:"conf"`
 	Limit    int           `json:"limit"` // of groups
+	Life     uint64        `json:"life,string,omitempty"`
 }
 
 // The refusals of [State.Apply].
@@ -167,8 +168,8 @@ func (s *State) end(g Group, ch *Changes) {
 	if ch.Names = append(ch.Names, g.Name); g.ID == "" {
 		return
 	}
-	if ch.Groups = append(ch.Groups, g.ID); !s.issued(g.ID) {
-		s.buried[g.ID] = true
+	if ch.Groups = append(ch.Groups, g.ID); !s.Dead(g.ID) {
+		s.buried[g.ID] = Grave{g.ID, g.Life}
 	}
 }
 
@@ -239,6 +240,7 @@ func (s *State) place(c *Place, ch *Changes) error {
 		if taken || g.Phase != Placing && g.Phase != Founding || g.Changed != p.Was {
 			continue
 		}
+		s.giveUp(g.ID)
 		g.ID, g.Phase, g.Founders, g.Replicas, g.Voters = id, Founding, p.Founders, nil, len(p.Founders)
 		for _, f := range p.Founders {
 			g.Replicas = append(g.Replicas, f.ID)
@@ -326,7 +328,7 @@ func (s *State) adopt(c *Adopt, ch *Changes) error {
 	}
 	s.change(Group{
 		Name: c.Name, ID: c.ID, Phase: Ready, Created: s.Index,
-		Replicas: c.Replicas, Voters: c.Voters, Conf: c.Conf,
+		Replicas: c.Replicas, Voters: c.Voters, Conf: c.Conf, Life: c.Life,
 	}, ch)
 	return nil
 }

@@ -4,6 +4,7 @@
 package directory
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -49,7 +50,7 @@ func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 type Phase string
 
 // The phases, in their order. Only a group that is Ready gets requests, so one that has never been
-// Ready has no data, and can be given up at any time.
+// Ready has no data, and can be given up at any time. But see [State.GivenUp].
 const (
 	Placing  Phase = "placing"  // it has only a name
 	Founding Phase = "founding" // its founders elect their first leader
@@ -66,6 +67,8 @@ type Group struct {
 	Changed raft.Index   `json:"changed"` // and the one that has changed it last
 
 	Founders []Founder `json:"founders,omitempty"` // while Founding
+	// Life is that of the configuration of an adopted group. Other Hosts may have groups of its id.
+	Life uint64 `json:"life,string,omitempty"`
 
 	// Replicas is the route: the members of the group's configuration at index Conf, which has so
 	// many Voters. That may have changed since, but only to processes that are Joining. While the
@@ -90,6 +93,21 @@ type Founder struct {
 type Series struct {
 	Tag  string `json:"tag"`
 	Last uint64 `json:"last"`
+	// GivenUp are the numbers of the foundings that were given up, ascending. Those of a cluster that
+	// can found nothing follow each other, so they take no more room as time passes.
+	GivenUp []Span `json:"given_up,omitempty"`
+}
+
+// Span is the numbers from First to Last.
+type Span struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+}
+
+// Grave is a deleted group that was adopted.
+type Grave struct {
+	ID   raft.GroupID `json:"id"`
+	Life uint64       `json:"life,string,omitempty"`
 }
 
 const (
@@ -126,9 +144,9 @@ type State struct {
 
 	processes map[raft.PeerID]Process
 	groups    map[string]Group
-	series    []Series              // the oldest first
-	departed  []SetState            // forgotten while they were drained or retired; the oldest first
-	buried    map[raft.GroupID]bool // deleted groups whose ids are from no series
+	series    []Series               // the oldest first; no list in them is changed in place
+	departed  []SetState             // forgotten while they were drained or retired; the oldest first
+	buried    map[raft.GroupID]Grave // deleted groups that no series speaks for
 
 	// These follow from groups.
 	names  map[raft.GroupID]string
@@ -140,7 +158,7 @@ type State struct {
 func New() *State {
 	return &State{
 		processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
-		buried: map[raft.GroupID]bool{}, names: map[raft.GroupID]string{},
+		buried: map[raft.GroupID]Grave{}, names: map[raft.GroupID]string{},
 		load:   map[raft.PeerID]int{},
 		phases: map[Phase]map[string]bool{Placing: {}, Founding: {}, Ready: {}, Deleting: {}},
 	}
@@ -211,16 +229,71 @@ func (s *State) seriesAt(tag string) int {
 	return slices.IndexFunc(s.series, func(x Series) bool { return x.Tag == tag })
 }
 
-func (s *State) issued(id raft.GroupID) bool {
+// ended reports whether the directory has had a Raft group and has it no longer, and if so, whether
+// it has given up its founding.
+func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
+	if _, recorded := s.names[id]; recorded {
+		return false, false
+	}
+	if _, buried := s.buried[id]; buried {
+		return true, false
+	}
 	_, tag, number, ok := splitID(id)
-	return ok && number <= s.Issued(tag)
+	if !ok || number > s.Issued(tag) {
+		return false, false
+	}
+	_, givenUp = findSpan(s.series[s.seriesAt(tag)].GivenUp, number)
+	return true, givenUp
 }
 
-// Dead reports whether the directory has had a Raft group, and has it no longer. That is final, so
-// a stale copy may be asked. A group that the directory has never heard of is not dead.
+// findSpan returns the position of the span that has a number, or where that would be.
+func findSpan(spans []Span, number uint64) (at int, found bool) {
+	at, _ = slices.BinarySearchFunc(spans, number,
+		func(s Span, n uint64) int { return cmp.Compare(s.Last, n) })
+	return at, at < len(spans) && spans[at].First <= number
+}
+
+// giveUp notes that a founding has failed. An id from a series that was forgotten needs no note.
+func (s *State) giveUp(id raft.GroupID) {
+	_, tag, number, ok := splitID(id)
+	if !ok || number > s.Issued(tag) {
+		return
+	}
+	series := &s.series[s.seriesAt(tag)]
+	spans := series.GivenUp
+	from, found := findSpan(spans, number)
+	if found {
+		return
+	}
+	to, joined := from, Span{number, number}
+	if to < len(spans) && spans[to].First == number+1 {
+		joined.Last, to = spans[to].Last, to+1
+	}
+	if from > 0 && spans[from-1].Last == number-1 {
+		joined.First, from = spans[from-1].First, from-1
+	}
+	series.GivenUp = slices.Concat(spans[:from], []Span{joined}, spans[to:])
+}
+
+// Dead reports whether a Raft group was deleted. That is final, so a stale copy may be asked. A
+// group that the directory has never heard of is not dead.
 func (s *State) Dead(id raft.GroupID) bool {
-	_, recorded := s.names[id]
-	return !recorded && (s.buried[id] || s.issued(id))
+	ended, givenUp := s.ended(id)
+	return ended && !givenUp
+}
+
+// GivenUp reports whether the founding of a Raft group was given up. Nobody has asked for its
+// deletion, and a directory that has gone back in time may give up a group that has been Ready. So
+// only a replica without data may be dropped, and the group can be adopted.
+func (s *State) GivenUp(id raft.GroupID) bool {
+	_, givenUp := s.ended(id)
+	return givenUp
+}
+
+// Life returns the life of an adopted group, also after its deletion; else 0.
+func (s *State) Life(id raft.GroupID) uint64 {
+	g, _ := s.GroupByID(id)
+	return cmp.Or(g.Life, s.buried[id].Life)
 }
 
 // MarkedTag reports whether a tag has the marks that leaders give to theirs: a digit first, and a

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,8 +105,29 @@ func TestAFoundingThatWasGivenUpIsNeverReady(t *testing.T) {
 
 	d.do(Command{Ready: first})
 	require.Equal(t, Founding, d.record("acme").Phase)
-	require.True(t, d.Dead(first))
+	require.True(t, d.GivenUp(first))
+	require.False(t, d.Dead(first))
 	require.Equal(t, 1, d.Load("a"))
+}
+
+func TestFoundingsThatKeepFailingTakeNoRoom(t *testing.T) {
+	d := newTester(t)
+	used := d.ready("used")
+	for _, name := range []string{"a", "b", "c"} {
+		d.do(Command{Create: &Create{name, 10}})
+	}
+	for _, name := range strings.Split("abccbabacacb", "") {
+		d.do(d.placement(name))
+	}
+	before := d.Image()
+	d.do(d.placement("b"))
+	d.do(Command{Delete: &Delete{"used", used.Created}})
+	d.dropped(used, "a", "b")
+
+	require.Equal(t, []Span{{2, 10}}, before.Series[0].GivenUp)
+	require.Equal(t, []Span{{2, 10}, {13, 13}}, d.Image().Series[0].GivenUp)
+	require.True(t, d.Dead(used.ID))
+	require.False(t, d.GivenUp(used.ID))
 }
 
 // The group may have moved from a to d, and b and d would then be a majority.
@@ -136,7 +158,7 @@ func TestARouteNeverGoesBack(t *testing.T) {
 
 func TestAnAdoptedGroupIsDeletedForGood(t *testing.T) {
 	d := newTester(t)
-	adopt := Command{Adopt: &Adopt{"users", "users", ids{"a"}, 1, 4, 10}}
+	adopt := Command{Adopt: &Adopt{"users", "users", ids{"a"}, 1, 4, 10, 77}}
 	d.do(adopt)
 	d.do(adopt)
 	g := d.record("users")
@@ -144,6 +166,7 @@ func TestAnAdoptedGroupIsDeletedForGood(t *testing.T) {
 	d.dropped(g, "a")
 
 	require.True(t, d.Dead("users"))
+	require.EqualValues(t, 77, d.Life("users"))
 	require.ErrorIs(t, d.try(adopt), ErrTaken)
 	require.EqualValues(t, "users.abc123-1", d.ready("users").ID)
 }

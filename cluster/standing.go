@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// standing is what the copy of the directory says about this process's replica of a Raft group.
+type standing struct {
+	directory.Group      // zero: there is no record
+	dead, givenUp   bool // see directory.State.Dead and GivenUp
+	// namesake: the directory speaks of an adopted group, and the replica here belongs to another one
+	// of that id.
+	namesake bool
+}
+
+// deleted reports whether a user has asked for the end of the replica's group.
+func (s *standing) deleted() bool {
+	return !s.namesake && (s.dead || s.Phase == directory.Deleting)
+}
+
+func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
+	var life uint64
+	c.dir.read(func(s *directory.State) {
+		st.Group, _ = s.GroupByID(id)
+		st.dead, st.givenUp, life = s.Dead(id), s.GivenUp(id), s.Life(id)
+	})
+	if life != 0 {
+		own, _ := notice.Unwrap(c.host).Trace(id)
+		st.namesake = own != 0 && own != life
+	}
+	return st
+}
+
+// hasData reports whether a replica stores a command or a snapshot. Then its group has been Ready,
+// whatever the directory says.
+func (c *Cluster) hasData(n *node.Node) (bool, error) {
+	return bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host).HasData(n)
+}
