@@ -46,6 +46,7 @@ type Host struct {
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
+	stirred     atomic.Bool // since the janitor last looked at the members, see stir
 	shedding    shedding
 	closeLog    func() error  // nil: the log is the user's
 	publishAt   atomic.Int64  // a time, see bookPublication

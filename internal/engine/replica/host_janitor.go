@@ -63,11 +63,24 @@ func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
 	}
 }
 
+// stir is called after a change of anything that the janitor goes by: a member's view or life, the
+// members, or the board. Without one it leaves the members alone, so idle groups cost nothing.
+func (h *Host) stir() {
+	if !h.stirred.Load() { // the shards share it
+		h.stirred.Store(true)
+	}
+}
+
 func (h *Host) makeRound(ctx context.Context) {
+	defer h.freeLate()
+	if !h.stirred.Swap(false) {
+		return
+	}
 	questions := map[raft.Peer][]notice.Deletion{}
 	for _, r := range h.members() {
 		switch life := r.GroupLife(); {
 		case r.Deleted():
+			h.stir()                      // until it is gone
 			if !h.claimed(r.opts.Group) { // or its state machine holds up an earlier attempt
 				h.tidyUp(ctx, r.opts.Group)
 			}
@@ -80,6 +93,7 @@ func (h *Host) makeRound(ctx context.Context) {
 	}
 	var calls sync.WaitGroup
 	for p, all := range questions {
+		h.stir() // until they answer, or are heard again
 		calls.Go(func() {
 			for some := range slices.Chunk(all, maxAsked) {
 				answer, err := h.exchange(ctx, p, askNotices, notice.Board{Deletions: some})
@@ -90,7 +104,6 @@ func (h *Host) makeRound(ctx context.Context) {
 		})
 	}
 	calls.Wait()
-	h.freeLate()
 }
 
 func (h *Host) claimed(id raft.GroupID) bool {

@@ -58,6 +58,7 @@ func (r *Replica) renewView() {
 		defer k.outdated.Store(false) // last, or another reader would take the old view
 		if l.work == nil {            // else a turn has failed halfway
 			r.view.Store(l.newView(l.turnAt))
+			r.host.stir()
 		}
 	}
 }
