@@ -28,6 +28,10 @@ func TestLongUpgradeOfAutopilots(t *testing.T) {
 			u.restart(m, u.other(m))
 		}
 		endLoad()
-		operate(u.new, []*process{founders[0].process}, "members", "--check")
+		var all []*process // any of them may lead
+		for _, m := range u.members {
+			all = append(all, m.process)
+		}
+		operate(u.new, all, "members", "--check")
 	})
 }
