@@ -55,7 +55,7 @@ func TestIndexOfAHugeLog(t *testing.T) {
 	var firsts []raft.Index
 	for n := range 6 {
 		e := small(l.last.Index + 1)[0]
-		at := int64(segmentHead + n%2*(size-2*frame))
+		at := segmentHead + int64(n%2)*(size-2*frame)
 		l.extend(&e, place{segments[n/2], at, at + batchHead}, memberDialect.spanBytes)
 		firsts = append(firsts, e.Index)
 		// As if many entries had joined the extent.
@@ -67,7 +67,7 @@ func TestIndexOfAHugeLog(t *testing.T) {
 		require.Equal(t, n, l.extentOf(first))
 		require.Equal(t, n, l.extentOf(first+gap))
 		require.Equal(t, n/2, l.extents[n].in(segments))
-		require.Equal(t, int64(segmentHead+n%2*(size-2*frame)), l.extents[n].offset(segments[n/2]))
+		require.Equal(t, segmentHead+int64(n%2)*(size-2*frame), l.extents[n].offset(segments[n/2]))
 		require.Equal(t, n/2 == 1, l.extents[n].isIn(segments[1]))
 		require.EqualValues(t, frame, l.bytesOf(n))
 	}

@@ -1,28 +1,29 @@
-package raft_test
+package raft
+
+// This file must not import the package by its path: a program may have it under that of
+// hashicorp/raft, and "go mod tidy" would then fail.
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"time"
-
-	raft "github.com/jraft-go/jraft/contrib/hashicorp"
 )
 
-// A program of hashicorp/raft, with only its import changed.
+// A program of hashicorp/raft runs unchanged.
 func ExampleNewRaft() {
-	config := raft.DefaultConfig()
+	config := DefaultConfig()
 	config.LocalID, config.LogOutput = "a", io.Discard
-	store := raft.NewInmemStore()
-	addr, transport := raft.NewInmemTransport("")
-	r, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(),
+	store := NewInmemStore()
+	addr, transport := NewInmemTransport("")
+	r, err := NewRaft(config, &MockFSM{}, store, store, NewInmemSnapshotStore(),
 		transport)
 	if err != nil {
 		panic(err)
 	}
 	defer func() { _ = r.Shutdown().Error() }()
-	servers := []raft.Server{{ID: "a", Address: addr}}
-	if err := r.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
+	servers := []Server{{ID: "a", Address: addr}}
+	if err := r.BootstrapCluster(Configuration{Servers: servers}).Error(); err != nil {
 		panic(err)
 	}
 	<-r.LeaderCh()

@@ -38,7 +38,7 @@ func TestMetricsOfACluster(t *testing.T) {
 		collector, registry := raftprom.NewClusterCollector(all[0]), prometheus.NewPedanticRegistry()
 		registry.MustRegister(collector, raftprom.NewHostCollector(all[0].Host()))
 		scrape := func() samples {
-			time.Sleep(10 * time.Second)
+			time.Sleep(10700 * time.Millisecond) // not at the very moment at which leaders are moved
 			families, err := registry.Gather()
 			require.NoError(t, err)
 			s := samples{}

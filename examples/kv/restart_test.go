@@ -9,25 +9,37 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // process is a member in a process of its own.
 type process struct {
-	*launch.Process
+	*exec.Cmd
 	http string
 	args []string
 }
 
 func (p *process) start(t *testing.T) {
-	p.Process = launch.Start(t, p.http, launch.Self([]string{"KV_PASSWORD=secret"}, p.args...))
+	p.Cmd = exec.Command(os.Args[0], p.args...)
+	p.Env = append(os.Environ(), "KV_PASSWORD=secret")
+	log := &strings.Builder{}
+	p.Stdout, p.Stderr = log, log
+	require.NoError(t, p.Start())
+	t.Cleanup(func() {
+		_ = p.Process.Kill()
+		_ = p.Wait()
+		if t.Failed() {
+			t.Log(p.http + ":\n" + log.String())
+		}
+	})
 }
 
 func (p *process) ready() bool {
@@ -77,13 +89,28 @@ func do(c *http.Client, method, path, body string) (string, error) {
 	return string(text), err
 }
 
+// taken has the addresses that tests use, although nobody may listen there at the moment.
+var taken sync.Map
+
+func freeAddrs(t *testing.T, n int) (addrs []string) {
+	for len(addrs) < n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		require.NoError(t, l.Close())
+		if _, used := taken.LoadOrStore(l.Addr().String(), true); !used {
+			addrs = append(addrs, l.Addr().String())
+		}
+	}
+	return addrs
+}
+
 // TestRollingRestart: three members begin a group, and a fourth joins, all with the same flags.
 // Then each is restarted in turn, the leader too. No request of a client fails in the meantime, and
 // each read has the write before it.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	var members balancer
-	addrs := launch.Addrs(t, 8)
+	addrs := freeAddrs(t, 8)
 	peers := fmt.Sprintf("a=%s,b=%s,c=%s", addrs[0], addrs[1], addrs[2])
 	for i, id := range []string{"a", "b", "c", "d"} {
 		p := &process{http: addrs[4+i], args: []string{"member", "--id", id, "--peers", peers,
@@ -120,7 +147,8 @@ func TestRollingRestart(t *testing.T) {
 	}
 	for _, p := range members {
 		p.awaitReady(t)
-		p.Stop()
+		require.NoError(t, p.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, p.Wait(), "it ends in order")
 		p.start(t)
 	}
 	members[3].awaitReady(t)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -111,7 +110,7 @@ func TestLongUnattended(t *testing.T) {
 		t.Skip("runs five processes for some ten seconds: set JRAFT_LONG=1")
 	}
 	t.Parallel()
-	addrs, members, order := launch.Addrs(t, 10), fleet{}, rand.Perm(5)
+	addrs, members, order := freeAddrs(t, 10), fleet{}, rand.Perm(5)
 	var all balancer
 	t.Log("five machines start with the same seeds, in the order", order)
 	for _, i := range order {
@@ -129,7 +128,7 @@ func TestLongUnattended(t *testing.T) {
 	require.NoError(t, err)
 
 	t.Log("the leader is killed for good, and replaced:", leader)
-	members[leader].Kill()
+	require.NoError(t, members[leader].Process.Kill())
 	delete(members, leader)
 	members.awaitOneGroup(t)
 
@@ -141,7 +140,8 @@ func TestLongUnattended(t *testing.T) {
 			require.ErrorContains(t, err, "501 Not Implemented")
 			require.ErrorContains(t, err, id, "the refusal names who lags")
 		}
-		p.Stop()
+		require.NoError(t, p.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, p.Wait())
 		p.args = p.args[:len(p.args)-1]
 		p.start(t)
 		members.awaitOneGroup(t)
@@ -156,7 +156,7 @@ func TestLongUnattended(t *testing.T) {
 	odd := members.awaitOneGroup(t)
 	t.Log("the leader's state is changed behind the log:", odd)
 	require.Empty(t, members[odd].report().Verification.Diverged)
-	require.NoError(t, members[odd].Signal(syscall.SIGUSR1))
+	require.NoError(t, members[odd].Process.Signal(syscall.SIGUSR1))
 	require.Eventually(t, func() bool {
 		for id, p := range members {
 			if s := p.report(); s.Role == "leader" && id != odd {
