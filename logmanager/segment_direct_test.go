@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,6 +118,72 @@ func TestDirectWriteFails(t *testing.T) {
 	l.files.Fail(vfs.OpSyncData, 1, broken)
 	require.ErrorIs(t, l.Write([]logmanager.Write{l.next("g", 1)}), broken)
 	require.ErrorIs(t, l.Write(nil), broken, "it is final")
+}
+
+// countingDirect counts the zeros that are written to spares past the page cache, or refuses them.
+type countingDirect struct {
+	*vfs.Mem
+	zeros   int64
+	refusal error
+}
+
+type countedSpare struct {
+	vfs.DirectFile
+	files *countingDirect
+}
+
+func (c *countingDirect) OpenDirect(name string) (vfs.DirectFile, error) {
+	f, err := c.Mem.OpenDirect(name)
+	if err == nil && strings.HasSuffix(name, ".new") {
+		f = countedSpare{f, c}
+	}
+	return f, err
+}
+
+func (c countedSpare) WriteBlocks(offset, size int64, head, data []byte) error {
+	if c.files.refusal != nil {
+		return c.files.refusal
+	}
+	c.files.zeros += size
+	return c.DirectFile.WriteBlocks(offset, size, head, data)
+}
+
+func TestSpareIsFilledPastThePageCache(t *testing.T) {
+	const part, rest = 512 << 10, 512 // the first part follows the head; the rest is no whole block
+	broken := errors.New("I/O error")
+	for _, c := range []struct {
+		refusal, reported error
+		direct            int64
+	}{
+		{direct: 3 * part},
+		{refusal: errors.ErrUnsupported},
+		{refusal: vfs.ErrNoSpace},
+		{refusal: broken, reported: broken},
+	} {
+		files := &countingDirect{Mem: vfs.NewMem(source(1)), refusal: c.refusal}
+		files.UseDirectWrites(1024)
+		o := segmentsOf(4*part + rest)
+		s, err := logmanager.OpenSegments(files, "log", o)
+		require.NoError(t, err)
+		open := files.OpenFiles()
+		require.ErrorIs(t, s.Prepare(), c.reported)
+		require.Equal(t, c.direct, files.zeros)
+		require.LessOrEqual(t, files.OpenFiles(), open+1, "the spare, once")
+
+		entries := []raft.Entry{
+			entry(0, 1, strings.Repeat("x", 3*part)), entry(0, 2, strings.Repeat("y", 3*part)),
+		}
+		for i := range entries { // the second one begins the next segment
+			require.NoError(t, s.Write([]logmanager.Write{{Group: "g", Entries: entries[i : i+1]}}))
+		}
+		files.Crash(vfs.KeepNone)
+		s, err = logmanager.OpenSegments(files, "log", o)
+		require.NoError(t, err)
+		read, err := s.Read("g", 1, 2, 8*part, nil)
+		require.NoError(t, err)
+		require.True(t, slices.EqualFunc(entries, read, same))
+		require.NoError(t, s.Close())
+	}
 }
 
 // TestOverwritesOnDisk: while a reader keeps the end of the log in the page cache, each write can

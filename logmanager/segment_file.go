@@ -145,14 +145,18 @@ func (m *segmentMaker) writeHead(s *segment) error {
 // fill writes zeros to the next part of a spare. It returns false if all of it was filled before.
 //
 // The first write to allocated space changes the file system's own structures, which makes the next
-// sync slower. This saves the log's writes from that.
+// sync slower. This saves the log's writes from that. The zeros go past the page cache if they can:
+// nobody reads them, and the cache would need a segment's worth of fresh memory.
 func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	n := min(s.size-s.filled, fillBytes-s.filled%fillBytes)
 	if n == 0 {
 		return false, nil
 	}
-	if err = vfs.WriteZeros(s.file, s.filled, s.filled+n); err == nil {
-		err = s.file.SyncData()
+	err = vfs.WriteZerosDirectly(m.files, s.name, s.filled, n)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, vfs.ErrNoSpace) {
+		if err = vfs.WriteZeros(s.file, s.filled, s.filled+n); err == nil {
+			err = s.file.SyncData()
+		}
 	}
 	if err != nil {
 		return false, storageError("fill "+s.name, err)

@@ -58,6 +58,25 @@ func WriteZeros(f File, from, to int64) error {
 	return nil
 }
 
+// WriteZerosDirectly writes zeros durably, past the page cache. Its errors are those of
+// [DirectFile.WriteBlocks]. It is unsupported if the range is not made of whole blocks, or if the
+// file can't be opened for it.
+func WriteZerosDirectly(files FS, name string, offset, size int64) error {
+	direct, ok := files.(DirectFS)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	f, err := direct.OpenDirect(name)
+	if err != nil {
+		return errors.ErrUnsupported // for instance for lack of a file descriptor
+	}
+	defer func() { _ = f.Close() }() // all that it has written is durable
+	if block := f.BlockBytes(); offset%block != 0 || size%block != 0 {
+		return errors.ErrUnsupported
+	}
+	return f.WriteBlocks(offset, size, nil, nil)
+}
+
 // Zero is like [WriteZeros], but where the system can, it only marks most of a large range as
 // unwritten. The space stays allocated. It is durable after Sync.
 func Zero(f File, from, to int64) error {
