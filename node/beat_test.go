@@ -174,6 +174,22 @@ func TestSleepingGroupsGetNoTurnsAndWakeAtOnce(t *testing.T) {
 	})
 }
 
+func TestJanitorLeavesSleepingGroupsAlone(t *testing.T) {
+	withSleepers(t, func(t *testing.T, s *sleepers) {
+		s.write(0, time.Second)
+		time.Sleep(8 * time.Second)
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			for _, h := range s.hosts {
+				require.False(t, h.runtime.Stirred())
+			}
+		}
+		s.kill(0)
+		time.Sleep(2 * time.Second)
+		require.True(t, s.hosts[1].runtime.Stirred(), "its groups miss a voter")
+	})
+}
+
 func TestSleepingGroupsOutliveTheirLeadersProcess(t *testing.T) {
 	withSleepers(t, func(t *testing.T, s *sleepers) {
 		b, c := len(s.leaders(1)), len(s.leaders(2))

@@ -71,6 +71,9 @@ func (h *Host) stir() {
 	}
 }
 
+// Stirred reports whether the janitor will look at all members in its next round.
+func (h *Host) Stirred() bool { return h.stirred.Load() }
+
 func (h *Host) makeRound(ctx context.Context) {
 	defer h.freeLate()
 	if !h.stirred.Swap(false) {
