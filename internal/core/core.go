@@ -137,7 +137,6 @@ type Core struct {
 	fresh     Fresh
 
 	termSeq    uint64    // the write that makes the term durable
-	rolledBack bool      // since its start, the log has lacked what this member had acknowledged
 	renewedSeq uint64    // the write that makes a new incarnation durable, see renewIncarnation
 	promises   []promise // messages that rest on a write, in the order of their writes
 	writes     []writing // writes in flight, oldest first
@@ -151,25 +150,26 @@ type Core struct {
 
 	room           room              // on this member's disk
 	snapshot       raft.SnapshotMeta // the newest one on this member; zero: none
-	baseLost       bool              // see knowsConfiguration
 	older          []raft.Index      // last indexes of the snapshots kept before it, oldest first
 	saveAgainAt    time.Duration     // when a follower may cause another snapshot, see offerSnapshot
 	installing     Install           // the install in progress; zero: none
 	installedBytes int64             // of its snapshot, received so far
 	installWorked  bool              // the host has worked on it since the leader was last told
 	saving         bool              // see Saving
+	baseLost       bool              // see knowsConfiguration
 	unsavedFrom    raft.Index        // what was applied when [Core.Unsaved] began; 0: it has not
 
 	fetching     []raft.PeerID // peers for which a [Fetch] is not answered yet
 	lastForward  uint64        // number of the last batch forwarded to a leader
 	lastQuestion uint64        // id of the last ReadIndex; the first one is drawn anew at each start
 
-	wasMember      bool              // some configuration, now or earlier, contained this member
 	told           toldConfiguration // see identity_doubt.go
 	askedAt        time.Duration     // when the voters were last asked for it; 0: never
 	doubt          doubt
 	believed       raft.PeerID   // the last stranger that was believed
+	wasMember      bool          // some configuration, now or earlier, contained this member
 	wasCurrent     bool          // since its start, it has once caught up with a leader
+	rolledBack     bool          // since its start, the log has lacked what it had acknowledged
 	outsiderTermAt time.Duration // when a peer without a vote may end a term of this leader again
 
 	handovers []handover
