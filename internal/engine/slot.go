@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/engine/shard"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -73,6 +74,15 @@ func (s *Slot) Send(msgs []raft.Message, peers shard.Addresses) { s.seat.Send(ms
 
 // Fetch reads old entries of the log.
 func (s *Slot) Fetch(f core.Fetch) { s.loop.engine.reader.add(fetch{s, f}) }
+
+// Footprint empties the list of the memory that is loaded ahead of the member's next turn, and
+// returns it for the member to fill.
+func (s *Slot) Footprint() *prefetch.List {
+	l := &s.seat.Footprint
+	l.Reset()
+	prefetch.Add(l, s)
+	return l
+}
 
 // seated is a slot as its shard sees it.
 type seated struct{ *Slot }

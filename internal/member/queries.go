@@ -3,6 +3,7 @@ package member
 import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -55,3 +56,9 @@ func (m *Member[C]) Sizes() core.Sizes { return m.core.Sizes() }
 
 // Unplaced returns the command that a [core.Placed] is about, during [Hooks].Output.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
+
+// Footprint lists the memory that nearly every turn uses.
+func (m *Member[C]) Footprint(l *prefetch.List) {
+	prefetch.Add(l, m)
+	m.core.Footprint(l)
+}

@@ -13,6 +13,7 @@ package addresses
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -140,3 +141,6 @@ func Routes(there, back []string) (list []Route) {
 	}
 	return list
 }
+
+// Footprint lists the memory that [Book.Learned] uses.
+func (b *Book) Footprint(l *prefetch.List) { prefetch.AddSlice(l, b.learned) }

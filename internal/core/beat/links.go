@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -105,4 +106,10 @@ func (l *Links) tie(id raft.PeerID) *Tie {
 		}
 	}
 	return nil
+}
+
+// Footprint lists the memory that each turn of the member uses.
+func (l *Links) Footprint(list *prefetch.List) {
+	prefetch.Add(list, l)
+	prefetch.AddSlice(list, l.ties)
 }

@@ -13,10 +13,19 @@ func (r *Replica) handler() transport.Handler {
 	if r.links == nil {
 		return handler{r}
 	}
-	return struct {
-		transport.Handler
-		transport.Server
-	}{handler{r}, handler{r}}
+	return hostedHandler{r}
+}
+
+// hostedHandler is a [handler] without the optional methods. It is a single pointer, so that a
+// message reaches the replica without another cache miss.
+type hostedHandler handler
+
+// Receive implements transport.Handler.
+func (h hostedHandler) Receive(msgs []raft.Message) { handler(h).Receive(msgs) }
+
+// Serve implements transport.Server.
+func (h hostedHandler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
+	return handler(h).Serve(ctx, r)
 }
 
 // handler is what the transport calls. It is a type of its own to keep these methods out of

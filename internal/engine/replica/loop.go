@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -66,6 +67,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return 0, err
 	}
 	l.work = r.inbox.take()
+	prefetch.Value(l.work)
 	l.work.Written = written
 	wall := time.Now()
 	now := wall.Sub(r.epoch)
@@ -79,7 +81,19 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.tendMemory(now))
 	spareWork.Put(l.work)
 	l.work = nil
+	if r.onDemand() { // a member that is alone stays in the caches
+		l.noteFootprint()
+	}
 	return next, nil
+}
+
+// noteFootprint lists the memory that the next turn will use.
+func (l *loop) noteFootprint() {
+	r, list := l.replica, l.slot.Footprint()
+	prefetch.Add(list, r)
+	prefetch.Add(list, r.applier)
+	prefetch.Add(list, r.snapshotter)
+	l.member.Footprint(list)
 }
 
 // Fetched implements engine.Member.

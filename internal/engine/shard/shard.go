@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -58,6 +59,9 @@ type Seat[M Member] struct {
 
 	deadline time.Duration
 	position int // in the heap of deadlines, unless the deadline is Never
+
+	// Footprint is loaded shortly before the member's turn. The member may change it during its turn.
+	Footprint prefetch.List
 }
 
 // Add seats a member, which gets no turn before it is woken. Add does not change the shard, so any
@@ -112,8 +116,15 @@ func (s *Shard[M]) Turn(now time.Duration) (served int, waited time.Duration) {
 		t.Wake(t.deadline)
 		t.setDeadline(Never)
 	}
+	if s.first != nil {
+		s.first.Footprint.Load()
+	}
 	for range min(s.ready, maxTurn) {
 		t := s.dequeue()
+		if next := s.first; next != nil {
+			next.Footprint.Load()
+			prefetch.Value(next.next)
+		}
 		if t.shard == nil {
 			continue
 		}

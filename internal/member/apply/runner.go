@@ -3,6 +3,8 @@ package apply
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/prefetch"
 )
 
 // Runner runs an [Applier] in a goroutine of its own, or on [Workers]. Its queue has no bound: the
@@ -164,6 +166,8 @@ func (r *Runner) run() {
 
 // drain does a runner's work on a worker, until there is no more.
 func (r *Runner) drain() {
+	prefetch.Value(r)
+	prefetch.Value(r.applier)
 	for n := r.wakeUps.Load(); n > 0 && r.step(); {
 		n = r.wakeUps.Add(-n)
 	}

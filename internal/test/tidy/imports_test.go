@@ -21,12 +21,13 @@ var mayImport = map[string][]string{
 	"internal/envelope":            nil,
 	"internal/vfs":                 nil,
 	"internal/invariant":           nil,
+	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
 	"internal/logs":                nil, // the logger of who sets none
 	"internal/netproxy":            nil,
 	"internal/test/tidy":           nil,
 	"internal/message":             {"internal/address", "raft"},
-	"internal/member/apply":        {"raft", "fsm"},
+	"internal/member/apply":        {"raft", "fsm", "internal/prefetch"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
 	"fsm":                          {"raft"},
@@ -37,16 +38,16 @@ var mayImport = map[string][]string{
 	"internal/format":              {"raft"},
 	"snapshot":                     {"raft", "internal/vfs", "internal/invariant"},
 	"internal/test/enumerate":      {"raft", "internal/vfs", "logmanager", "snapshot"},
-	"internal/core/beat":           {"raft"},
+	"internal/core/beat":           {"raft", "internal/prefetch"},
 	// The themes of the core can't import it, so each gets what it needs as arguments.
-	"internal/core/addresses": {"raft"},
+	"internal/core/addresses": {"raft", "internal/prefetch"},
 	"internal/core/clock":     {"raft"},
 	"internal/core/forward":   {"raft", "replicator"},
 	"internal/core/notes":     {"raft", "ballotbox"},
 	"internal/core/observe":   {"raft", "replicator"},
 	"internal/core": {
 		"internal/core/addresses", "internal/core/clock", "internal/core/forward",
-		"internal/core/notes", "internal/core/observe",
+		"internal/core/notes", "internal/core/observe", "internal/prefetch",
 		"raft", "internal/core/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
@@ -64,7 +65,7 @@ var mayImport = map[string][]string{
 	"internal/operate/health": {"raft", "internal/core", "internal/core/observe", "ballotbox"},
 	// what a member decides beside the protocol
 	"internal/member": {
-		"internal/operate/health", "internal/invariant", "internal/core/clock",
+		"internal/operate/health", "internal/invariant", "internal/core/clock", "internal/prefetch",
 		"raft", "internal/core", "internal/member/apply", "logmanager", "fsm", "snapshot", "transport",
 	},
 	"internal/member/membertest": {
@@ -79,9 +80,12 @@ var mayImport = map[string][]string{
 		"internal/address", "internal/operate/notice",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
-	"internal/engine/shard": {"raft", "internal/core", "internal/member/apply", "logmanager"},
+	"internal/engine/shard": {
+		"raft", "internal/core", "internal/member/apply", "internal/prefetch", "logmanager",
+	},
 	"internal/engine": {
 		"raft", "internal/core", "internal/member/apply", "internal/engine/shard", "logmanager",
+		"internal/prefetch",
 	},
 	"internal/engine/snapshotter": {
 		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport",
@@ -90,7 +94,7 @@ var mayImport = map[string][]string{
 	"internal/engine/replica": {
 		"raft", "internal/core", "internal/member", "internal/core/beat", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
-		"internal/engine/snapshotter",
+		"internal/engine/snapshotter", "internal/prefetch",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},

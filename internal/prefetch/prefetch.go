@@ -1,0 +1,71 @@
+// Package prefetch asks the processor to load memory before it is used.
+//
+// Among thousands of groups, a member has left the processor's caches by the time of its next turn.
+// The turn would then follow some twenty pointers, and wait for the memory at each. So each turn
+// notes what the member consists of, and its shard loads all of that at once, one turn ahead.
+//
+// It is only a hint. A list that is incomplete or outdated costs time, and changes nothing else. On
+// processors other than amd64 nothing is loaded.
+package prefetch
+
+import "unsafe"
+
+const (
+	lineBytes = 64 // of a cache line
+	maxLines  = lineBytes - 1
+	// sliceBytes is how much of a slice is loaded. The processor detects a longer scan by itself.
+	sliceBytes = 3 * lineBytes
+)
+
+// List is a bounded list of places in memory; what does not fit is left out. It holds no pointers,
+// so it keeps nothing alive. The zero value is empty.
+type List struct {
+	count int
+	spans [24]span
+}
+
+// span is the address of a cache line. Its low bits, which are free, count the lines from there on.
+type span uintptr
+
+// Reset empties the list.
+func (l *List) Reset() { l.count = 0 }
+
+// Load starts to load all places, and does not wait for them.
+func (l *List) Load() { load(l.spans[:l.count]) }
+
+// Add adds what p points to, unless it is nil.
+func Add[T any](l *List, p *T) {
+	if p != nil {
+		l.add(uintptr(unsafe.Pointer(p)), unsafe.Sizeof(*p))
+	}
+}
+
+// AddSlice adds the first elements of a slice, and its capacity for those that will be appended.
+func AddSlice[T any](l *List, s []T) {
+	first := unsafe.SliceData(s)
+	l.add(uintptr(unsafe.Pointer(first)), min(uintptr(cap(s))*unsafe.Sizeof(*first), sliceBytes))
+}
+
+// Value starts to load what p points to, up to about 4 KB.
+func Value[T any](p *T) {
+	if p != nil {
+		var spans [1]span
+		load(spans[:fill(spans[:], uintptr(unsafe.Pointer(p)), unsafe.Sizeof(*p))])
+	}
+}
+
+func (l *List) add(from, bytes uintptr) { l.count += fill(l.spans[l.count:], from, bytes) }
+
+// fill covers as much of a range as it can with the spans, and returns how many it has used.
+func fill(spans []span, from, bytes uintptr) (n int) {
+	if bytes == 0 {
+		return 0
+	}
+	line := from - from%lineBytes
+	for left := (from - line + bytes + lineBytes - 1) / lineBytes; left > 0 && n < len(spans); n++ {
+		lines := min(left, maxLines)
+		spans[n] = span(line + lines)
+		line, left = line+lines*lineBytes, left-lines
+	}
+	return n
+}
