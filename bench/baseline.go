@@ -15,4 +15,4 @@ import (
 var errBaseline = errors.New("this baseline runs one group over gRPC")
 
 func listenTCP(string, *tls.Config) (transport.Transport, error) { return nil, errBaseline }
-func newJraftHost(wire, string) (host, error)                    { return nil, errBaseline }
+func newJraftHost(wire, string, int) (host, error)               { return nil, errBaseline }

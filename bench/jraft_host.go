@@ -13,16 +13,19 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// jraftHost is node.Host with its defaults.
+// jraftHost is node.Host with its defaults, and room for all groups.
 type jraftHost struct {
 	wire      wire
 	addr      string
+	groups    int
 	transport transport.Transport
 	host      *node.Host
 	nodes     []*node.Node
 }
 
-func newJraftHost(w wire, addr string) (host, error) { return &jraftHost{wire: w, addr: addr}, nil }
+func newJraftHost(w wire, addr string, groups int) (host, error) {
+	return &jraftHost{wire: w, addr: addr, groups: groups}, nil
+}
 
 func (h *jraftHost) listen(id, dir string) (addr string, err error) {
 	if h.transport, err = h.wire.listen(h.addr, id); err != nil {
@@ -30,6 +33,7 @@ func (h *jraftHost) listen(id, dir string) (addr string, err error) {
 	}
 	h.host, err = node.NewHost(node.HostOptions{
 		ID: raft.PeerID(id), Cluster: benchCluster, Dir: dir, Transport: h.transport,
+		MaxGroups: h.groups,
 	})
 	return h.transport.Addr(), err
 }

@@ -36,7 +36,7 @@ type hosted struct {
 func newSharded(o memberOptions) (s *sharded, err error) {
 	s = &sharded{dir: o.dir, machines: make([]machine, o.groups)}
 	if w, ours := wires[o.system]; ours {
-		s.host, err = newJraftHost(w, o.addr)
+		s.host, err = newJraftHost(w, o.addr, o.groups)
 	} else if o.system == nameDragonboat {
 		s.host = &dragonboatHost{}
 	} else {
