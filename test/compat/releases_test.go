@@ -14,10 +14,11 @@ const (
 	withUpgrades release = "v0-dc34b9a"
 	withHosts    release = "v0-eccae5fb" // and the autopilot
 	withNotices  release = "v0-2a9255b6"
+	withCluster  release = "v0-e04932a2" // and the packages typed and service
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster}
 
 var allReleases = flag.Bool("all-releases", false,
 	"build and run every release, not only the oldest and the newest one that a test applies to")
