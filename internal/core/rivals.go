@@ -40,11 +40,12 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayOutdo reports whether this member has not yet hurried because of that rival. Members of other
-// libraries keep to their own turns.
+// mayOutdo reports whether this member has not yet hurried because of that rival. One that has
+// given way does not hurry: it would split the vote with the member that it let go first. Members
+// of other libraries keep to their own turns.
 func (c *Core) mayOutdo(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.outdone, rival) &&
-		!c.o.Foreign
+		c.leaderless.gaveWay == 0 && !c.o.Foreign
 }
 
 // goesFirst reports whether this member is about to campaign itself, and is better than a rival

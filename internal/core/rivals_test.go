@@ -30,8 +30,18 @@ func TestBetterMemberGoesFirstOnce(t *testing.T) {
 	require.False(t, best.askedBy(line[1]))
 	require.Empty(t, c.inFlight, "a request never starts a campaign by itself")
 	require.Less(t, best.electionAt(), c.now+testElection/50)
-	require.True(t, best.askedBy(line[1]), "the better member may be unable to win")
 	require.False(t, best.askedBy(line[2]))
+	require.True(t, best.askedBy(line[1]), "the better member may be unable to win")
+}
+
+func TestMemberThatHasGivenWayKeepsWaiting(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	line := c.inLine("a", "b", "c")
+	middle := line[1]
+	middle.awaitElection()
+	require.True(t, middle.askedBy(line[0]))
+	require.True(t, middle.askedBy(line[2]))
+	require.Greater(t, middle.electionAt(), c.now+testElection/2)
 }
 
 func TestWorseMemberGivesWayAFewTimes(t *testing.T) {

@@ -3,6 +3,9 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // Messages take longer than a turn, so all members ask at once. They settle who goes first, and no
@@ -31,9 +34,23 @@ func TestScenarioRivalsOnSlowLinks(t *testing.T) {
 // The same with every member up, so that two rivals could each get a quorum of pre-votes from the
 // others.
 func TestScenarioRivalsAmongFive(t *testing.T) {
-	const starts = 40
+	const starts, splits = 40, 3
 	w := calm(5)
 	w.LinkDelay = w.Election / 20
+	restartAll(t, w, starts, splits)
+}
+
+// On slower links, a member often gives way to a better one and is then asked by a worse one. It
+// must keep waiting.
+func TestScenarioRivalInTheMiddle(t *testing.T) {
+	const starts, splits = 100, 10
+	w := calm(5)
+	w.LinkDelay = w.Election / 10
+	restartAll(t, w, starts, splits)
+}
+
+// restartAll restarts all members at once, again and again, and bounds the split votes.
+func restartAll(t *testing.T, w *swarm.Swarm, starts, splits raft.Term) {
 	playIn(t, w, func(c *Cluster) {
 		first := c.elect().Status.Term
 		for range starts {
@@ -44,7 +61,8 @@ func TestScenarioRivalsAmongFive(t *testing.T) {
 			c.elect()
 		}
 		spent := c.elect().Status.Term - first
-		c.check(spent <= starts+3, "I34 stable leadership", "%d elections take %d terms", starts, spent)
+		c.check(spent <= starts+splits, "I34 stable leadership",
+			"%d elections take %d terms", starts, spent)
 	})
 }
 
