@@ -12,7 +12,8 @@ import (
 //
 //	on seeing a rival, the better member asks at once, and the other waits.
 //
-// Both are limited, in case the better one can't win. After that, chance decides, as in the paper.
+// A member that waits does not ask because of a third one with the same log. All this is limited,
+// in case the better one can't win. After that, chance decides, as in the paper.
 
 // rivals is what a member has done about rivals since it last had a leader.
 type rivals struct {
@@ -40,19 +41,20 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayOutdo reports whether this member has not yet hurried because of that rival. One that has
-// given way does not hurry: it would split the vote with the member that it let go first. Members
-// of other libraries keep to their own turns.
+// mayOutdo reports whether this member has not yet hurried because of that rival. Members of other
+// libraries keep to their own turns.
 func (c *Core) mayOutdo(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.outdone, rival) &&
-		c.leaderless.gaveWay == 0 && !c.o.Foreign
+		!c.o.Foreign
 }
 
 // goesFirst reports whether this member is about to campaign itself, and is better than a rival
-// with the same log.
+// with the same log. One that has given way is not about to: it would split the vote with the
+// member that it let go first. It still hurries for a rival with a shorter log, which can't win.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
+		c.leaderless.gaveWay == 0 &&
 		r.term == c.term()+1 && r.last == c.tail.Last() && !r.transfer && c.mayOutdo(r.from) &&
 		c.lineup().precedes(c.o.ID, r.from) && c.fitness() == fit && c.deference() == 0
 }

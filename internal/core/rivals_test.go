@@ -44,6 +44,24 @@ func TestMemberThatHasGivenWayKeepsWaiting(t *testing.T) {
 	require.Greater(t, middle.electionAt(), c.now+testElection/2)
 }
 
+// The member that it let go first has died, and the third one can't win.
+func TestMemberThatHasGivenWayHurriesForAShorterLog(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	leader, behind := c.elect("a"), c.member("c")
+	c.pass(3 * testHeartbeat)
+	behind.crash()
+	leader.propose("x")
+	c.pass(3 * testHeartbeat)
+	line := c.inLine("a", "b")
+	line[0].crash()
+	line[1].restart()
+	require.True(t, line[1].askedBy(line[0]))
+	c.inFlight = nil
+	behind.start()
+	c.passBy(testElection/5, testElection/50)
+	require.Equal(t, Leader, line[1].role)
+}
+
 func TestWorseMemberGivesWayAFewTimes(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	line := c.inLine("a", "b", "c")

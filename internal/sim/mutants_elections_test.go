@@ -23,7 +23,7 @@ var electionScripted = []mutant{
 	{"rivals that have given way campaign", "internal/core/election.go", [][2]string{
 		{"if c.asking() {", "if true {"}}},
 	{"a member that has given way hurries again", "internal/core/rivals.go", [][2]string{
-		{"c.leaderless.gaveWay == 0 && ", ""}}},
+		{"c.leaderless.gaveWay == 0 &&", ""}}},
 	{"a better member holds back every pre-vote", "internal/core/rivals.go", [][2]string{
 		{"!slices.Contains(c.leaderless.outdone, rival) &&", "!slices.Contains([]int{}, 0) &&"}}},
 	{"bytes that move are no progress", "internal/core/blocked.go", [][2]string{
