@@ -140,6 +140,27 @@ func TestOlderCopyIsPutBack(t *testing.T) {
 	})
 }
 
+const awaitsVoters = "first election of this group waits for voters"
+
+func TestVotersThatStartAMomentApartCauseNoWarning(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		log := &logBuffer{}
+		c := newCluster(t, 1, func(o *node.Options) {
+			calm(o)
+			o.Peers = []raft.Peer{peer(1), peer(2), peer(3)}
+			o.Logger = slog.New(slog.NewTextHandler(log, nil))
+		})
+		for _, id := range []raft.PeerID{"n2", "n3"} {
+			time.Sleep(electionTimeout) // an eighth of theirs
+			c.dirs[id] = t.TempDir()
+			c.start(id)
+		}
+		c.write(c.leader(), 0, 1)
+		require.Zero(t, log.count(awaitsVoters))
+	})
+}
+
 // TestFirstElectionWaitsForEveryVoter: the first election waits for all voters, logs whose vote is
 // missing, and after a while continues without it. If there is no majority, ResetPeers helps.
 func TestFirstElectionWaitsForEveryVoter(t *testing.T) {
@@ -157,7 +178,8 @@ func TestFirstElectionWaitsForEveryVoter(t *testing.T) {
 			list := c.nodes["n1"].Status().AwaitedVoters
 			return len(list) == 1 && list[0] == "n3"
 		})
-		require.Positive(t, log.count("first election of this group waits for voters"))
+		c.eventually(func() bool { return log.count(awaitsVoters) > 0 })
+		require.Zero(t, c.nodes["n1"].Status().Term, "the warning comes while it helps")
 		c.write(c.leader(), 0, 1)
 		c.start("n3")
 		c.eventually(func() bool { return len(c.leader().Status().NoVote) == 0 })

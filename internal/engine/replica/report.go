@@ -39,7 +39,9 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 			"voter could win an election", "error", s.Blocked)
 	}
 	l.reportVotes(s)
-	if len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
+	// Voters start a moment apart, and a rival may end the first round of pre-votes early.
+	overdue := s.leaderless != nil && s.at-s.leaderless.since >= s.electionTimeout
+	if overdue && len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
 		l.logged.awaited = s.Awaited
 		var unreachable []string
 		for _, id := range s.Awaited {
