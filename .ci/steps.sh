@@ -132,6 +132,7 @@ platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
 step_cross() {
     go -C tools build -o "$WORK/typecheck" ./typecheck
     "$WORK/typecheck" "${platforms[@]}"
+    gotest -tags purego ./internal/prefetch
 }
 
 step_crossbuild() {
