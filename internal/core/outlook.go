@@ -20,7 +20,8 @@ const maxWaitingBytes = 4 << 10
 func (c *Core) TakeAndLook(o *Output) (found bool, outlook Outlook) {
 	wasSteady := c.steady() // what ends during a Take, such as a transfer, may have held up more
 	found = c.Take(o)
-	if !wasSteady || !c.steady() || c.dispatched < c.box.Commit() {
+	// A round may begin late in a Take, after the review that it calls for had its chance.
+	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Outlook{}
 	}
 	return found, Outlook{

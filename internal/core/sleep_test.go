@@ -134,6 +134,24 @@ func TestIdleGroupHasNoTimersAndWakesForAnyCall(t *testing.T) {
 	require.Equal(t, term, leader.term())
 }
 
+func TestTurnGoesOnAfterTheProbeOfAnAbsentFollower(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	h.kill(others[0])
+	h.run(10 * testElection)
+	require.True(t, leader.Asleep() && leader.steady())
+
+	var o Output
+	h.now = leader.NextDeadline()
+	h.turn(leader).Tick(h.now)
+	_, outlook := leader.TakeAndLook(&o)
+	require.IsType(t, &message.Heartbeat{}, o.Messages[0].Body)
+	require.False(t, outlook.Drained, "the probe begins a round, and that calls for a review")
+
+	_, outlook = leader.TakeAndLook(&o)
+	require.True(t, outlook.Drained)
+}
+
 func TestNothingButLivenessRestsOnTheBeat(t *testing.T) {
 	h := newHosts(t, func(o *Options) { o.LeaseReads = true })
 	h.requireSleep()
