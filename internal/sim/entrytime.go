@@ -33,8 +33,9 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {
 		e := &entries[i]
-		t := e.Time.Add(-time.Second - c.swarm.Election) // clocks this close count as equal
-		conf := &m.Status.Configuration                  // it is not in force for its own entry
+		// Clocks this close count as equal. The leader goes by its own timeout, which may be tuned.
+		t := e.Time.Add(-time.Second - max(c.swarm.Election, m.LongestTimeout))
+		conf := &m.Status.Configuration // it is not in force for its own entry
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
 		vouched := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
