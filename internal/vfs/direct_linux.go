@@ -63,17 +63,29 @@ func (osDirect) BlockBytes() int64 { return directBlock }
 // blockBuffers are aligned to a block. They are shared, so that an idle log holds none.
 var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
+// zeroBlocks is only read, so it takes no memory of its own, unlike a buffer that is cleared.
+var zeroBlocks [len(zeros) + directBlock]byte
+
+// aligned returns b from its first address that is a multiple of a block.
+func aligned(b []byte) []byte { return b[-uintptr(unsafe.Pointer(&b[0]))%directBlock:] }
+
 func (d osDirect) WriteBlocks(offset, size int64, head, data []byte) error {
+	if len(head)+len(data) == 0 && size <= int64(len(zeros)) {
+		return d.write(aligned(zeroBlocks[:])[:size], offset)
+	}
 	buffer := blockBuffers.Get().(*[]byte)
 	defer blockBuffers.Put(buffer)
 	if int64(len(*buffer)) < size {
-		b := make([]byte, 1<<bits.Len64(uint64(size-1))+directBlock)
-		*buffer = b[-uintptr(unsafe.Pointer(&b[0]))%directBlock:]
+		*buffer = aligned(make([]byte, 1<<bits.Len64(uint64(size-1))+directBlock))
 	}
 	b := (*buffer)[:size]
 	n := copy(b, head)
 	n += copy(b[n:], data)
 	clear(b[n:])
+	return d.write(b, offset)
+}
+
+func (d osDirect) write(b []byte, offset int64) error {
 	if _, err := d.f.WriteAt(b, offset); err != nil {
 		return wrapDirectError(err)
 	}
