@@ -105,6 +105,7 @@ func (g *group) stop(id raft.PeerID) {
 
 func (g *group) apply(id raft.PeerID, commands ...string) {
 	g.Helper()
+	g.state(id) // a command that is forwarded to a stopped leader has an unknown outcome
 	for _, c := range commands {
 		ctx, cancel := context.WithTimeout(g.Context(), 10*time.Second)
 		_, err := g.nodes[id].Apply(ctx, []byte(c))
