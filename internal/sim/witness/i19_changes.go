@@ -216,21 +216,13 @@ func (h *History) handsOver(s *step) {
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
 	to := s.before.Transferring
-	if !s.leads() || to == "" || s.after.Transferring != to || s.callsOffTransfer() {
+	if !s.leads() || to == "" || s.after.Transferring != to {
 		return
 	}
 	for i := range s.out.Write.Entries {
 		h.Check(s.out.Write.Entries[i].Kind != raft.EntryCommand, name,
 			"m%d appends commands while it transfers leadership to %s", s.m.Index, to)
 	}
-}
-
-// callsOffTransfer reports whether a leader was asked in the step to keep its leadership. A
-// transfer that it has afterwards is a new one, even if the target is the same.
-func (s *step) callsOffTransfer() bool {
-	return slices.ContainsFunc(s.out.Transfers, func(t core.Transferred) bool {
-		return t.To == s.after.Leader && t.Err == nil
-	})
 }
 
 // allAnswered is I19 at the end of a run: every request is answered, and the last configuration is
