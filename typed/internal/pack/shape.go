@@ -1,0 +1,97 @@
+package pack
+
+import (
+	"reflect"
+	"slices"
+)
+
+// Shape describes how the values of a Go type are stored. It is a tree of plain data, which
+// survives encoding/json.
+type Shape struct {
+	Kind Kind
+	// Name is that of a named Go type, with its package. It is not stored.
+	Name string `json:",omitempty"`
+	// Bits is the width of a number. It is 64 for int and uint, on every machine.
+	Bits int `json:",omitempty"`
+	// Array says that a list or bytes have the fixed length Len, and are never nil.
+	Array bool `json:",omitempty"`
+	Len   int  `json:",omitempty"`
+	// Up says of KindRecursive which shape around it is meant: 1 is the one that contains it.
+	Up     int          `json:",omitempty"`
+	Key    *Shape       `json:",omitempty"` // of a map
+	Elem   *Shape       `json:",omitempty"` // of a pointer, list or map
+	Fields []FieldShape `json:",omitempty"` // of a struct, sorted by name
+}
+
+// FieldShape is a stored field. Those of an embedded struct are fields of the outer one.
+type FieldShape struct {
+	Name   string // under which it is stored
+	GoName string
+	Shape  *Shape
+}
+
+// Kind says what a [Shape] is.
+type Kind string
+
+// The kinds of shapes.
+const (
+	KindBool      Kind = "bool"
+	KindInt       Kind = "int"
+	KindUint      Kind = "uint"
+	KindFloat     Kind = "float"
+	KindString    Kind = "string"
+	KindBytes     Kind = "bytes"
+	KindTime      Kind = "time"
+	KindOwn       Kind = "own" // the type encodes itself, so only its Name is known
+	KindPointer   Kind = "pointer"
+	KindList      Kind = "list"
+	KindMap       Kind = "map"
+	KindStruct    Kind = "struct"
+	KindRecursive Kind = "recursive" // the type contains itself, see Up
+)
+
+var kinds = map[form]Kind{
+	formBool: KindBool, formInt: KindInt, formUint: KindUint, formFloat32: KindFloat,
+	formFloat64: KindFloat, formString: KindString, formBytes: KindBytes, formTime: KindTime,
+	formBinary: KindOwn, formPointer: KindPointer, formList: KindList, formMap: KindMap,
+	formStruct: KindStruct,
+}
+
+// Shape describes t, which was compiled from goType. With [Rules.Foreign], the other codec may store
+// fields under other names.
+func (t *Type) Shape(goType reflect.Type) *Shape { return t.shape(goType, nil) }
+
+func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
+	s := &Shape{Kind: kinds[t.form]}
+	if goType.PkgPath() != "" {
+		s.Name = goType.String()
+	}
+	if i := slices.Index(around, goType); i >= 0 && s.Name != "" {
+		s.Kind, s.Up = KindRecursive, len(around)-i
+		return s
+	}
+	around = append(around, goType)
+	switch s.Kind {
+	case KindInt, KindUint, KindFloat:
+		if s.Bits = goType.Bits(); goType.Kind() == reflect.Int || goType.Kind() == reflect.Uint {
+			s.Bits = 64
+		}
+	case KindBytes, KindList:
+		if s.Array = goType.Kind() == reflect.Array; s.Array {
+			s.Len = goType.Len()
+		}
+		if s.Kind == KindList {
+			s.Elem = t.elem.shape(goType.Elem(), around)
+		}
+	case KindPointer:
+		s.Elem = t.elem.shape(goType.Elem(), around)
+	case KindMap:
+		s.Key, s.Elem = t.key.shape(goType.Key(), around), t.elem.shape(goType.Elem(), around)
+	case KindStruct:
+		for _, f := range t.fields {
+			goField := goType.FieldByIndex(f.index)
+			s.Fields = append(s.Fields, FieldShape{f.name, goField.Name, f.typ.shape(goField.Type, around)})
+		}
+	}
+	return s
+}
