@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/rpc"
-	"github.com/jraft-go/jraft/internal/operate/mender"
+	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -41,7 +41,7 @@ type Cluster struct {
 	replicas replicas
 
 	router router
-	mender *mender.Mender
+	mender *repair.Loop
 
 	life    context.Context // ends when the process begins to stop
 	end     context.CancelFunc

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/mender"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -15,11 +15,11 @@ import (
 // startMender lets the directory's leader move this process's replicas, and has this process mend
 // the cluster whenever it is that leader.
 func (c *Cluster) startMender() error {
-	c.mender = mender.New(mender.Options{
+	c.mender = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
 	})
-	mender.Serve(c.rpc, c.host, admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
+	repair.Serve(c.rpc, c.host, admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)
 	bridge.SetDrained(c.pilot, c.drained)
 	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.mender.Run(ctx) })

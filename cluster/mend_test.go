@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/mend"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -53,7 +53,7 @@ func newWard(t *testing.T, processes, groups int) *ward {
 	return w
 }
 
-func (w *ward) status() mend.Status { return w.leader().mender.Status() }
+func (w *ward) status() repair.Status { return w.leader().mender.Status() }
 
 func (w *ward) command(cmd directory.Command) {
 	w.t.Helper()
@@ -173,7 +173,7 @@ func (w *ward) slowDown(more ...raft.PeerID) {
 }
 
 // awaitMove returns a move that has reached a phase.
-func (w *ward) awaitMove(phase string) mend.Move {
+func (w *ward) awaitMove(phase string) repair.Move {
 	w.t.Helper()
 	m := w.leader().mender
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -184,7 +184,7 @@ func (w *ward) awaitMove(phase string) mend.Move {
 		}
 	}
 	w.t.Fatalf("no move has reached the phase %q: %+v", phase, m.Status())
-	return mend.Move{}
+	return repair.Move{}
 }
 
 func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {

@@ -156,7 +156,7 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
 		"internal/bridge", "internal/logs", "internal/net/rpc", "internal/vfs",
 		"internal/operate/directory", "internal/operate/notice",
-		"internal/operate/mend", "internal/operate/mender",
+		"internal/operate/repair",
 		"internal/operate/adminjson", "internal/operate/oversee", "internal/operate/relay",
 		"transport/tcptransport", // only in tests
 	},
@@ -165,10 +165,9 @@ var mayImport = map[string][]string{
 		"raft", "node", "autopilot", "internal/operate/adminjson", "internal/operate/directory",
 		"internal/operate/health", "internal/operate/relay",
 	},
-	"internal/operate/mend": {"raft"},
-	"internal/operate/mender": {
+	"internal/operate/repair": {
 		"raft", "node", "admin", "placement", "internal/net/rpc", "internal/operate/balance",
-		"internal/operate/directory", "internal/operate/mend", "internal/operate/notice",
+		"internal/operate/directory", "internal/operate/notice",
 	},
 	"internal/test/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",

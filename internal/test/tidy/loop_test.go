@@ -16,7 +16,13 @@ var pure = []string{
 	"raft", "internal/invariant", "internal/core", "internal/member", "internal/operate/health",
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
 	"internal/operate/discovery", "internal/operate/policy", "internal/operate/balance",
-	"internal/core/beat", "internal/engine/shard", "internal/operate/mend",
+	"internal/core/beat", "internal/engine/shard",
+}
+
+// pureFiles are the files that decide in a package that is not pure as a whole.
+var pureFiles = []string{
+	"internal/operate/repair/decide.go", "internal/operate/repair/pace.go",
+	"internal/operate/repair/watch.go",
 }
 
 var worldly = []string{"os", "os/exec", "os/signal", "syscall",
@@ -34,7 +40,8 @@ func loopRule(t *tree) []string {
 	var out []string
 	for _, f := range t.product() {
 		sim := f.in("internal/sim")
-		if !sim && (!f.in(pure...) || f.in("logmanager/boltlog", "internal/member/apply") ||
+		decides := f.in(pure...) || slices.Contains(pureFiles, f.path)
+		if !sim && (!decides || f.in("logmanager/boltlog", "internal/member/apply") ||
 			path.Base(f.path) == "loop.go") {
 			continue
 		}

@@ -1,10 +1,10 @@
-// Package mender keeps the groups of a cluster whole and evenly spread. It runs on the leader of
+// Package repair keeps the groups of a cluster whole and evenly spread. It runs on the leader of
 // the directory, and stores nothing: each round starts from what the processes report, so a new
 // leader finishes or undoes whatever the old one had begun.
 //
-// Package mend decides what may be done, package balance plans it, and package placement carries
-// it out. Its requests travel over the members' transport.
-package mender
+// The pure types [Watch], [Policy] and [Pace] decide what may be done, package balance plans it,
+// and package placement carries it out. The requests travel over the members' transport.
+package repair
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/mend"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -44,32 +43,32 @@ type roster struct {
 const (
 	// parallelMoves is how many groups change at a time. A Host copies as many snapshots at once.
 	parallelMoves = 4
-	// steadyTimeouts is mend.Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
+	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
 	steadyTimeouts = 30
-	// pauseTimeouts is mend.Pace.Longest in election timeouts.
+	// pauseTimeouts is Pace.Longest in election timeouts.
 	pauseTimeouts = 60
 	// patienceTimeouts is placement.Cluster.Patience in election timeouts, unless its default is more.
 	patienceTimeouts = 30
 )
 
-// Mender mends a cluster while [Mender.Run] is called.
-type Mender struct {
+// Loop mends a cluster while [Loop.Run] is called.
+type Loop struct {
 	Options
 	board board
 }
 
-// New returns a Mender that does nothing yet.
-func New(o Options) *Mender { return &Mender{Options: o} }
+// New returns a Loop that does nothing yet.
+func New(o Options) *Loop { return &Loop{Options: o} }
 
 // Run mends the cluster until ctx ends. Call it while this process leads the directory: silence
 // counts only within one call. The calls on an old and a new leader may overlap.
-func (m *Mender) Run(ctx context.Context) {
+func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()
 	interval := m.ElectionTimeout
-	policy := mend.Policy{DeadAfter: m.DeadAfter,
+	policy := Policy{DeadAfter: m.DeadAfter,
 		SteadyAfter: min(m.DeadAfter, steadyTimeouts*interval)}
-	watch := mend.Watch{Interval: interval}
-	pace := mend.Pace{Interval: interval, Longest: pauseTimeouts * interval}
+	watch := Watch{Interval: interval}
+	pace := Pace{Interval: interval, Longest: pauseTimeouts * interval}
 	var r *round
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -82,7 +81,7 @@ func (m *Mender) Run(ctx context.Context) {
 			return
 		}
 		watch.See(processes)
-		s := mend.Situation{Decision: policy.Decide(processes, listed.paused),
+		s := Situation{Decision: policy.Decide(processes, listed.paused),
 			Directory: uint64(listed.index), Pulses: pulses(processes)}
 		m.announce(s.Decision, listed)
 		if r != nil {
@@ -110,14 +109,14 @@ func (m *Mender) Run(ctx context.Context) {
 }
 
 // look asks all processes for their pulse.
-func (m *Mender) look(ctx context.Context, listed roster) []mend.Process {
+func (m *Loop) look(ctx context.Context, listed roster) []Process {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()
-	processes := make([]mend.Process, len(listed.processes))
+	processes := make([]Process, len(listed.processes))
 	var calls sync.WaitGroup
 	for i, p := range listed.processes {
 		calls.Go(func() {
-			seen := mend.Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active}
+			seen := Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active}
 			answer, err := m.Endpoint.Call(ctx, p.Peer(), pulseService, nil)
 			seen.Heard = err == nil && json.Unmarshal(answer, &seen.Pulse) == nil
 			processes[i] = seen
@@ -127,8 +126,8 @@ func (m *Mender) look(ctx context.Context, listed roster) []mend.Process {
 	return processes
 }
 
-func pulses(processes []mend.Process) map[raft.PeerID]mend.Pulse {
-	all := map[raft.PeerID]mend.Pulse{}
+func pulses(processes []Process) map[raft.PeerID]Pulse {
+	all := map[raft.PeerID]Pulse{}
 	for _, p := range processes {
 		all[p.ID] = p.Pulse
 	}

@@ -1,4 +1,4 @@
-package mender
+package repair
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/net/rpc"
-	"github.com/jraft-go/jraft/internal/operate/mend"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -33,7 +32,7 @@ func Serve(
 		if err := fault(); err != nil {
 			return nil, err
 		}
-		return json.Marshal(mend.Pulse{Run: run, Changes: keeper.Changes()})
+		return json.Marshal(Pulse{Run: run, Changes: keeper.Changes()})
 	}
 	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
 	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))

@@ -1,7 +1,4 @@
-// Package mend is the judgment of a cluster that mends itself: who is dead, what may be done now,
-// and when the groups are worth a look. It is pure. Package balance turns its decision into steps,
-// and package cluster carries them out.
-package mend
+package repair
 
 import (
 	"time"

@@ -1,4 +1,4 @@
-package mender
+package repair
 
 import (
 	"context"

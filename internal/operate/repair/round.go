@@ -1,4 +1,4 @@
-package mender
+package repair
 
 import (
 	"cmp"
@@ -14,7 +14,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/mend"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,8 +23,8 @@ const requestTime = 20 * time.Second
 
 // round is one survey, one plan, and its run.
 type round struct {
-	*Mender
-	decision mend.Decision
+	*Loop
+	decision Decision
 	retired  []raft.PeerID
 	peers    map[string]raft.Peer // that are heard, by the host of their URL
 	wire     http.RoundTripper
@@ -34,8 +33,8 @@ type round struct {
 	moved    moved
 }
 
-func (m *Mender) newRound(d mend.Decision, listed roster) *round {
-	r := &round{Mender: m, decision: d, peers: map[string]raft.Peer{},
+func (m *Loop) newRound(d Decision, listed roster) *round {
+	r := &round{Loop: m, decision: d, peers: map[string]raft.Peer{},
 		ended: make(chan bool, 1)}
 	for i, p := range listed.processes {
 		if p.State == notice.Retired {

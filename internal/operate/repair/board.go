@@ -1,4 +1,4 @@
-package mender
+package repair
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
-	"github.com/jraft-go/jraft/internal/operate/mend"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,19 +15,19 @@ import (
 // board holds the status. Its lists are replaced, never changed, so a copy may share them.
 type board struct {
 	mu sync.Mutex
-	mend.Status
+	Status
 	stuck int // how many groups were last logged as skipped
 }
 
-// Status says what the Mender does. It asks nobody.
-func (m *Mender) Status() mend.Status {
+// Status says what the Loop does. It asks nobody.
+func (m *Loop) Status() Status {
 	m.board.mu.Lock()
 	defer m.board.mu.Unlock()
 	return m.board.Status
 }
 
 // announce publishes a decision, and logs what is new about it.
-func (m *Mender) announce(d mend.Decision, listed roster) {
+func (m *Loop) announce(d Decision, listed roster) {
 	var silent []raft.PeerID
 	for _, p := range listed.processes {
 		if !slices.Contains(d.Heard, p.ID) {
@@ -86,7 +85,7 @@ func (r *round) conclude(plan balance.Plan, failure error) {
 func (b *board) resign() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.Status = mend.Status{Rounds: b.Rounds, Done: b.Done, Failed: b.Failed}
+	b.Status = Status{Rounds: b.Rounds, Done: b.Done, Failed: b.Failed}
 }
 
 func (b *board) beginRound() {
@@ -103,7 +102,7 @@ func (b *board) setPending(steps int) {
 
 func (b *board) find(g raft.GroupID) (int, bool) {
 	return slices.BinarySearchFunc(b.Moves, g,
-		func(m mend.Move, g raft.GroupID) int { return cmp.Compare(m.Group, g) })
+		func(m Move, g raft.GroupID) int { return cmp.Compare(m.Group, g) })
 }
 
 func (b *board) underWay(g raft.GroupID) bool {
@@ -125,7 +124,7 @@ func (b *board) note(p placement.Progress) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := p.Step
-	move := mend.Move{Group: s.Group, Kind: s.Kind, From: s.From, To: s.To, Phase: p.Phase,
+	move := Move{Group: s.Group, Kind: s.Kind, From: s.From, To: s.To, Phase: p.Phase,
 		Since: time.Now()}
 	moves := slices.Clone(b.Moves)
 	at, found := b.find(s.Group)

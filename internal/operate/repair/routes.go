@@ -1,4 +1,4 @@
-package mender
+package repair
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const assignmentsPerCommand = 256
 
 type records map[raft.GroupID]directory.Group
 
-func (m *Mender) readyGroups() records {
+func (m *Loop) readyGroups() records {
 	groups := records{}
 	m.Read(func(s *directory.State) {
 		for g := range s.Groups() {
@@ -32,14 +32,14 @@ func (m *Mender) readyGroups() records {
 	return groups
 }
 
-func (m *Mender) record(id raft.GroupID) (g directory.Group) {
+func (m *Loop) record(id raft.GroupID) (g directory.Group) {
 	m.Read(func(s *directory.State) { g, _ = s.GroupByID(id) })
 	return g
 }
 
 // reassign records the members of the committed configurations that contradict the directory. That
 // ignores a configuration which is older than its own, and a group that was deleted meanwhile.
-func (m *Mender) reassign(ctx context.Context, views []balance.Group) error {
+func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {
 		g := m.record(view.ID)
