@@ -1,6 +1,9 @@
 package node
 
 import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -50,6 +53,10 @@ func (f Finding) String() string {
 // Health returns this member's verdict. It sends no message, and does not wait.
 func (n *Node) Health() Health {
 	v := n.replica.Health()
+	if keeper := bridge.Find[bridge.KeyKeeper](n.opts.StateMachine); keeper != nil && v.Leads {
+		limit, high, full := keeper.KeyPressure()
+		v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now())...)
+	}
 	return Health{
 		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,
 		Problems: findings(v.Problems), Warnings: findings(v.Warnings),

@@ -40,6 +40,9 @@ type method struct {
 	run func(state any, e raft.Entry, arg []byte) ([]byte, error)
 	// anyArg and anyResult decode values for the messages of tests.
 	anyArg, anyResult func([]byte) any
+
+	argType, resultType reflect.Type
+	replaces            []predecessor
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -96,6 +99,9 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 		return err
 	}
 	m.app, m.since, m.errors = r, o.since, map[string]error{}
+	if err := m.inherit(o.replaces); err != nil {
+		return err
+	}
 	for _, err := range o.errors {
 		m.errors[err.Error()] = err
 	}
@@ -133,6 +139,7 @@ func newMethod[S, A, R any](
 	results, err := newCoder[R](app.codec, false)
 	check("in the result, ", err)
 	m := &method{name: name, anyArg: args.decodeAny, anyResult: results.decodeAny}
+	m.argType, m.resultType = reflect.TypeFor[A](), reflect.TypeFor[R]()
 	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
 		var call struct { // one allocation
 			arg    A

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -45,19 +46,6 @@ func Command[S, A, R any](
 	return &CommandOf[A, R]{m, args, results}
 }
 
-// DoOption is an option of [CommandOf.Do].
-type DoOption struct{ key string }
-
-// Key makes sure that a command is applied once, however often and on whatever member it is called
-// with that key. Each call gets an equal result or error, also after restarts, for as long as
-// [KeyLimits] say. With another command or argument, the key fails with [ErrKeyReused]: so don't
-// put the time or a random number into the argument anew for each retry.
-//
-// A key is any string, such as the header Idempotency-Key, or crypto/rand.Text. An empty one is no
-// key. All callers of a group share its keys, so put the user's name before a key that a user
-// chose.
-func Key(key string) DoOption { return DoOption{key} }
-
 // Do replicates the command, and returns its result once it is applied. It may be called on any
 // member, and waits for a leader until ctx ends.
 //
@@ -66,7 +54,8 @@ func Key(key string) DoOption { return DoOption{key} }
 // retries when the leader changes. Without one, it never sends a command a second time.
 func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
 	var zero R
-	cmd, keyed, err := c.encode(&arg, opts)
+	o := merged(opts)
+	cmd, err := c.encode(&arg, o.key)
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = c.method.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
@@ -75,31 +64,37 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 	if err != nil {
 		return zero, applying.fail(c.method, raft.NotAppended, "%w", err)
 	}
-	if keyed {
-		return c.doOnce(ctx, to, cmd)
+	if o.key != "" {
+		return c.doOnce(ctx, to, cmd, o)
 	}
-	return c.attempt(ctx, to, cmd)
+	return c.attempt(ctx, to, cmd, o)
 }
 
-func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte) (R, error) {
+func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
 	var gate []node.ApplyOption
 	if c.method.since > 0 {
 		gate = append(gate, node.NeedsVersion(c.method.since))
+	}
+	if o.term != 0 {
+		gate = append(gate, node.ExpectTerm(o.term))
 	}
 	r, err := to.Apply(ctx, cmd, gate...)
 	if err != nil {
 		return *new(R), err
 	}
+	if o.index != nil {
+		*o.index = r.Index
+	}
 	return c.Result(r.Value)
 }
 
 // doOnce repeats a command that has a key until the group has answered it.
-func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R, error) {
+func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
 	begun, unanswered := time.Now(), unanswered
 	if routerOf(to) != nil {
 		unanswered = unansweredByGroup
 	}
-	result, err := c.attempt(ctx, to, cmd)
+	result, err := c.attempt(ctx, to, cmd, o)
 	if !unanswered(err) {
 		return result, err
 	}
@@ -110,15 +105,15 @@ func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte) (R,
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		select {
 		case <-time.After(pause):
-			result, err = c.attempt(ctx, to, cmd)
+			result, err = c.attempt(ctx, to, cmd, o)
 		case <-ctx.Done():
 			return result, withOutcome(err, earlier, ctx.Err())
 		}
 		if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrKeyReused) {
 			return result, err
 		}
-		if o := raft.OutcomeOf(err); o != raft.NotAppended && earlier != raft.Committed {
-			earlier = o
+		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
+			earlier = last
 		}
 		// A member that is busy may soon have room. A full table of keys is an answer.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
@@ -169,14 +164,12 @@ func (m *method) machineOf(n *node.Node) (local, error) {
 		n.StateMachine())
 }
 
-func (c *CommandOf[A, R]) encode(arg *A, opts []DoOption) (cmd []byte, keyed bool, err error) {
+func (c *CommandOf[A, R]) encode(arg *A, key string) (cmd []byte, err error) {
 	app := c.method.app
 	e := envelope{ownCodec: app.codec != nil, since: uint64(c.method.since),
 		name: []byte(c.method.name), limits: app.limits}
-	for _, o := range opts {
-		if o.key != "" {
-			e.keyed, e.key = true, hashOf([]byte(o.key))
-		}
+	if key != "" {
+		e.keyed, e.key = true, hashOf([]byte(key))
 	}
 	head := e.append(make([]byte, 0, 256))
 	if cmd, err = c.args.append(head, arg); err == nil {
@@ -184,16 +177,20 @@ func (c *CommandOf[A, R]) encode(arg *A, opts []DoOption) (cmd []byte, keyed boo
 		err = c.args.check(cmd[len(head):])
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("the argument can't be encoded: %w", err)
+		return nil, fmt.Errorf("%w: %w", bridge.ErrArgument, err)
 	}
-	return cmd, e.keyed, nil
+	return cmd, nil
 }
 
 // Encode returns the command as bytes: for rafttest.WithCommands, for node.Node.Submit, or for
 // node.Node.Apply with options. It panics where Do would fail to encode the argument, for instance
-// because that contains itself.
+// because that contains itself, and for any option but [Key].
 func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
-	cmd, _, err := c.encode(&arg, opts)
+	o := merged(opts)
+	cmd, err := c.encode(&arg, o.key)
+	if o.term != 0 || o.index != nil {
+		err = errors.New("ExpectTerm and IndexTo are options of Do; Encode takes only Key")
+	}
 	if err != nil {
 		panic(fmt.Sprintf("typed: %q: %v", c.method.name, err))
 	}

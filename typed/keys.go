@@ -31,9 +31,13 @@ func (l limits) keepFor() time.Duration { return time.Duration(l.keep) * time.Mi
 // replies. Two releases may word an error differently, and must still agree on what is applied.
 type keyTable struct {
 	keyList
-	numbers    map[hash]uint64 // of the records
-	first      uint64          // the number of records[0]
-	replyBytes uint64
+	// numbers has the number of each record, and of some that have expired.
+	numbers map[hash]uint64
+	first   uint64 // the number of records[0]
+	// indexed are the expired records that numbers may still have, followed by records.
+	indexed      []keyRecord
+	replyBytes   uint64
+	droppedBytes uint64 // of replies that the array below replies still holds
 }
 
 // keyList is the part of a [keyTable] that is saved. Its slices only grow at the end and shrink at
@@ -49,37 +53,62 @@ type keyRecord struct {
 	at           int64 // in Unix milliseconds
 }
 
+// sweepKeys is how many expired keys one command deletes from the map. A million at once would hold
+// up every member for most of a second. A command adds only one key, so the map stays bounded.
+const sweepKeys = 64
+
 // expire forgets the keys whose time has passed.
 func (t *keyTable) expire(now int64) {
-	for len(t.records) > 0 && now > t.records[0].at && uint64(now-t.records[0].at) > t.keep {
-		if len(t.replies) == len(t.records) {
-			t.dropReply()
-		}
-		delete(t.numbers, t.records[0].key)
-		t.first++
-		if t.records = t.records[1:]; len(t.records) == 0 {
-			*t = keyTable{keyList: keyList{keep: t.keep}} // gives the memory back
+	n := 0
+	for n < len(t.records) && now > t.records[n].at && uint64(now-t.records[n].at) > t.keep {
+		n++
+	}
+	if n == len(t.records) {
+		*t = keyTable{keyList: keyList{keep: t.keep}} // gives the memory back
+		return
+	}
+	t.records, t.first = t.records[n:], t.first+uint64(n)
+	t.dropReplies(func() bool { return len(t.replies) > len(t.records) })
+
+	swept := min(len(t.indexed)-len(t.records), sweepKeys)
+	for _, r := range t.indexed[:swept] {
+		if t.numbers[r.key] < t.first { // otherwise the key was used again
+			delete(t.numbers, r.key)
 		}
 	}
+	t.indexed = t.indexed[swept:]
 }
 
-func (t *keyTable) dropReply() {
-	t.replyBytes -= uint64(len(t.replies[0]))
-	t.replies = t.replies[1:]
+// dropReplies drops the oldest replies while there are too many. A snapshot may share the array, so
+// they can't be cleared in it. Instead it is replaced, before they hold much memory.
+func (t *keyTable) dropReplies(tooMany func() bool) {
+	for tooMany() {
+		size := uint64(len(t.replies[0]))
+		t.replies, t.replyBytes, t.droppedBytes = t.replies[1:], t.replyBytes-size, t.droppedBytes+size
+	}
+	if t.droppedBytes > t.replyBytes/4 {
+		t.replies, t.droppedBytes = append([]string(nil), t.replies...), 0
+	}
 }
 
 // answer returns the reply to a command that must not be applied, or nil.
 func (t *keyTable) answer(r keyRecord, l limits) []byte {
-	number, known := t.numbers[r.key]
-	if !known {
-		if uint64(len(t.records)) < l.keys {
-			return nil
-		}
-		return textReply(replyFull, "the group has %d keys of the last %v: retry later, or change "+
-			"typed.KeyLimits", len(t.records), l.keepFor())
+	if reply := t.recall(r.key, r.command); reply != nil || uint64(len(t.records)) < l.keys {
+		return reply
+	}
+	wait := time.Duration(max(t.fewerAt(l.keys)-r.at, 0)) * time.Millisecond
+	return textReply(replyFull, "the group has %d keys of the last %v: change typed.KeyLimits, or%s%v",
+		len(t.records), l.keepFor(), beforeWait, wait)
+}
+
+// recall returns the reply to a command whose key is known, and otherwise nil.
+func (t *keyTable) recall(key, command hash) []byte {
+	number, known := t.numbers[key]
+	if !known || number < t.first {
+		return nil
 	}
 	i := int(number - t.first)
-	if t.records[i].command != r.command {
+	if t.records[i].command != command {
 		return []byte{replyReused}
 	}
 	if i -= len(t.records) - len(t.replies); i < 0 {
@@ -88,24 +117,31 @@ func (t *keyTable) answer(r keyRecord, l limits) []byte {
 	return []byte(t.replies[i])
 }
 
+// fewerAt returns when the table will have fewer than n keys if none is added, or 0 if it has now.
+func (t *keyTable) fewerAt(n uint64) int64 {
+	if n == 0 || uint64(len(t.records)) < n {
+		return 0
+	}
+	return t.records[len(t.records)-int(n)].at + int64(t.keep) + 1
+}
+
 // add remembers a command. An empty reply is one that was dropped.
 func (t *keyTable) add(r keyRecord, reply string) {
 	if t.numbers == nil {
 		t.numbers = map[hash]uint64{}
 	}
 	t.numbers[r.key] = t.first + uint64(len(t.records))
-	t.records = append(t.records, r)
+	t.indexed = append(t.indexed, r)
+	t.records = t.indexed[len(t.indexed)-len(t.records)-1:]
 	if reply != "" {
 		t.replies = append(t.replies, reply)
 		t.replyBytes += uint64(len(reply))
 	}
 }
 
-// trim drops the oldest replies.
+// trim drops the oldest replies, until the others fit.
 func (t *keyTable) trim(l limits) {
-	for t.replyBytes > l.resultBytes {
-		t.dropReply()
-	}
+	t.dropReplies(func() bool { return t.replyBytes > l.resultBytes })
 }
 
 // write writes the list. Errors stay in w.

@@ -22,6 +22,8 @@ type machine[S any] struct {
 	keys  keyTable
 	torn  bool // a command has panicked, and may have changed a part of the state
 
+	pressure keyPressure
+
 	watchers sync.Mutex
 	changed  chan struct{} // closed at the next change; nil: nobody waits
 }
@@ -63,6 +65,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 		b.SetResult(i, reply)
 	}
 	m.torn = false
+	m.pressure.note(&m.keys, m.app.limits)
 	return nil
 }
 
@@ -84,6 +87,12 @@ func (m *machine[S]) apply(e *raft.Entry) (reply []byte, err error) {
 	}
 	record := keyRecord{c.key, c.fingerprint(), now}
 	if reply = m.keys.answer(record, c.limits); reply != nil {
+		if reply[0] == replyReused {
+			command := m.app.commands[string(c.name)]
+			if earlier := command.inheritedReply(&m.keys, c.key, c.arg); earlier != nil {
+				return earlier, nil
+			}
+		}
 		return reply, nil
 	}
 	if reply, err = m.run(e, &c); err == nil {

@@ -24,6 +24,8 @@ type options struct {
 	since  uint32
 	limits limits
 	codec  *ownCodec // nil: the default
+
+	replaces []predecessor
 }
 
 func (o *options) set(u usage, opts []Option) error {
@@ -82,8 +84,8 @@ func Since(version uint32) Option {
 //
 // A key is remembered for keep after its command was applied, by the time of the log, and is never
 // forgotten earlier. While the group has that many keys, commands with new ones fail with
-// raft.ErrBusy. So allow for keep times the highest rate of such commands. A key takes about 100
-// bytes of memory, and its result.
+// raft.ErrBusy. So allow for keep times the highest rate of such commands. From three quarters of
+// the number on, node.Node.Health warns. A key takes about 140 bytes of memory, and its result.
 //
 // Beyond resultBytes the oldest results are dropped, and their keys stay. A retry then gets an
 // error with the outcome raft.Committed.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -120,7 +121,7 @@ func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
 		return r, querying.fail(q.method, raft.NotAppended, "%w", err)
 	}
 	if r.arg, err = q.args.append(nil, arg); err != nil {
-		return r, querying.fail(q.method, raft.NotAppended, "the argument can't be encoded: %w", err)
+		return r, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return r, nil
 }

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,9 +17,10 @@ var (
 	// the group. Such an error has the text that the method gave it, and wraps what [Errors] has
 	// declared. The command has run, so raft.OutcomeOf says raft.Committed.
 	ErrRefused = errors.New("refused by the application")
-	// ErrKeyReused means that the [Key] belongs to another command, or to the same one with another
-	// argument. Nothing was applied.
-	ErrKeyReused = errors.New("the key was used for another command or argument")
+	// ErrKeyReused means that another command has run with the [Key], or the same one with another
+	// argument. This call has applied nothing. But it may be the retry of a request that an earlier
+	// release has applied in another form, so don't repeat it with a new key. See [Replaces].
+	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
 // A reply is what the state machine returns for a command, and a query for its caller. It is bytes,
@@ -30,6 +34,10 @@ const (
 	replyFull    = 4 // the details, as text
 	replyEarly   = 5 // likewise
 )
+
+// beforeWait is followed, at the end of a replyFull, by the time until there is room. That is a part
+// of the text because earlier releases show all of it.
+const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {
 	return fmt.Appendf([]byte{kind}, format, args...)
@@ -100,7 +108,10 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 	case replyReused:
 		return zero, op.fail(m, raft.NotAppended, "%w", ErrKeyReused)
 	case replyFull:
-		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrBusy, rest)
+		_, text, _ := strings.Cut(string(rest), beforeWait)
+		wait, _ := time.ParseDuration(text) // an earlier release does not say
+		return zero, op.fail(m, raft.NotAppended, "%w: %s", bridge.Delayed{Err: raft.ErrBusy, Wait: wait},
+			rest)
 	case replyEarly:
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

@@ -110,6 +110,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
+	m.pressure.note(&m.keys, m.app.limits)
 	return nil
 }
 

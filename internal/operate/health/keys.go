@@ -1,0 +1,27 @@
+package health
+
+import (
+	"fmt"
+	"time"
+)
+
+// The kinds of warnings about a group's idempotency keys.
+const (
+	KeysHigh = "keys-high"
+	KeysFull = "keys-full"
+)
+
+// OfKeys returns the warning about a table of idempotency keys, if there is one. The table is
+// nearly full until high, and full until full.
+func OfKeys(limit uint64, high, full, now time.Time) []Finding {
+	const advice = "raise the number in typed.KeyLimits, or shorten the time"
+	switch {
+	case now.Before(full):
+		return []Finding{{Kind: KeysFull, Text: fmt.Sprintf("the table of %d idempotency keys is full, "+
+			"so commands with new keys fail for %v: %s", limit, rounded(full.Sub(now)), advice)}}
+	case now.Before(high):
+		return []Finding{{Kind: KeysHigh, Text: fmt.Sprintf("the table of %d idempotency keys is "+
+			"nearly full, and commands with new keys fail once it is: %s", limit, advice)}}
+	}
+	return nil
+}

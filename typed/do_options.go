@@ -1,0 +1,45 @@
+package typed
+
+import (
+	"cmp"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// DoOption is an option of [CommandOf.Do].
+type DoOption struct {
+	key   string
+	term  raft.Term
+	index *raft.Index
+}
+
+// Key makes sure that a command is applied once, however often and on whatever member it is called
+// with that key. Each call gets an equal result or error, also after restarts, for as long as
+// [KeyLimits] say. With another command or argument, the key fails with [ErrKeyReused]: so don't
+// put the time or a random number into the argument anew for each retry, and see [Replaces].
+//
+// A key is any string, such as one from crypto/rand.Text. An empty one is no key. All callers of a
+// group share its keys, so use service.Key for a key that a client has sent.
+func Key(key string) DoOption { return DoOption{key: key} }
+
+// ExpectTerm rejects the command with raft.ErrTermChanged unless it is appended to the log in that
+// term, as node.ExpectTerm does. Use it for what a function of node.Node.WhileLeading has decided.
+func ExpectTerm(t raft.Term) DoOption { return DoOption{term: t} }
+
+// IndexTo makes Do store a log index in *index if it returns a result or [ErrRefused]. A query with
+// node.AtLeast of that index sees the command, on any member, even if it is a stale read:
+//
+//	var at raft.Index
+//	job, err := enqueue.Do(ctx, n, payload, typed.IndexTo(&at))
+//	jobs, err := list.Do(ctx, other, 100, node.Mode(node.Stale), node.AtLeast(at))
+//
+// After a retry with a [Key], the index is that of the retry.
+func IndexTo(index *raft.Index) DoOption { return DoOption{index: index} }
+
+// merged returns the options of a call as one. A later one replaces an earlier one of its kind.
+func merged(opts []DoOption) (all DoOption) {
+	for _, o := range opts {
+		all = DoOption{cmp.Or(o.key, all.key), cmp.Or(o.term, all.term), cmp.Or(o.index, all.index)}
+	}
+	return all
+}
