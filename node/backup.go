@@ -88,6 +88,10 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore
 // wraps that and [raft.ErrFormat], and the group keeps its state.
 //
+// Later commands get higher indexes than the backup has. So a log that is shorter, as in a new
+// group, is first padded with entries that do nothing. For a long history that is slow: use
+// [Import], or bootstrap the group with [Options].FirstIndex.
+//
 // Then the backup is sent through the log, which grows by its size on every member. Commands
 // that are committed before the last part of it are lost with the old state, although their callers
 // got a result. No snapshots are taken in the meantime. Restore survives a change of leader;

@@ -47,6 +47,10 @@ type Options struct {
 	// Bootstrap says whether a member without data may bootstrap a group from Peers. By default it
 	// may under [Start], and may not in a [Host].
 	Bootstrap BootstrapMode
+	// FirstIndex is where the log begins if this member bootstraps the group with an empty directory.
+	// It must be the same on all of Peers. Set it above the index of a backup that the new group will
+	// get, so that [Node.Restore] need not pad the log. Default: 1.
+	FirstIndex raft.Index
 	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it
 	// has no data. Package autopilot sets it. Default: the member follows the first leader that calls
 	// it by its ID, even one of another deployment that has had its address before.
@@ -220,6 +224,9 @@ func (o Options) Validate() error {
 	o.validateReplication(bad)
 	if o.Bootstrap > BootstrapNever {
 		bad("Bootstrap", o.Bootstrap, "BootstrapIfEmpty or BootstrapNever")
+	}
+	if o.FirstIndex > 1<<62 {
+		bad("FirstIndex", o.FirstIndex, "at most 1<<62")
 	}
 	o.validateForeign(bad)
 	o.validateMessages(bad)

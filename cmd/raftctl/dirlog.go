@@ -171,6 +171,8 @@ func explainChunk(data []byte) string {
 	switch {
 	case err != nil:
 		return "a piece of a backup that this version can't read: " + err.Error()
+	case c.Number == message.RestorePadding:
+		return "padding up to the index of a backup"
 	case c.Abandon:
 		return "a restore is given up: the state stays as it is"
 	case c.Last:

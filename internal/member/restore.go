@@ -15,7 +15,8 @@ import (
 // The last chunk takes effect, so it is sent alone.
 //
 // Before all that it sends the two entries of an [apply.Trial], again and again until there is a
-// verdict: a command may get between them.
+// verdict: a command may get between them. Then it pads a log that is shorter than the backup's
+// was, see [padding].
 //
 // The host proposes what Next returns, and reports each outcome with Settled.
 type Restore struct {
@@ -24,6 +25,8 @@ type Restore struct {
 	sum   uint32
 	chunk int64
 	tried bool // the trial has found the backup readable
+
+	padding padding
 
 	next     uint32        // the chunk to send next
 	staged   uint32        // the number of chunks that every member has, or will have
@@ -58,10 +61,14 @@ const (
 	lastRestorePause  = time.Second
 )
 
-// NewRestore returns the machine for a backup of size bytes with the CRC-32C sum, in chunks of at
-// most chunk bytes. The id is drawn at random, and identifies the restore.
-func NewRestore(id uint64, size int64, sum uint32, chunk int) *Restore {
-	return &Restore{id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause}
+// NewRestore returns the machine for a backup that was taken at the index last. It has size bytes
+// with the CRC-32C sum, and is sent in chunks of at most chunk bytes. The id is drawn at random,
+// and identifies the restore.
+func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *Restore {
+	return &Restore{
+		id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause,
+		padding: padding{goal: last},
+	}
 }
 
 // TrialID returns the [apply.Trial].ID for which the host has to try the backup.
@@ -97,6 +104,9 @@ func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 	if !r.tried {
 		return r.nextOfTrial()
 	}
+	if r.padding.missing() > 0 {
+		return r.nextPadding()
+	}
 	last := r.total() - 1
 	if r.next > last || r.next == last && r.staged < last || len(r.inFlight) == RestoreWindow {
 		return RestoreProposal{}, false
@@ -129,8 +139,16 @@ func (r *Restore) Deadline() (time.Duration, bool) {
 	return r.resendAt, !r.over && r.resend && len(r.inFlight) == 0
 }
 
-// Settled reports the outcome of a chunk: the result of its entry, or a [*raft.Error].
-func (r *Restore) Settled(now time.Duration, number uint32, result any, err error) {
+// Settled reports the outcome of a chunk: the index and the result of its entry, or a
+// [*raft.Error].
+func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, result any, err error) {
+	if err == nil {
+		r.padding.reached = max(r.padding.reached, at)
+	}
+	if number == message.RestorePadding {
+		r.settlePadding(now, err)
+		return
+	}
 	for i := range r.inFlight {
 		if s := &r.inFlight[i]; s.number == number && !s.settled {
 			s.settled, s.result, s.err = true, result, err

@@ -43,6 +43,21 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
+// EmptyStart describes the snapshot with which a group begins whose first entry has an index above
+// 1. It holds the empty state.
+func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {
+	meta := raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: index - 1}, State: index - 1}
+	meta.Configuration.Index = meta.Last.Index
+	meta.Configuration = Imported(first, meta)
+	return meta
+}
+
+// IsEmptyStart reports whether [EmptyStart] has described a snapshot.
+func IsEmptyStart(meta raft.SnapshotMeta) bool {
+	start := EmptyStart(meta.Configuration, meta.Last.Index+1)
+	return meta.Last == start.Last && meta.Configuration.Origin == start.Configuration.Origin
+}
+
 // SetIncarnations lists for each voter the number that number returns. If that is 0 the voter has
 // no vote.
 func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {

@@ -3,6 +3,7 @@ package message
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
@@ -23,6 +24,10 @@ type RestoreChunk struct {
 	Abandon bool
 	Data    []byte
 }
+
+// RestorePadding is the Number of a chunk that only takes up an index. No restore has so many
+// chunks, so every release ignores it.
+const RestorePadding = math.MaxUint32
 
 // The data of an [raft.EntryRestore]. Little endian:
 //

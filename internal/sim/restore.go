@@ -42,6 +42,9 @@ type chunk struct {
 // maxChunks bounds the backups that are restored.
 const maxChunks = 60
 
+// maxAhead bounds by how many entries a backup is ahead of the log when it is taken.
+const maxAhead = 256
+
 // restoreOld takes a backup now, and has some member restore it later.
 func (c *Cluster) restoreOld(e *episode) {
 	r := c.backup(c.pickMember(e), e)
@@ -87,7 +90,12 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	}
 	r.interrupted = e.which > 0.8
 	r.summarize(bad && !wrong, e)
-	r.machine = decide.NewRestore(r.id, int64(len(r.backup)), r.sum, size)
+	last := newest.Last.Index
+	if r.id%4 == 0 { // as if it came from an earlier life of the group, whose log was longer
+		last = m.snapshots.At() + raft.Index(r.id>>8%maxAhead)
+	}
+	r.machine = decide.NewRestore(r.id, last, int64(len(r.backup)), r.sum, size)
+	c.history.TakenAt(r.id, last)
 	state := c.history.StateAt(newest.Last.Index)
 	c.history.Backup(r.id, &state)
 	if wrong {
@@ -103,7 +111,7 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 func (r *restore) skipTrial() {
 	for range 2 {
 		p, _ := r.machine.Next(r.c.now)
-		r.machine.Settled(r.c.now, p.Chunk.Number, &apply.Verdict{}, nil)
+		r.machine.Settled(r.c.now, p.Chunk.Number, 0, &apply.Verdict{}, nil)
 	}
 }
 
@@ -200,7 +208,7 @@ func (k *chunk) settled(f witness.Fate) {
 		err = &raft.Error{Op: "apply", Outcome: raft.Unknown, Err: raft.ErrLeadershipLost}
 	}
 	_, _, before := r.machine.Outcome()
-	r.machine.Settled(r.c.now, k.body.Number, k.value, err)
+	r.machine.Settled(r.c.now, k.body.Number, k.at.Index, k.value, err)
 	outcome, _, over := r.machine.Outcome()
 	if over && !before && err == nil && k.body.Last && !errors.Is(k.result, apply.ErrRestoreEnded) {
 		r.c.history.ChunkAcked(r.id, k.at.Index, k.result != nil)

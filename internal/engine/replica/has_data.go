@@ -1,15 +1,22 @@
 package replica
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
 
 // HasData reports whether the member stores more than foundings and elections leave: a command,
 // committed or not, or a snapshot. It needs no leader.
 func (r *Replica) HasData() (bool, error) {
 	s := r.Status()
-	if s.View.Snapshot.Last.Index > 0 || s.View.First > 1 {
+	begun := raft.Index(1)
+	if message.IsEmptyStart(s.View.Snapshot) {
+		begun = s.View.Snapshot.Last.Index + 1
+	}
+	if s.View.Snapshot.Last.Index >= begun || s.View.First > begun {
 		return true, nil
 	}
-	for next := raft.Index(1); next <= s.Durable; {
+	for next := begun; next <= s.Durable; {
 		entries, err := r.readStored(next, s.Durable)
 		if err != nil {
 			return false, err

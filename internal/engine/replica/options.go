@@ -23,6 +23,7 @@ type Options struct {
 	Dir     string
 
 	First       raft.Configuration // the peers and learners that the group begins with
+	FirstIndex  raft.Index         // of the entry with First; 0: 1
 	NeverFounds bool               // the replica may not found the group from First
 	Origin      uint32
 

@@ -24,12 +24,12 @@ func (r *Replica) Snapshot(ctx context.Context) (raft.SnapshotMeta, error) {
 	return r.snapshotter.Snapshot(ctx, r.applied.Load(), false)
 }
 
-func (r *Replica) proposeRestore(data []byte, done func(any, error)) {
+func (r *Replica) proposeRestore(data []byte, done func(raft.Index, any, error)) {
 	r.Submit(data, restoreCallback(done), CommandOptions{restore: true}, nil)
 }
 
 // restoreCallback is told the outcome of a part of a backup.
-type restoreCallback func(any, error)
+type restoreCallback func(raft.Index, any, error)
 
 // Done implements Callback.
-func (f restoreCallback) Done(r Result, err error) { f(r.Value, err) }
+func (f restoreCallback) Done(r Result, err error) { f(r.Index, r.Value, err) }

@@ -16,8 +16,12 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	if err != nil {
 		return stored, nil, fmt.Errorf("raft: load the log: %w", err)
 	}
+	unused := stored.Empty() && stored.HardState.Incarnation == 0
+	if r.opts.FirstIndex > 1 && r.opts.bootstraps() && unused {
+		return r.beginAtFirstIndex(stored)
+	}
 	newest, snapshotted := r.snapshots.Newest()
-	if snapshotted && stored.Empty() && stored.HardState.Incarnation == 0 {
+	if snapshotted && unused {
 		// Continuing from the snapshot would forget whom this member voted for, and what it acknowledged
 		// since.
 		return stored, nil, r.lostLog(newest.Last)
@@ -26,7 +30,7 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	if stored.Last.Index == 0 {
 		r.reportEmptyStart()
 	}
-	if r.opts.bootstraps() && !snapshotted {
+	if r.opts.bootstraps() && !snapshotted && r.opts.FirstIndex <= 1 {
 		first = r.opts.First
 	}
 	w, needed := logmanager.InitialWrite(r.opts.Group, &stored, first, r.opts.newIncarnation())

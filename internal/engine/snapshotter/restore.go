@@ -19,9 +19,12 @@ import (
 // restoreChunkBytes is the size of the chunks in which a backup travels through the log.
 const restoreChunkBytes = 512 << 10
 
+// slowPadding is the number of entries from which padding the log takes more than a few seconds.
+const slowPadding = 1_000_000
+
 // Propose proposes an entry of a restore, without blocking. It calls done once, with the entry's
-// result or a [*raft.Error].
-type Propose func(data []byte, done func(result any, err error))
+// index and result, or a [*raft.Error].
+type Propose func(data []byte, done func(at raft.Index, result any, err error))
 
 // Restore replaces the state of the whole group by the backup in r. It verifies and tries it first,
 // so that a damaged or unreadable one changes nothing. Then it sends it through the log in chunks.
@@ -50,7 +53,13 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	}
 	log := s.log.With("last", backup.Meta().Last.String(), "bytes", b.size)
 	log.Info("raft: restoring a backup")
-	restore := member.NewRestore(rand.Uint64(), b.size, b.sum, chunk)
+	last := backup.Meta().Last.Index
+	if gap := last - min(last, s.o.Applied()); gap > slowPadding {
+		log.Warn("raft: the backup is far ahead of the log, which is first padded up to its index. To "+
+			"avoid that, import the backup, or bootstrap the group with Options.FirstIndex",
+			"entries", uint64(gap))
+	}
+	restore := member.NewRestore(rand.Uint64(), last, b.size, b.sum, chunk)
 	s.trials.waiting.Store(restore.TrialID(), c)
 	defer s.trials.waiting.Delete(restore.TrialID())
 	if outcome, err = b.run(ctx, restore); err != nil {
@@ -66,7 +75,7 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 // member that wants to take a snapshot proposes it again, see [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
 	end := message.RestoreChunk{ID: id, Abandon: true}
-	s.o.Propose(end.Encode(), func(any, error) {})
+	s.o.Propose(end.Encode(), func(raft.Index, any, error) {})
 }
 
 // sender sends one backup through the log.
@@ -109,6 +118,7 @@ func (b *sender) stopCause(ctx context.Context) error {
 // settled is the outcome of a chunk.
 type settled struct {
 	number uint32
+	at     raft.Index
 	result any
 	err    error
 }
@@ -116,7 +126,7 @@ type settled struct {
 // run carries out a [member.Restore].
 func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, error) {
 	now, life := b.snapshotter.o.Now, b.snapshotter.life
-	outcomes := make(chan settled, member.RestoreWindow)
+	outcomes := make(chan settled, member.RestoreWindow+member.PaddingWindow)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -137,7 +147,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 		}
 		select {
 		case o := <-outcomes:
-			r.Settled(now(), o.number, o.result, o.err)
+			r.Settled(now(), o.number, o.at, o.result, o.err)
 		case <-timer.C:
 		case <-ctx.Done():
 			r.End(b.stopCause(ctx))
@@ -155,8 +165,8 @@ func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- settled) err
 		return fmt.Errorf("read the local copy of the backup: %w", err)
 	}
 	number := p.Chunk.Number
-	b.snapshotter.o.Propose(p.Chunk.Encode(), func(result any, err error) {
-		outcomes <- settled{number, result, err}
+	b.snapshotter.o.Propose(p.Chunk.Encode(), func(at raft.Index, result any, err error) {
+		outcomes <- settled{number, at, result, err}
 	})
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 // Staged is I36, about restoring a backup into a running group, which the paper does not have: the
 // backup replaces the state on every member at the same entry if all of it arrived and is sound,
-// and otherwise on none.
+// and otherwise on none. That entry has a higher index than the backup.
 //
 // The chunks of a backup are log entries, so the checker knows from the committed log which state
 // must result. After each batch with a chunk it compares the state of the member with that.
@@ -20,6 +20,8 @@ func (h *History) Staged(m *Member, applied raft.Index, got *State) {
 // restores is what the committed chunks of backups lead to, on every member.
 type restores struct {
 	known map[uint64]*State // by id: the content of the backup; nil: it is damaged
+
+	takenAt map[uint64]raft.Index // by id: the index of the backup
 
 	staging bool
 	id      uint64
@@ -45,6 +47,14 @@ func (s *State) clone() State {
 
 // Backup notes what a restore is about to bring; nil: a damaged backup.
 func (h *History) Backup(id uint64, s *State) { h.restores.known[id] = s }
+
+// TakenAt notes the index of the backup that a restore is about to bring.
+func (h *History) TakenAt(id uint64, last raft.Index) {
+	if h.restores.takenAt == nil {
+		h.restores.takenAt = map[uint64]raft.Index{}
+	}
+	h.restores.takenAt[id] = last
+}
 
 // Unreadable notes that a restore is about to bring a backup that the state machine can't read. No
 // chunk of it may be committed.
@@ -98,6 +108,8 @@ func (h *History) staged(i raft.Index, head string) {
 		if s := r.known[c.ID]; s != nil {
 			h.Check(!r.refused[c.ID], "I36 restored whole",
 				"restore %d takes effect at %d, and was reported as having no effect", c.ID, i)
+			h.Check(i > r.takenAt[c.ID], "I36 restored whole",
+				"restore %d takes effect at %d, and its state has seen index %d", c.ID, i, r.takenAt[c.ID])
 			r.list, r.done = append(r.list, &Restored{i, c.ID, s.clone()}), c.ID
 			h.visits.now = s.sessions.clone()
 		}
