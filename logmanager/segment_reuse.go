@@ -29,7 +29,7 @@ func (p *spares) reuse(old *segment) bool {
 		}
 	}()
 	m := &p.maker
-	if p.closed || m.salt == 0 || old.size != m.fits(0) {
+	if p.closed || m.salt == 0 || old.number <= p.purged || old.size != m.fits(0) {
 		return false
 	}
 	if p.ready != nil {

@@ -17,6 +17,7 @@ type spares struct {
 	mu     sync.Mutex
 	maker  segmentMaker
 	ready  *segment // the spare, under its temporary name; nil: none
+	purged uint64   // the files of the segments up to this one are not reused
 	closed bool
 
 	room     atomic.Int64 // bytes that can follow the current segment, see Segments.Room

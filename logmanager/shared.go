@@ -15,7 +15,7 @@ import (
 // removed (see [Shared.Reclaim]), and damage to a group's batch costs that group only. Its index
 // takes 16 bytes for each write of entries, until they are compacted or moved.
 //
-// Only the goroutine that calls Write calls Admit, Remove, Reclaim, Compact, Room and Check.
+// Only the goroutine that calls Write calls Admit, Remove, Reclaim, Purge, Compact, Room and Check.
 type Shared struct {
 	stream
 
@@ -36,6 +36,7 @@ type Shared struct {
 	barriers   barriers
 	move       move
 	plan       plan
+	purge      purge
 	admitted   map[raft.GroupID]outcome // only during Admit
 
 	// oldestNeeded is the position of the oldest segment that a group needed when all were last asked.

@@ -24,7 +24,11 @@ func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	if s.done != (step{}) { // a Write waits for space
 		return s.plan.snapshot, false, s.failed
 	}
-	if err := s.change(s.moveSome); errors.Is(err, ErrAgain) {
+	step := s.moveSome
+	if s.purge.asked > 0 && s.roomForMoves() >= 2*s.unit() {
+		step = s.beginPurge
+	}
+	if err := s.change(step); errors.Is(err, ErrAgain) {
 		return s.plan.snapshot, false, nil
 	} else if err != nil {
 		return nil, false, err
@@ -58,6 +62,9 @@ const (
 // smallBytes is the size up to which a move is taken to be cheaper than a snapshot.
 func (s *Shared) smallBytes() int64 { return s.spares.maker.most / 16 }
 
+// unit is the size of a segment in a log that has grown.
+func (s *Shared) unit() int64 { return max(s.spares.maker.most, 2*s.opening) }
+
 func (s *Shared) updatePlan() {
 	p, room := &s.plan, max(s.roomForMoves(), 0)
 	held := s.segments[0].number >= p.horizon
@@ -74,7 +81,7 @@ func (s *Shared) updatePlan() {
 }
 
 func (s *Shared) makePlan() {
-	p, unit := &s.plan, max(s.spares.maker.most, 2*s.opening)
+	p, unit := &s.plan, s.unit()
 	live, holders := s.survey()
 	size, slack := totalSize(s.segments)-s.last().size, 2*unit
 	tight, crowded := p.room < slack, live > crowdedSegments*unit
@@ -86,11 +93,11 @@ func (s *Shared) makePlan() {
 	cost := -s.move.copy.extentBytes
 	for _, g := range holders {
 		large := g.bytes() > s.smallBytes()
-		if tight || wasteful && (large || g.unreadable) ||
+		if tight || wasteful && large || (wasteful || s.purging()) && g.unreadable ||
 			crowded && 2*g.bytes() >= live/int64(len(s.groups)) {
 			asked = append(asked, g)
 		}
-		if !g.unreadable && (overdue || wasteful && !large) {
+		if !g.unreadable && (overdue || wasteful && !large || s.purging()) {
 			p.moves = append(p.moves, g)
 			cost += g.bytes() + moveOverhead
 		}

@@ -19,7 +19,7 @@ const (
 // effect, and can be repeated.
 //
 // The next write to the group begins a new log, and ends the tombstone. The store keeps the newest
-// 2 MiB of tombstones.
+// 2 MiB of tombstones. The entries stay readable in the files until [Shared.Purge].
 func (s *Shared) Remove(id raft.GroupID, note []byte) error {
 	if err := id.Validate(); err != nil {
 		return fmt.Errorf("log store: remove a group: %w", err)
@@ -49,6 +49,7 @@ func (s *Shared) remove(id raft.GroupID, note string) {
 	if g == nil {
 		return
 	}
+	s.purge.removedIn = s.last().number
 	s.noteShrinking(g)
 	g.reset(raft.LogID{})
 	g.removed = true

@@ -25,6 +25,8 @@ func (slowStore) Write([]logmanager.Write) error { time.Sleep(time.Second); retu
 
 func (slowStore) Room() int64 { return slowRoom }
 
+func (slowStore) Purge() bool { return false }
+
 func (slowStore) Reclaim() ([]raft.GroupID, bool, error) { return nil, false, nil }
 
 func (slowStore) Admit(b []logmanager.Write, _ func(*logmanager.Write, error)) []logmanager.Write {

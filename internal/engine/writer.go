@@ -19,6 +19,8 @@ type SharedStore interface {
 	shard.Admitter
 	// Reclaim is [logmanager.Shared.Reclaim].
 	Reclaim() (shed []raft.GroupID, more bool, err error)
+	// Purge is [logmanager.Shared.Purge].
+	Purge() bool
 }
 
 // writer is the queue of writes to the log, and the goroutine that makes them durable.
@@ -40,6 +42,8 @@ type writer struct {
 	// These belong to the goroutine.
 	batch shard.Batch[seated]
 	probe *time.Timer
+
+	purgeAt time.Duration // when the store is next asked to purge
 }
 
 const (
@@ -48,11 +52,16 @@ const (
 	probePause = 250 * time.Millisecond
 	// checkPause is how long a member acknowledges entries at most after its log was removed.
 	checkPause = time.Second
+	// The store is asked every purgeCheck to purge the bytes of removed groups. That may copy the whole
+	// log, so purgePause lies between two purges. The manual states it.
+	purgeCheck = time.Minute
+	purgePause = 14 * time.Minute
 )
 
 func (w *writer) start(e *Engine) {
 	w.engine, w.wake, w.ended = e, newSignal(), make(chan struct{})
 	w.shared, w.room.shared = e.o.Store.(SharedStore)
+	w.purgeAt = e.now() + purgeCheck
 	w.batchAt.Store(int64(shard.Never))
 	w.room.measured.Store(math.MaxInt64)
 	e.running.Go(func() {
@@ -123,6 +132,7 @@ func (w *writer) run() {
 			w.measure()
 		case <-check.C:
 			w.measure() // other programs use the disk, too
+			w.purge()
 			err = w.check()
 		}
 		if err == nil {
@@ -214,6 +224,17 @@ func (w *writer) write(writes []logmanager.Write) error {
 		o.Logger.Info("raft: writing to the log works again", "after", time.Since(begun))
 	}
 	return err
+}
+
+// purge begins to erase the bytes of removed groups, if that is due.
+func (w *writer) purge() {
+	now := w.engine.now()
+	if w.shared == nil || now < w.purgeAt {
+		return
+	}
+	if w.purgeAt = now + purgeCheck; w.shared.Purge() {
+		w.purgeAt = now + purgePause
+	}
 }
 
 // check returns an error if a restart would not find the log.

@@ -243,6 +243,11 @@ func TestEveryCrashStateOfASharedLog(t *testing.T) {
 		"truncate": func(w *logWalk) { w.append("large", 3, 300, 300) },
 		"compact":  func(w *logWalk) { w.compact("large", 3) },
 		"restart":  (*logWalk).restart,
+		"purge": func(w *logWalk) {
+			w.append("secret", 0, 100)
+			w.remove("secret")
+			require.True(w.t, w.log.(*logmanager.Shared).Purge())
+		},
 		"remove and create again": func(w *logWalk) {
 			w.remove("large")
 			w.append("large", 0, 200, 500)
