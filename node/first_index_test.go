@@ -94,3 +94,30 @@ func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
 		require.ErrorIs(t, err, raft.ErrLostLog, "a later snapshot shows that there was a log")
 	})
 }
+
+// TestFencingTokenOutlastsTheLossOfTheGroup follows docs/READS_AND_WRITES.md. The old group hands
+// out tokens after its last backup, so neither terms nor indexes will do.
+func TestFencingTokenOutlastsTheLossOfTheGroup(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		var applied raft.Entry
+		record := func(o *node.Options) {
+			o.StateMachine = &journal{before: func(e raft.Entry) { applied = e }}
+		}
+		old, _, backup := groupWithBackup(t, 1, record)
+		for range 3 {
+			old.stop("n1")
+			old.start("n1")
+			old.nextIndex()
+		}
+		last := applied
+		old.stopAll()
+
+		c := newCluster(t, 1, record)
+		require.NoError(t, c.leader().Restore(within(t, time.Minute), bytes.NewReader(backup)))
+		c.nextIndex()
+		require.Less(t, applied.Term, last.Term)
+		require.Less(t, applied.Index, last.Index)
+		require.Greater(t, applied.Time.UnixMicro(), last.Time.UnixMicro())
+	})
+}
