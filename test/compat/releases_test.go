@@ -15,10 +15,12 @@ const (
 	withHosts    release = "v0-eccae5fb" // and the autopilot
 	withNotices  release = "v0-2a9255b6"
 	withCluster  release = "v0-e04932a2" // and the packages typed and service
+
+	withTypedCluster release = "v0-8c3307c8" // the first whose cluster is recorded
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster}
 
 var allReleases = flag.Bool("all-releases", false,
 	"build and run every release, not only the oldest and the newest one that a test applies to")

@@ -93,6 +93,8 @@ func surfaceOf(t *testing.T, src source) surface {
 	if _, err := os.Stat(src.path("service")); err == nil { // early releases don't have it
 		s.addCommand(t, src.build(t, "examples/queue"), "queue")
 		s.addPackage("examples/queue", typeCheck(t, src.path("examples/queue")))
+		s.addCommand(t, src.build(t, "examples/tenants/server"), "tenants")
+		s.addPackage("examples/tenants/server", typeCheck(t, src.path("examples/tenants/server")))
 		service := typeCheck(t, src.path("service"))
 		for _, dir := range []string{"service", "examples/kv", "examples/shards"} { // it mounts /raft/
 			s.addPackage(dir, service)
