@@ -258,7 +258,7 @@ func (p PeerStatus) String() string {
 // Status returns what this member knows about itself and its group. It waits for no disk, peer or
 // state machine, and is cheap enough for every request. The answer may be some milliseconds old.
 // Only Applied, Commit and Last are never older than a result that the caller has already received
-// from this member.
+// from this member. Inside the state machine, Commit and Last include the entry that it applies.
 //
 // In a [Host] with many groups in trouble, details such as the progress of Peers may be as old as
 // ElectionTimeout/2. The role, the leader, the members and the commit index stay current.

@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +12,28 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
+
+func TestAnEntryIsCommittedWhileItIsApplied(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var members sync.Map
+		var behind atomic.Int64
+		c := newCluster(t, 3, func(o *node.Options) {
+			id := o.ID
+			o.StateMachine.(*journal).before = func(e raft.Entry) {
+				n, _ := members.Load(id)
+				if s := n.(*node.Node).Status(); s.Commit < e.Index || s.Last < e.Index {
+					behind.Add(1)
+				}
+			}
+		})
+		for _, n := range append(c.others(c.leader()), c.leader()) {
+			members.Store(n.Status().ID, n)
+		}
+		c.write(c.leader(), 0, 500)
+		c.converge()
+		require.Zero(t, behind.Load())
+	})
+}
 
 func TestStatusShowsHowFarAFollowerIsBehind(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -35,6 +35,7 @@ type machine struct {
 	changed atomic.Bool   // since the start
 	parked  atomic.Bool   // the applier waits until this server is added again
 	ahead   atomic.Uint64 // the last entry that got into the state without the member
+	current atomic.Uint64 // the last entry that the FSM has got, or is about to
 	leads   atomic.Uint64 // the term that this member leads; 0: none
 	led     atomic.Uint64 // the last term that it has led
 
@@ -90,6 +91,7 @@ func (m *machine) Apply(e jraft.Entry) any {
 // admit notes that an entry is applied, and returns it if the FSM is to get it.
 func (m *machine) admit(e *jraft.Entry) *Log {
 	m.changed.Store(true)
+	m.current.Store(uint64(e.Index))
 	if m.applied = e.Index; m.has(e.Index) {
 		return nil
 	}
@@ -118,6 +120,7 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 	m.lockSound()
 	defer m.mu.Unlock()
 	m.changed.Store(true)
+	m.current.Store(uint64(c.Index))
 	switch m.applied = c.Index; {
 	case m.has(c.Index):
 	case batches:

@@ -65,12 +65,13 @@ func (r *Raft) lastStored() jraft.Index {
 }
 
 // storedStatus is the status without entries that are still on their way to the LogStore, and with
-// those that the state machine has got without the member.
+// all that the state machine has got, also without the member.
 func (r *Raft) storedStatus() node.Status {
 	s, ahead := r.Node().Status(), jraft.Index(r.machine.ahead.Load())
-	s.Last = max(min(s.Last, r.lastStored()), ahead)
+	current := jraft.Index(r.machine.current.Load())
+	s.Last = max(min(s.Last, r.lastStored()), ahead, current)
 	s.Applied = max(min(s.Applied, s.Last), ahead)
-	s.Commit = max(min(s.Commit, s.Durable, s.Last), s.Applied)
+	s.Commit = max(min(s.Commit, s.Durable, s.Last), s.Applied, current)
 	return s
 }
 

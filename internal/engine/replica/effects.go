@@ -39,6 +39,11 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	e.noteConfigurations(w.Entries)
 	e.replica.metrics.noteCommitted(now, w)
 	e.memory.noteApplied()
+	if w.Restore != nil { // the state machine may ask for the status before this turn has ended
+		e.replica.enqueued.Store(uint64(w.Restore.Reader.Meta().Last.Index))
+	} else if n := len(w.Entries); n > 0 {
+		e.replica.enqueued.Store(uint64(w.Entries[n-1].Index))
+	}
 	e.replica.applier.Enqueue(w)
 }
 

@@ -27,6 +27,7 @@ type Replica struct {
 	lock        memberLock
 	inbox       inbox
 	settled     settled
+	enqueued    atomic.Uint64 // the last index that the applier was given
 	view        atomic.Pointer[View]
 	applier     *apply.Runner
 	applied     *member.Applied

@@ -81,7 +81,8 @@ func (r *Replica) statusAt(v *View) Status {
 		DroppedMessages: r.dropped.Load(), TakingSnapshot: r.snapshotter.Saving(),
 	}
 	_, settled := r.settled.load()
-	s.Commit, s.Durable = max(v.Committed, s.Applied, settled), max(v.Durable, settled)
+	s.Commit = max(v.Committed, s.Applied, settled, raft.Index(r.enqueued.Load()))
+	s.Durable = max(v.Durable, settled)
 	s.Last, s.LeaderCommit = max(v.Last.Index, s.Commit), max(v.LeaderCommit, s.Commit)
 	if v.leaderless != nil {
 		s.NoLeaderFor = now - v.leaderless.since
