@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -207,6 +208,67 @@ func TestSameVoterIsAddedBeforeItStarts(t *testing.T) {
 			require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
 		})
 	}
+}
+
+// gatedList restores a snapshot only when its gate is open.
+type gatedList struct{ *list }
+
+func (s gatedList) Restore(r io.ReadCloser) error {
+	<-s.gate
+	return s.list.Restore(r)
+}
+
+func TestSameVoterRestoresOnlyAfterItWasAdded(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		g.prepare = func(m *testMember) { m.config.TrailingLogs = 1 }
+		a := g.found(2)
+		g.write(a, "x", "y", "z")
+		g.must(a.Snapshot())
+		g.wrap = func(l *list) FSM { return gatedList{l} }
+		late := g.add()
+		open := sync.OnceFunc(func() { close(late.state.gate) })
+		defer time.AfterFunc(5*time.Second, open).Stop()
+		begun := time.Now()
+		g.must(a.AddVoter(late.ID, late.Address, 0, 0))
+		require.Less(g, time.Since(begun), 5*time.Second, "it has waited for Restore")
+		open()
+		g.write(a, "w")
+		g.allHave("x", "y", "z", "w")
+		require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+	})
+}
+
+// askingList calls a function before it applies an entry.
+type askingList struct {
+	*list
+	ask func(*Log)
+}
+
+func (s askingList) Apply(l *Log) any {
+	s.ask(l)
+	return s.list.Apply(l)
+}
+
+func TestSameEntryIsCommittedWhileItIsApplied(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		var behind atomic.Int64
+		var members sync.Map // by their state
+		g.wrap = func(state *list) FSM {
+			return askingList{state, func(l *Log) {
+				m, _ := members.Load(state)
+				if r := m.(api); r.CommitIndex() < l.Index || r.LastIndex() < l.Index {
+					behind.Add(1)
+				}
+			}}
+		}
+		a := g.found(3)
+		for _, m := range g.members {
+			members.Store(m.state, m.api)
+		}
+		g.write(a, slices.Repeat([]string{"x"}, 500)...)
+		settle()
+		require.Zero(g, behind.Load())
+	})
 }
 
 func TestVoterThatIsDownCostsNoQuorum(t *testing.T) {

@@ -18,8 +18,8 @@ func (r *Raft) GetConfiguration() ConfigurationFuture {
 }
 
 // AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server gets its
-// vote only after it has caught up, and the call waits for that. A server that is silent for a
-// second, and for three heartbeats, is added as [Staging] instead, and gets its vote later.
+// vote only after it has caught up, and the call waits for that. A server that makes no progress
+// for a second, and for three heartbeats, is added as [Staging] instead, and gets its vote later.
 //
 // Like all changes it needs the leader, and fails if prevIndex is not 0 and the servers have
 // changed since that index. It blocks for up to timeout while another change is in progress.

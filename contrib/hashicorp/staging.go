@@ -20,10 +20,10 @@ import (
 // stagingPriority marks a learner as [Staging].
 const stagingPriority = math.MaxInt32
 
-// joinPatience is the least time that a new voter is silent before it is added as [Staging].
+// joinPatience is the least time without progress after which a new voter becomes [Staging].
 const joinPatience = time.Second
 
-var errSilent = errors.New("the new voter does not answer")
+var errStalled = errors.New("the new voter does not catch up")
 
 func isStaging(c *jraft.Configuration, id jraft.PeerID) bool {
 	p, _ := c.Peer(id)
@@ -43,30 +43,37 @@ func (c *changer) addVoter(p jraft.Peer) error {
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
 	go func() {
-		if c.raft.awaitSilence(ctx, p.ID) {
-			cancel(errSilent)
+		if c.raft.awaitStall(ctx, p.ID) {
+			cancel(errStalled)
 		}
 	}()
 	err := c.makeUntil(ctx, vote...)
 	if err != nil && c.ctx.Err() == nil && jraft.OutcomeOf(err) == jraft.NotAppended &&
-		(context.Cause(ctx) == errSilent || errors.Is(err, jraft.ErrCatchUp)) {
+		(context.Cause(ctx) == errStalled || errors.Is(err, jraft.ErrCatchUp)) {
 		return c.make(wish)
 	}
 	return err
 }
 
-// awaitSilence reports whether a server without a vote falls silent before ctx ends.
-func (r *Raft) awaitSilence(ctx context.Context, id jraft.PeerID) bool {
-	for tick := time.Tick(joinPatience / 10); ; {
+// awaitStall reports whether a server without a vote stops catching up before ctx ends. It may be
+// down, or its FSM may not return from Restore until the call that adds it has.
+func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
+	var last node.PeerStatus
+	for tick, advanced := time.Tick(joinPatience/10), time.Now(); ; {
 		select {
 		case <-tick:
 		case <-ctx.Done():
 			return false
 		}
 		s := r.Node().Status()
-		if !s.Configuration.IsVoter(id) && slices.ContainsFunc(s.Peers, func(p node.PeerStatus) bool {
-			return p.ID == id && p.LastHeard > max(joinPatience, r.heartbeats(3))
-		}) {
+		i := slices.IndexFunc(s.Peers, func(p node.PeerStatus) bool { return p.ID == id })
+		if i < 0 || s.Configuration.IsVoter(id) {
+			continue
+		}
+		if p := s.Peers[i]; p.Match > last.Match || p.InstallingBytes > last.InstallingBytes {
+			last, advanced = p, time.Now()
+		}
+		if time.Since(advanced) > max(joinPatience, r.heartbeats(3)) {
 			return true
 		}
 	}
