@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -24,6 +25,8 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 	mux.Handle("GET /placement", h.get(k.report))
 	mux.Handle("POST /placement/inspect",
 		h.post(&operation{do: k.inspect, parameters: []string{"group"}}))
+	mux.Handle("POST /placement/locate",
+		h.post(&operation{do: k.locate, parameters: []string{"group", "member"}}))
 	mux.Handle("POST /placement/add",
 		h.post(&operation{do: k.add, parameters: []string{"group", "learner", "if-index"}}))
 	mux.Handle("POST /placement/start", h.post(&operation{do: k.start,
@@ -74,6 +77,11 @@ func viewOf(n *node.Node) balance.Group {
 		for _, f := range verdict.Problems {
 			g.Problems = append(g.Problems, balance.Problem(f))
 		}
+		for _, f := range verdict.Warnings {
+			if f.Kind == health.Moved {
+				g.Moved = append(g.Moved, f.Member)
+			}
+		}
 	}
 	return g
 }
@@ -104,6 +112,20 @@ func (k *keeper) inspect(ctx context.Context, _ http.ResponseWriter, r *http.Req
 	g := viewOf(n)
 	g.Changing = g.Changing || g.Index != before.Index || g.Term != before.Term
 	return g, nil
+}
+
+// locate tells a replica where the processes of its members are now.
+func (k *keeper) locate(_ context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	n, err := k.running(r)
+	if err != nil {
+		return nil, err
+	}
+	hints, err := message.SplitPeers(r.Form["member"])
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	n.Locate(hints)
+	return struct{}{}, nil
 }
 
 // add begins a move: it adds a learner that is marked as incoming.

@@ -160,7 +160,8 @@ func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Reque
 		joined := min(s.Configuration.Index, s.Durable, s.Applied) >= b.index
 		if joined || time.Now().After(end) {
 			return balance.CatchUp{Joined: joined, Index: s.Applied, Bytes: s.InstallingBytes,
-				Total: s.Installing.Bytes, Restored: k.notices.Restored(b.group)}, n.Err()
+				Total: s.Installing.Bytes, Restored: k.notices.Restored(b.group),
+				Copied: k.notices.Copied()}, n.Err()
 		}
 		select {
 		case <-time.After(catchUpTime / 200):

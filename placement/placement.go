@@ -56,9 +56,10 @@ type Step struct {
 	//	add       adds a voter on To, unless the group has Voters of them by then
 	//	transfer  makes To the leader
 	//	start     starts a replica on To, a member that has lost its data
-	//	cancel    removes the learner that an unfinished move has left on To
+	//	cancel    removes the learner, or its mark, that an unfinished move has left on To
 	//	delete    deletes the data of From, which is no longer a member
 	//	address   stores the address that the process of the member To has now
+	//	locate    tells a group without a leader where its members are, and stores the new addresses
 	//
 	// These are about one life of a group, so they never touch a later group of the same name.
 	//
@@ -99,6 +100,8 @@ func (s Step) String() string {
 		return fmt.Sprintf("%s: delete the leftover replica on %s", s.Group, s.From)
 	case balance.StepAddress:
 		return fmt.Sprintf("%s: store the new address of %s", s.Group, s.To)
+	case balance.StepLocate:
+		return fmt.Sprintf("%s: find the members at their new addresses, and store those", s.Group)
 	case balance.StepDeleteGroup:
 		return fmt.Sprintf("%s: delete the group for good, with all its data", s.Group)
 	case balance.StepPurge:

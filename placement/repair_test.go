@@ -3,11 +3,14 @@ package placement_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
@@ -96,6 +99,105 @@ func TestTwoOfFiveProcessesSwapTheirAddresses(t *testing.T) {
 	})
 }
 
+func TestRebalanceFindsAMajorityThatHasMoved(t *testing.T) {
+	for name, addrs := range map[string]map[raft.PeerID]string{
+		"two":     {"b": "10.0.0.2:1", "c": "10.0.0.3:1"},
+		"all":     {"a": "10.0.0.1:1", "b": "10.0.0.2:1", "c": "10.0.0.3:1"},
+		"rotated": {"a": "b:1", "b": "c:1", "c": "a:1"},
+	} {
+		for _, givenPeers := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", givenPeers), func(t *testing.T) {
+				withEmptyFleet(t, func(t *testing.T, f *fleet) {
+					f.boot("a", "b", "c")
+					f.found(2, "a", "b", "c")
+					f.Stop("a", "b", "c")
+					f.Addrs = addrs
+					f.BeforeReplica = func(_ raft.PeerID, o *node.Options, _ *rig.State) error {
+						if givenPeers {
+							o.Peers = f.Peers("a", "b", "c")
+						}
+						return nil
+					}
+					f.boot("a", "b", "c")
+					settle()
+					settle()
+					if givenPeers {
+						require.Equal(t, "moved", f.Leader("g0").Health().Warnings[0].Kind)
+					}
+					f.run(f.Rebalance(t.Context()))
+					require.Empty(t, f.Leader("g0").Health().Warnings)
+
+					f.Stop("a", "b", "c")
+					f.BeforeReplica = nil
+					f.boot("a", "b", "c")
+					f.requireWhole()
+				})
+			})
+		}
+	}
+}
+
+// leaveLearner leaves d as the learner of an unfinished move.
+func (f *fleet) leaveLearner() raft.Peer {
+	d := f.Peers("d")[0]
+	d.Priority = 999_999_999
+	_, err := f.Process("d").StartReplica(node.Options{Group: "g0", Bootstrap: node.BootstrapNever})
+	require.NoError(f.t, err)
+	_, err = f.Leader("g0").ChangePeers(f.t.Context(), node.AddLearner(d))
+	require.NoError(f.t, err)
+	settle()
+	return d
+}
+
+func TestTheMarkOfAMoveBecomesNoPriority(t *testing.T) {
+	change := func(f *fleet, c node.Change) {
+		_, err := f.Leader("g0").ChangePeers(f.t.Context(), c)
+		require.NoError(f.t, err)
+	}
+	for name, giveVote := range map[string]func(*fleet, raft.Peer){
+		"promoted": func(f *fleet, d raft.Peer) { change(f, node.Promote(d.ID)) },
+		"added":    func(f *fleet, d raft.Peer) { change(f, node.Add(d)) },
+		"recovered": func(f *fleet, d raft.Peer) {
+			f.Kill("a", "b", "c")
+			settle()
+			require.NoError(f.t, f.Member("d", "g0").ResetPeers(f.t.Context(), []raft.Peer{d}))
+		},
+		"by an earlier release": func(f *fleet, d raft.Peer) {
+			change(f, node.Promote(d.ID))
+			change(f, node.SetPriority(d.ID, d.Priority))
+			settle()
+			f.run(f.Rebalance(f.t.Context()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 1, func(t *testing.T, f *fleet) {
+				giveVote(f, f.leaveLearner())
+				settle()
+				for _, v := range f.Leader("g0").Status().Configuration.Voters {
+					require.Zero(t, v.Priority, v.ID)
+				}
+			})
+		})
+	}
+}
+
+func TestGroupThatWasLostAfterItsMoveCanBeFoundedAgain(t *testing.T) {
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.boot("a", "b")
+		f.found(1, "a")
+		f.run(f.Move(t.Context(), "g0", "a", "b"))
+		f.Kill("b")
+		f.Cluster = f.Operator()
+		_, err := f.DeleteGroup(t.Context(), "g0")
+		require.ErrorContains(t, err, "start a new, empty one")
+
+		f.boot("c")
+		f.deleteGroup("g0")
+		f.Found("g0", "a")
+		f.write("g0")
+	})
+}
+
 func TestMoveWithoutProgressEnds(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		hang := make(chan struct{})
@@ -162,7 +264,12 @@ func TestLongCopyWaitsForItsTurnWhileOthersAdvance(t *testing.T) {
 		f.BeforeHost = func(o *node.HostOptions) { o.SnapshotBytesPerSecond = 1 << 20 }
 		f.boot("d")
 		f.Patience = 6 * time.Second
-		f.run(f.Drain(t.Context(), "a"))
+		var commands sync.WaitGroup // none of them knows of the others' copies
+		for g := range f.written {
+			plan := f.must(f.Move(t.Context(), g, "a", "d"))
+			commands.Go(func() { assert.NoError(t, f.Run(t.Context(), plan, nil)) })
+		}
+		commands.Wait()
 	})
 }
 

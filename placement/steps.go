@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
@@ -18,6 +17,9 @@ import (
 func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	if s.Kind == balance.StepPurge {
 		return true, j.purge(ctx, s.From, s.Life)
+	}
+	if s.Kind == balance.StepLocate {
+		return j.locate(ctx)
 	}
 	g, err := j.inspect(ctx)
 	if err != nil {
@@ -36,6 +38,9 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 		if g.Incoming() == s.To {
 			j.phase("removing the learner")
 			return false, j.change(ctx, g, url.Values{"remove": {string(s.To)}})
+		}
+		if m, _ := g.Member(s.To); m.Marked() {
+			return false, j.change(ctx, g, url.Values{"priority": {string(s.To) + "=0"}})
 		}
 		return true, j.delete(ctx, g, s.To)
 	case balance.StepDelete:
@@ -168,7 +173,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 // noteProgress reports whether a new replica has come further since the last report.
 func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 	before := j.reached
-	if j.reached = c; c.Bytes > before.Bytes {
+	if j.reached = c; c.Bytes > before.Bytes || c.Copied > before.Copied {
 		j.targets.noteCopy(id)
 	}
 	if c.Index > before.Index || c.Bytes > before.Bytes || c.Restored > before.Restored {
@@ -180,31 +185,6 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 		j.progressed = at
 	}
 	return false
-}
-
-// readdress stores a member's new address, and waits until the leader hears it there. All addresses
-// of the job change at once, because members may have swapped theirs.
-func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
-	if j.processes[id] == nil {
-		return false, fmt.Errorf("%s is not among the processes that answer", id)
-	}
-	edits := url.Values{}
-	for _, s := range j.steps {
-		m, member := g.Member(s.To)
-		if p := j.processes[s.To]; s.Kind == balance.StepAddress && member && p != nil &&
-			p.Addr != m.Addr {
-			edits.Add("addr", string(s.To)+"="+p.Addr)
-		}
-	}
-	if len(edits) > 0 {
-		j.phase("changing the address")
-		return false, j.change(ctx, g, edits)
-	}
-	unstarted := func(s Step) bool { return s.Kind == balance.StepStart && s.To == id }
-	if g.Down(id) && !slices.ContainsFunc(j.steps, unstarted) {
-		return false, g.CheckTarget(id)
-	}
-	return true, nil
 }
 
 // delete deletes a replica, unless it is a member again. The data of a process that is down stays

@@ -32,6 +32,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if c.heardLately() {
 		return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, c.leader)
 	}
+	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	message.CopyNotes(&next, c.configuration())
 	next.Verification = raft.Verification{} // the operator has chosen whose state counts

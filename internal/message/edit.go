@@ -82,7 +82,7 @@ func checkConflicts(edits []Edit) error {
 
 func apply(c *raft.Configuration, e *Edit) error {
 	if e.Kind == EditReplace {
-		c.Voters, c.Learners = slices.Clone(e.Peers), slices.Clone(e.Learners)
+		c.Voters, c.Learners = AsVoters(c, e.Peers), slices.Clone(e.Learners)
 		return nil
 	}
 	for _, p := range e.Peers {
@@ -105,6 +105,9 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 		if kind == EditAddLearner && voter {
 			return fmt.Errorf("%s is already a voter: use Demote", p.ID)
 		}
+		if kind == EditAdd {
+			p = asVoter(c, p)
+		}
 		put(c, p, kind == EditAdd)
 	case EditRemove:
 		c.Voters, c.Learners = without(c.Voters, p.ID), without(c.Learners, p.ID)
@@ -113,6 +116,8 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 			return fmt.Errorf("%s is not a member", p.ID)
 		}
 		switch kind {
+		case EditPromote:
+			old = asVoter(c, old)
 		case EditAddr:
 			old.Addr = p.Addr
 		case EditPriority:
@@ -123,6 +128,29 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 		return fmt.Errorf("unknown kind of edit: %d", kind)
 	}
 	return nil
+}
+
+// IncomingPriority marks the learner that a move has added. A learner's priority has no other
+// effect. So the group's own log records an unfinished move, and a later run can complete or cancel
+// it without touching the application's learners. It is stored, and must never change.
+const IncomingPriority = 999_999_999
+
+// asVoter returns a peer without the mark of a move, which in a voter would be a priority.
+func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
+	if p.Priority == IncomingPriority && c.IsLearner(p.ID) {
+		p.Priority = 0
+	}
+	return p
+}
+
+// AsVoters returns a copy of peers that are to be the next voters of c. Those that a move
+// has added as learners become ordinary voters.
+func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
+	voters := slices.Clone(peers)
+	for i, p := range voters {
+		voters[i] = asVoter(c, p)
+	}
+	return voters
 }
 
 // put makes p a voter or a learner. If it is one already, it keeps its place in the list.

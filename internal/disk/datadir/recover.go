@@ -71,7 +71,8 @@ func (r *recovery) add(
 	}
 	before := tail.Configuration().Clone()
 	next = raft.Configuration{
-		Voters: voters, Origin: before.Origin, Life: before.Life, Version: before.Version,
+		Voters: message.AsVoters(&before, voters),
+		Origin: before.Origin, Life: before.Life, Version: before.Version,
 	}
 	if err := next.Validate(); err != nil {
 		return next, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)

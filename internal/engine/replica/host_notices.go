@@ -147,6 +147,9 @@ func (k keeper) Restored(g raft.GroupID) int64 {
 	return 0
 }
 
+// Copied implements notice.Keeper.
+func (k keeper) Copied() int64 { return k.snapshots.Copied() }
+
 // OnDeletion implements notice.Keeper.
 func (k keeper) OnDeletion(f func(raft.GroupID) error) {
 	k.mu.Lock()

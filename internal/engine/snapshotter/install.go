@@ -267,6 +267,7 @@ func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 	if err := limit.WaitN(ctx, min(bytes, limit.Burst())); err != nil {
 		return err
 	}
+	i.snapshotter.o.Shared.copied.Add(int64(bytes))
 	return slot.hold(ctx, sourcePatience)
 }
 

@@ -2,6 +2,7 @@ package snapshotter
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -25,6 +26,7 @@ type Shared struct {
 	server   server        // the limit of what all members send
 	replies  sync.Pool     // of *[]byte
 	received *rate.Limiter // of bytes
+	copied   atomic.Int64  // the bytes that have passed it
 	alarms   alarms
 	pacer    pacer
 }
@@ -39,6 +41,9 @@ func NewShared(bytesPerSecond int64) *Shared {
 		pacer: pacer{rate: firstRate},
 	}
 }
+
+// Copied returns how many bytes of snapshots all members have received.
+func (s *Shared) Copied() int64 { return s.copied.Load() }
 
 // LogSynced reports how long a write to the log took, with its sync.
 func (s *Shared) LogSynced(took time.Duration) { s.pacer.synced(time.Now(), took) }

@@ -37,8 +37,8 @@ func (p *planner) advertisesAnother(m Member) bool {
 func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		view := g.views[m.ID]
-		if view != nil && len(view.Members) > 0 && g.Down(m.ID) && p.advertisesAnother(m) ||
-			p.unheard[address{m.ID, m.Addr}] {
+		left := view != nil && len(view.Members) > 0 && g.Down(m.ID) || slices.Contains(g.Moved, m.ID)
+		if left && p.advertisesAnother(m) || p.unheard[address{m.ID, m.Addr}] {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -55,4 +55,13 @@ func (p *planner) readdress(g *group) {
 		steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 	}
 	g.steps = append(steps, g.steps...)
+}
+
+// locate plans to tell a group without a leader where its members are, if some may have moved.
+func (p *planner) locate(g *group) {
+	if g.Leader == "" && !g.forked && !p.abandoned(g) &&
+		slices.ContainsFunc(g.Voters(), p.advertisesAnother) {
+		g.add(StepLocate, "", "")
+		g.skipped = nil
+	}
 }

@@ -84,15 +84,15 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 // checkVanished returns an error if a group that is known only from the processes that it has left
 // may run on others. It would go on there, until some later run brings the notice.
 func (p *planner) checkVanished() error {
-	const advice = "name the addresses of all processes, and drain those that are gone for good"
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
-			return fmt.Errorf("it has moved away, and may run on %s, which has not answered: %s", l.ID,
-				advice)
+			return fmt.Errorf("it has moved away, and may run on %s, which has not answered: "+
+				"name its address, or drain it if it is gone for good", l.ID)
 		}
 	}
 	if !slices.ContainsFunc(p.ids, func(q raft.PeerID) bool { return p.Cluster[q].Trace == nil }) {
-		return errors.New("it has moved away from all processes that answer: " + advice)
+		return errors.New("it has moved away from all processes that answer: name the addresses of all " +
+			"processes. If the others are gone for good, start a new, empty one, and add its address")
 	}
 	return nil
 }

@@ -7,16 +7,15 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// IncomingPriority marks the learner that a move has added. A learner's priority has no other
-// effect. So the group's own log records an unfinished move, and a later run can complete or cancel
-// it without touching the application's learners. It is stored, and must never change.
-const IncomingPriority = 999_999_999
+// IncomingPriority marks the learner that a move has added.
+const IncomingPriority = message.IncomingPriority
 
 // Process is what one Host reports.
 type Process struct {
@@ -53,6 +52,8 @@ type Group struct {
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
+	// Moved are the members that the leader has found at other addresses. Earlier releases don't say.
+	Moved []raft.PeerID `json:"moved,omitempty"`
 	// Empty: the replica runs, and has neither entries nor members. Earlier releases don't say.
 	Empty bool `json:"empty,omitempty"`
 }
@@ -77,10 +78,15 @@ type CatchUp struct {
 	Total  int64      `json:"snapshot_bytes,omitempty"`
 	// Restored is how much of the snapshots that it has installed its state machine has read.
 	Restored int64 `json:"restored_bytes,omitempty"`
+	// Copied is how much its process has received, for all groups. Earlier releases don't say.
+	Copied int64 `json:"process_bytes,omitempty"`
 }
 
 // Incoming reports whether the member is the target of an unfinished move.
 func (m Member) Incoming() bool { return m.Learner && m.Priority == IncomingPriority }
+
+// Marked reports whether the member is a voter that an earlier release has left the mark of a move.
+func (m Member) Marked() bool { return !m.Learner && m.Priority == IncomingPriority }
 
 // Member returns the member with that id.
 func (g *Group) Member(id raft.PeerID) (Member, bool) {

@@ -23,6 +23,7 @@ const (
 	// These need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
+	StepLocate      = "locate"
 
 	// These are about a process, and have no group.
 	StepDrain   = "drain"
@@ -74,6 +75,7 @@ func (c Cluster) Rebalance(replicas bool) Plan {
 		p.spreadZones(groups)
 		p.spreadReplicas(groups)
 		for _, g := range p.groups {
+			p.locate(g)
 			p.readdress(g)
 			p.tidy(g, "")
 		}
@@ -250,6 +252,12 @@ func (p *planner) tidy(g *group, only raft.PeerID) {
 	}
 	if id := g.Incoming(); id != "" && (only == "" || id == only) {
 		p.cancel(g)
+	}
+	for i, m := range g.Members {
+		if m.Marked() && (only == "" || m.ID == only) {
+			g.add(StepCancel, "", m.ID)
+			g.Members[i].Priority = 0
+		}
 	}
 	for _, id := range g.holders {
 		if _, member := g.Member(id); !member && p.Cluster[id].Managed && (only == "" || id == only) {

@@ -79,6 +79,7 @@ const (
 	Clock      = "clock"
 	TimeAhead  = "time-ahead"
 	Unreported = "unreported"
+	Moved      = "moved"
 )
 
 // judge is a verdict in the making.
@@ -149,6 +150,10 @@ func (j *judge) judgeGroup() {
 		if _, member := s.Configuration.Peer(s.Peers[i].ID); member {
 			j.judgeFollower(&s.Peers[i], &j.Seen.Peers[i])
 		}
+	}
+	for _, p := range s.Relocated {
+		j.warn(p.ID, Moved, "answers at %s, which the group has not stored, and forgets at a restart: "+
+			"store it with raftctl move or, for Hosts, rebalance", p.Addr)
 	}
 	if why := j.whyNoCommit(); why != "" {
 		j.problem("", Blocked, "the group can't commit commands: %s", why)

@@ -29,6 +29,8 @@ type Keeper interface {
 	Succeeds(g raft.GroupID, life uint64) bool
 	// Restored returns how many bytes of installed snapshots a replica's state machine has read.
 	Restored(g raft.GroupID) int64
+	// Copied returns how many bytes of snapshots the Host has received, for all groups.
+	Copied() int64
 	// OnDeletion sets what is called after a notice has deleted a replica, before the name is free.
 	OnDeletion(f func(raft.GroupID) error)
 }

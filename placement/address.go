@@ -1,0 +1,71 @@
+package placement
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// readdress stores a member's new address, and waits until the leader hears it there.
+func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
+	if j.processes[id] == nil {
+		return false, fmt.Errorf("%s is not among the processes that answer", id)
+	}
+	if stored, err := j.storeAddresses(ctx, g, j.planned(balance.StepAddress)); !stored {
+		return false, err
+	}
+	if g.Down(id) && !j.planned(balance.StepStart)(id) {
+		return false, g.CheckTarget(id)
+	}
+	return true, nil
+}
+
+// planned returns a function that reports whether a process is the target of such a step.
+func (j *job) planned(kind string) func(raft.PeerID) bool {
+	return func(id raft.PeerID) bool {
+		return slices.ContainsFunc(j.steps, func(s Step) bool { return s.Kind == kind && s.To == id })
+	}
+}
+
+// storeAddresses reports whether the group has the present addresses of the moved members, and
+// otherwise changes them. They change at once, because members may have swapped theirs.
+func (j *job) storeAddresses(
+	ctx context.Context, g *balance.Group, moved func(raft.PeerID) bool,
+) (bool, error) {
+	edits := url.Values{}
+	for _, m := range g.Members {
+		if p := j.processes[m.ID]; p != nil && p.Addr != m.Addr &&
+			(moved(m.ID) || slices.Contains(g.Moved, m.ID)) {
+			edits.Add("addr", string(m.ID)+"="+p.Addr)
+		}
+	}
+	if len(edits) == 0 {
+		return true, nil
+	}
+	j.phase("changing the address")
+	return false, j.change(ctx, g, edits)
+}
+
+// locate gives each replica the addresses of all, until they have elected a leader. It stores only
+// the addresses of members that the leader does not reach at the listed ones: those may be names.
+func (j *job) locate(ctx context.Context) (bool, error) {
+	g, err := j.inspect(ctx)
+	if err != nil {
+		hints := url.Values{}
+		for _, id := range j.contacts {
+			hints.Add("member", string(id)+"="+j.processes[id].Addr)
+		}
+		for _, id := range j.contacts { // a majority is enough, and the next look tells
+			_ = j.post(ctx, id, "placement/locate", hints, &struct{}{})
+		}
+		return false, err
+	}
+	if len(g.Unconfirmed) > 0 {
+		return false, temporary{fmt.Errorf("%s was not seen to work yet", g.Unconfirmed[0])}
+	}
+	return j.storeAddresses(ctx, g, g.Down)
+}
