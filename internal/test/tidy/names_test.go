@@ -127,3 +127,30 @@ func TestFinished(t *testing.T) {
 		files{"a_test.go": "package x\nfunc f() { tb.SkipNow() }\n"},
 	)
 }
+
+// name returns Function or Type.Method.
+func name(fn *ast.FuncDecl) string {
+	if fn.Recv == nil || len(fn.Recv.List) == 0 {
+		return fn.Name.Name
+	}
+	return receiver(fn) + "." + fn.Name.Name
+}
+
+// receiver returns the name of the type of a method's receiver.
+func receiver(fn *ast.FuncDecl) string {
+	x := fn.Recv.List[0].Type
+	for {
+		switch y := x.(type) {
+		case *ast.StarExpr:
+			x = y.X
+		case *ast.IndexExpr:
+			x = y.X
+		case *ast.IndexListExpr:
+			x = y.X
+		case *ast.Ident:
+			return y.Name
+		default:
+			return ""
+		}
+	}
+}
