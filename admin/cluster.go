@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,8 +23,8 @@ type Cluster interface{ oversee.Holder }
 //
 //	GET  /                 a web page with the verdict, zones, processes, moves and groups
 //	GET  /healthz          200 unless this process has failed, or its listener is gone
-//	GET  /readyz           200 once this process has joined, while it keeps up with most of its
-//	                       groups. It does not depend on the directory's quorum
+//	GET  /readyz           200 once this process has joined, while no group misses it. While all
+//	                       are ready, any one may go. It does not depend on the directory's quorum
 //	GET  /cluster          the verdict, the processes, and the moves under way
 //	GET  /cluster/groups   the groups by name, with the filters and pages of a Host's /groups
 //	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
@@ -70,12 +71,21 @@ const directoryPath = "/directory"
 func (h *clusterHandler) processMux() *http.ServeMux {
 	everybody := WithAuthorize(func(*http.Request) error { return nil })
 	host := (&hostHandler{
-		handler: *newHandler(nil, []Option{everybody, WithReady(h.joined)}),
+		handler: *newHandler(nil, []Option{everybody, WithReady(h.ready)}),
 		host:    h.cluster.Host(), clustered: true,
 	}).hostMux()
 
 	mux := http.NewServeMux()
 	mux.Handle("/", host)
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("group") {
+			host.ServeHTTP(w, r)
+		} else if err := h.isReady(r.Context()); err != nil {
+			reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error()})
+		} else {
+			reply(w, http.StatusOK, adminjson.Probe{OK: true})
+		}
+	})
 	mux.Handle(directoryPath+"/",
 		http.StripPrefix(directoryPath, PilotHandler(h.cluster.Pilot(), everybody)))
 	mux.Handle("POST "+directoryPath+"/restore", conflict(
@@ -112,11 +122,11 @@ func conflict(why, next string) http.HandlerFunc {
 	}
 }
 
-func (h *clusterHandler) joined() error {
-	if !h.cluster.Lists(h.self) {
-		return errors.New("this process has not joined the cluster yet")
+func (h *clusterHandler) isReady(ctx context.Context) error {
+	if err := h.serviceReady(); err != nil {
+		return err
 	}
-	return h.serviceReady()
+	return h.cluster.Ready(ctx)
 }
 
 // dispatch admits a request about a process, and passes it to that one.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/jraft-go/jraft/internal/message"
@@ -37,16 +38,23 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 		h.post(&operation{do: k.post, parameters: []string{"id", "notices"}}))
 }
 
-// report lists the replicas of this process. It wakes no group.
+// report lists the replicas of this process, or those that are named with only=ID. It wakes
+// no group.
 func (k *keeper) report(w http.ResponseWriter, r *http.Request) {
 	s := k.host.Status()
 	p := balance.Process{ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Zone: k.Zone,
 		Managed: k.Start != nil, Groups: []balance.Group{}, MaxGroups: k.notices.MaxGroups(),
 		Notices: new(k.notices.Board())}
+	only := r.URL.Query()["only"]
 	for g := range k.host.Stored() {
+		if only != nil && !slices.Contains(only, string(g)) {
+			continue
+		}
 		view := balance.Group{ID: g}
 		if n, ok := k.host.Group(g); ok {
 			view = viewOf(n)
+		} else {
+			view.Problems = []balance.Problem{balance.Problem(health.NotStarted(s.ID))}
 		}
 		if view.Life == 0 {
 			view.Life = k.notices.Life(g)
@@ -71,16 +79,16 @@ func viewOf(n *node.Node) balance.Group {
 			balance.Member{ID: p.ID, Addr: p.Addr, Priority: p.Priority, Learner: !c.IsVoter(p.ID)})
 	}
 	g.Empty = s.Last == 0 && len(g.Members) == 0
-	if g.Leader == s.ID {
-		verdict := n.Health()
-		g.Unconfirmed = verdict.Unconfirmed
-		for _, f := range verdict.Problems {
+	verdict := n.Health()
+	g.Unconfirmed = verdict.Unconfirmed
+	for _, f := range verdict.Problems {
+		if g.Leader == s.ID || f.Member == s.ID && balance.Breaks(f.Kind) {
 			g.Problems = append(g.Problems, balance.Problem(f))
 		}
-		for _, f := range verdict.Warnings {
-			if f.Kind == health.Moved {
-				g.Moved = append(g.Moved, f.Member)
-			}
+	}
+	for _, f := range verdict.Warnings {
+		if f.Kind == health.Moved && g.Leader == s.ID {
+			g.Moved = append(g.Moved, f.Member)
 		}
 	}
 	return g

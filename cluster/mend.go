@@ -17,13 +17,22 @@ import (
 func (c *Cluster) startMender() error {
 	c.mender = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
+		Host: c.host, Member: c.pilot.Node, Start: c.run,
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
 	})
-	repair.Serve(c.rpc, c.host, admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
+	c.mender.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)
 	bridge.SetDrained(c.pilot, c.drained)
 	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.mender.Run(ctx) })
 	return nil
+}
+
+// Ready implements [oversee.Cluster].
+func (c operated) Ready(ctx context.Context) error {
+	if c.life.Err() != nil {
+		return raft.ErrStopped
+	}
+	return c.mender.Ready(ctx)
 }
 
 func (c *Cluster) drained(id raft.PeerID) (drained bool) {

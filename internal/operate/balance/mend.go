@@ -43,6 +43,7 @@ func (c Cluster) Mend(goal Goal) Plan {
 		case from != "":
 			p.evict(g, from)
 		case len(g.Voters()) < goal.Voters[g.ID]:
+			weakened[g] = 1
 			p.grow(g, goal.Voters[g.ID])
 		default:
 			whole = append(whole, g)
@@ -59,7 +60,10 @@ func (c Cluster) Mend(goal Goal) Plan {
 		p.tidy(g, "")
 	}
 	slices.SortStableFunc(p.groups, func(a, b *group) int { return weakened[b] - weakened[a] })
-	return p.plan()
+	plan := p.plan()
+	plan.Repairs = slices.ContainsFunc(p.groups,
+		func(g *group) bool { return weakened[g] > 0 && len(g.steps) > 0 })
+	return plan
 }
 
 // followDrains makes the notices say that the goal's processes are drained, and no others.

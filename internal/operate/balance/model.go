@@ -66,7 +66,7 @@ type Member struct {
 	Learner  bool        `json:"learner,omitempty"`
 }
 
-// Problem is a problem in the leader's verdict.
+// Problem is a problem in the leader's verdict, or one that [Breaks] another replica, by its own.
 type Problem = adminjson.Finding
 
 // CatchUp is how far a replica that was started has come.
@@ -120,6 +120,23 @@ func (g *Group) Down(id raft.PeerID) bool {
 	return slices.ContainsFunc(g.Problems, func(p Problem) bool {
 		return p.Member == id && (p.Kind == health.Silent || p.Kind == health.Unreachable)
 	})
+}
+
+// Broken reports whether the view has a problem of a member that [Breaks] it.
+func (g *Group) Broken(id raft.PeerID) bool {
+	return slices.ContainsFunc(g.Problems, func(p Problem) bool {
+		return p.Member == id && Breaks(p.Kind)
+	})
+}
+
+// Breaks reports whether a replica with a kind of problem is of no use, whatever the others do.
+func Breaks(kind string) bool {
+	switch kind {
+	case health.Failed, health.Stopped, health.Unstarted, health.Diverged, health.Stalled,
+		health.DiskFull:
+		return true
+	}
+	return false
 }
 
 // ErrUnsettled marks an objection that usually passes within moments.

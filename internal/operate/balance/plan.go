@@ -61,6 +61,7 @@ type Plan struct {
 	Steps   []Step
 	Skipped []Skip
 	Loads   []Load
+	Repairs bool // some steps give groups a voter back, see [Cluster.Mend]
 }
 
 // Rebalance evens out the numbers of leaders. With replicas it first ends all drains, spreads the

@@ -37,6 +37,8 @@ type Cluster interface {
 	Intent() Intent
 	// Lookup returns the group of a name from that copy, if it is ready.
 	Lookup(name string) (adminjson.ClusterGroup, bool)
+	// Ready returns why this process is not ready, or nil.
+	Ready(ctx context.Context) error
 	// Mending returns nil unless this is the process that mends the cluster.
 	Mending() *Mending
 

@@ -18,7 +18,10 @@ import (
 func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r}, Parallel: parallelMoves,
 		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
-	for host := range r.peers {
+	if p.Repairs {
+		mover.Parallel = parallelRepairs
+	}
+	for _, host := range r.hosts {
 		mover.Addrs = append(mover.Addrs, "http://"+host)
 	}
 	var plan placement.Plan

@@ -10,12 +10,15 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,6 +28,10 @@ type Options struct {
 	// applied a command.
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
+
+	Host   *node.Host
+	Member func() *node.Node // of the directory; nil until it runs
+	Start  uint64            // the directory.Process.Run of this process
 
 	Endpoint        *rpc.Endpoint
 	Logger          *slog.Logger
@@ -43,6 +50,9 @@ type roster struct {
 const (
 	// parallelMoves is how many groups change at a time. A Host copies as many snapshots at once.
 	parallelMoves = 4
+	// parallelRepairs takes its place while groups miss a voter. Small groups spend their time on
+	// round trips, and large ones wait for their turn in the Host.
+	parallelRepairs = 128
 	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
 	steadyTimeouts = 30
 	// pauseTimeouts is Pace.Longest in election timeouts.
@@ -55,10 +65,17 @@ const (
 type Loop struct {
 	Options
 	board board
+	probe probe
 }
 
 // New returns a Loop that does nothing yet.
-func New(o Options) *Loop { return &Loop{Options: o} }
+func New(o Options) *Loop {
+	m := &Loop{Options: o}
+	m.probe.began, m.probe.verdict = time.Now(), errUnjoined
+	m.probe.readiness = Readiness{ID: o.Host.ID(), Voters: o.Voters,
+		Empty: len(slices.Collect(o.Host.Stored())) == 0, Patience: health.Patience * o.ElectionTimeout}
+	return m
+}
 
 // Run mends the cluster until ctx ends. Call it while this process leads the directory: silence
 // counts only within one call. The calls on an old and a new leader may overlap.
@@ -76,7 +93,7 @@ func (m *Loop) Run(ctx context.Context) {
 		next := time.After(interval)
 		var listed roster
 		m.Read(func(s *directory.State) { listed = roster{s.Index, s.Paused, s.Processes()} })
-		processes := m.look(ctx, listed)
+		processes := m.look(ctx, listed.processes)
 		if ctx.Err() != nil {
 			return
 		}
@@ -109,12 +126,12 @@ func (m *Loop) Run(ctx context.Context) {
 }
 
 // look asks all processes for their pulse.
-func (m *Loop) look(ctx context.Context, listed roster) []Process {
+func (m *Loop) look(ctx context.Context, listed []directory.Process) []Process {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()
-	processes := make([]Process, len(listed.processes))
+	processes := make([]Process, len(listed))
 	var calls sync.WaitGroup
-	for i, p := range listed.processes {
+	for i, p := range listed {
 		calls.Go(func() {
 			seen := Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active}
 			answer, err := m.Endpoint.Call(ctx, p.Peer(), pulseService, nil)

@@ -3,14 +3,9 @@ package repair
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -18,36 +13,29 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// requestTime bounds a request that this package makes itself.
-const requestTime = 20 * time.Second
-
 // round is one survey, one plan, and its run.
 type round struct {
 	*Loop
 	decision Decision
 	retired  []raft.PeerID
-	peers    map[string]raft.Peer // that are heard, by the host of their URL
-	wire     http.RoundTripper
+	client               // of the processes that are heard
 	closing  atomic.Bool // the decision is out of date: steps under way end, and no other begins
 	ended    chan bool   // see run
 	moved    moved
 }
 
 func (m *Loop) newRound(d Decision, listed roster) *round {
-	r := &round{Loop: m, decision: d, peers: map[string]raft.Peer{},
-		ended: make(chan bool, 1)}
-	for i, p := range listed.processes {
+	r := &round{Loop: m, decision: d, ended: make(chan bool, 1)}
+	var heard []directory.Process
+	for _, p := range listed.processes {
 		if p.State == notice.Retired {
 			r.retired = append(r.retired, p.ID)
 		}
 		if slices.Contains(d.Heard, p.ID) {
-			r.peers[fmt.Sprint("process-", i)] = p.Peer() // not every id is a valid host
+			heard = append(heard, p)
 		}
 	}
-	r.wire = m.Endpoint.RoundTripper(placementService, func(host string) (raft.Peer, bool) {
-		p, ok := r.peers[host]
-		return p, ok
-	})
+	r.client = m.connect(heard)
 	return r
 }
 
@@ -67,10 +55,11 @@ func (r *round) run(ctx context.Context) (settled bool) {
 // plan surveys the processes, brings the directory up to date, and returns what is to be done.
 func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	groups := r.readyGroups() // before the survey, which then shows all of them
-	processes, err := r.survey(ctx)
+	processes, err := r.survey(ctx, nil)
 	if err != nil {
-		return balance.Plan{}, err
+		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
 	}
+	processes.Heed(processes.Notices())
 	if err := r.reassign(ctx, processes.Settled()); err != nil {
 		return balance.Plan{}, err
 	}
@@ -100,46 +89,6 @@ func (r *round) strangers() (ids []raft.PeerID) {
 		}
 	})
 	return ids
-}
-
-// survey fails unless all processes that were heard report: a plan would misjudge the others.
-func (r *round) survey(ctx context.Context) (balance.Cluster, error) {
-	var mu sync.Mutex
-	var calls sync.WaitGroup
-	var errs []error
-	processes := balance.Cluster{}
-	for host, p := range r.peers {
-		calls.Go(func() {
-			report := &balance.Process{}
-			err := r.ask(ctx, http.MethodGet, "http://"+host+"/placement", report)
-			mu.Lock()
-			defer mu.Unlock()
-			if processes[p.ID] = report; err != nil {
-				errs = append(errs, fmt.Errorf("%s has not reported its replicas: %w", p.ID, err))
-			}
-		})
-	}
-	calls.Wait()
-	processes.Heed(processes.Notices())
-	return processes, errors.Join(errs...)
-}
-
-func (r *round) ask(ctx context.Context, method, url string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, url, nil)
-	if err != nil {
-		return err
-	}
-	response, err := r.wire.RoundTrip(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return errors.New(response.Status)
-	}
-	return json.NewDecoder(response.Body).Decode(answer)
 }
 
 // unseen returns the groups of which no process that answers has a replica.

@@ -111,16 +111,12 @@ func (r *round) followMoves(ctx context.Context) (stop func()) {
 
 // follow asks a member of each group for its committed configuration, and records it.
 func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID) {
-	hosts := map[raft.PeerID]string{}
-	for host, p := range r.peers {
-		hosts[p.ID] = host
-	}
 	var views []balance.Group
 	for id, member := range members {
-		u := url.URL{Scheme: "http", Host: hosts[member], Path: "/placement/inspect",
-			RawQuery: url.Values{"group": {string(id)}}.Encode()}
 		var view balance.Group
-		if r.ask(ctx, http.MethodPost, u.String(), &view) == nil && view.Has(member) && !view.Changing {
+		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
+			url.Values{"group": {string(id)}}, &view)
+		if err == nil && view.Has(member) && !view.Changing {
 			views = append(views, view)
 		}
 	}

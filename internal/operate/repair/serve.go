@@ -4,14 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -21,18 +19,17 @@ const (
 	placementService = "placement"
 )
 
-// Serve lets the menders of the processes that allow admits work on a Host. While fault returns an
-// error, they take this process for silent.
-func Serve(
-	e *rpc.Endpoint, host *node.Host, r admin.Replicas, allow func(raft.PeerID) error,
-	fault func() error,
-) {
-	run, keeper := rand.Uint64(), notice.Unwrap(host)
+// Serve lets the processes that allow admits work on this one's Host. While fault returns an error,
+// they take this process for silent.
+func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func() error) {
+	e, host := m.Endpoint, m.Host
 	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
 		if err := fault(); err != nil {
 			return nil, err
 		}
-		return json.Marshal(Pulse{Run: run, Changes: keeper.Changes()})
+		n := m.Member()
+		return json.Marshal(Pulse{Run: m.Start, Changes: notice.Unwrap(host).Changes(),
+			Led: n != nil && n.Status().Leader.ID != ""})
 	}
 	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
 	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))

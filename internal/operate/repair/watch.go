@@ -10,6 +10,8 @@ import (
 type Pulse struct {
 	Run     uint64 `json:"run,string"`     // differs after each start of the process
 	Changes uint64 `json:"changes,string"` // see notice.Keeper.Changes
+	// Led: its member of the directory knows a leader. The release 8c3307c8 does not say.
+	Led bool `json:"led,omitempty"`
 }
 
 // Process is a process of the directory, and what the looks have shown of it.

@@ -167,7 +167,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/operate/repair": {
 		"raft", "node", "admin", "placement", "internal/net/rpc", "internal/operate/balance",
-		"internal/operate/directory", "internal/operate/notice",
+		"internal/operate/directory", "internal/operate/health", "internal/operate/notice",
 	},
 	"internal/test/history": {
 		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",

@@ -22,7 +22,7 @@ var pure = []string{
 // pureFiles are the files that decide in a package that is not pure as a whole.
 var pureFiles = []string{
 	"internal/operate/repair/decide.go", "internal/operate/repair/pace.go",
-	"internal/operate/repair/watch.go",
+	"internal/operate/repair/readiness.go", "internal/operate/repair/watch.go",
 }
 
 var worldly = []string{"os", "os/exec", "os/signal", "syscall",

@@ -1,0 +1,174 @@
+package repair
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// probeTime is for how long a probe waits for a new verdict. Kubernetes waits for a second.
+	probeTime = 500 * time.Millisecond
+	// maxNamed is how many groups a probe asks about by name. Beyond that it asks about all.
+	maxNamed = 100
+)
+
+// probe runs one check of readiness at a time.
+type probe struct {
+	readiness Readiness // belongs to the check that runs
+	began     time.Time
+
+	mu       sync.Mutex
+	verdict  error
+	checking chan struct{} // closed when the check has ended; nil: none runs
+	// next is when the other processes may be asked again: everybody may call a probe.
+	next time.Time
+}
+
+// Ready returns why this process is not ready, or nil; see [Readiness]. If the other processes are
+// slow to answer, that is the verdict of the check before.
+func (m *Loop) Ready(ctx context.Context) error {
+	p := &m.probe
+	p.mu.Lock()
+	if p.checking == nil && !time.Now().Before(p.next) {
+		p.checking = make(chan struct{})
+		go m.check()
+	}
+	checking := p.checking
+	p.mu.Unlock()
+	if checking != nil {
+		select {
+		case <-checking:
+		case <-time.After(probeTime):
+		case <-ctx.Done():
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.verdict
+}
+
+// check ends at the latest when the endpoint is closed.
+func (m *Loop) check() {
+	p, own := &m.probe, m.own()
+	doubts, ask := p.readiness.Doubts(own)
+	var answers Answers
+	if ask = ask && own.Directory.Condition != Lacking; ask {
+		answers = m.askAbout(doubts)
+	}
+	example, err := p.readiness.Judge(time.Since(p.began), own, answers)
+	p.mu.Lock()
+	before := p.verdict
+	if p.verdict = err; ask {
+		p.next = time.Now().Add(m.ElectionTimeout / 2)
+	}
+	close(p.checking)
+	p.checking = nil
+	p.mu.Unlock()
+	if before == nil && err != nil {
+		m.Logger.Warn("cluster: this process is no longer ready", "why", err, "group", string(example))
+	}
+}
+
+func (m *Loop) own() Own {
+	self, r := m.Host.ID(), &m.probe.readiness
+	own := Own{Groups: map[raft.GroupID]Replica{}}
+	changing := false // its vote may not count yet
+	if n := m.Member(); n != nil {
+		own.Directory = m.describe(n, true)
+		changing = own.Directory.Index > n.Status().Commit
+	}
+	stored := map[raft.GroupID]bool{}
+	for g := range m.Host.Stored() {
+		stored[g] = true
+	}
+	m.Read(func(s *directory.State) {
+		// The copy has all groups once it has this start of the process. That needs a leader.
+		if p, listed := s.Process(self); !listed ||
+			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
+			own.Directory.Condition = Lacking
+			return
+		}
+		for g := range s.In(directory.Ready) {
+			if stored[g.ID] || g.Lists(self) || r.Concerns(g.ID) {
+				own.Groups[g.ID] = Replica{Voters: g.Replicas}
+			}
+		}
+	})
+	for g, listed := range own.Groups {
+		replica := Replica{}
+		if n, runs := m.Host.Group(g); runs {
+			replica = m.describe(n, false)
+		} else if stored[g] {
+			replica.Condition = Broken
+		}
+		if !slices.Contains(replica.Voters, self) {
+			replica.Voters = listed.Voters
+		}
+		own.Groups[g] = replica
+	}
+	return own
+}
+
+// describe returns what a replica says about itself. It wakes no group.
+func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
+	s := n.Status()
+	c := &s.Configuration
+	r := Replica{Leader: s.Leader.ID, Index: c.Index}
+	for _, p := range c.Voters {
+		r.Voters = append(r.Voters, p.ID)
+	}
+	broken := func(f node.Finding) bool { return f.Member == s.ID && balance.Breaks(f.Kind) }
+	switch {
+	case slices.ContainsFunc(n.Health().Problems, broken):
+		r.Condition = Broken
+	case s.LacksState, slices.Contains(s.NoVote, s.ID), !mayLearn && !c.IsVoter(s.ID):
+		r.Condition = Lacking
+	case r.Leader == "" && s.NoLeaderFor >= health.Patience*m.ElectionTimeout:
+		r.Condition = Leaderless
+	default:
+		r.Condition = Working
+	}
+	return r
+}
+
+// askAbout asks all other processes about some groups, and about the directory.
+func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
+	var others []directory.Process
+	m.Read(func(s *directory.State) { others = s.Processes() })
+	for _, p := range others {
+		if p.State != notice.Active {
+			a.Drained = append(a.Drained, p.ID)
+		}
+	}
+	others = slices.DeleteFunc(others, func(p directory.Process) bool { return p.ID == m.Host.ID() })
+	var query url.Values
+	if len(groups) <= maxNamed {
+		query = url.Values{"only": {""}}
+		for _, g := range groups {
+			query.Add("only", string(g))
+		}
+	}
+	var pulses sync.WaitGroup
+	pulses.Go(func() {
+		led := func(p Process) bool { return p.Pulse.Led }
+		a.Led = slices.ContainsFunc(m.look(context.Background(), others), led)
+	})
+	reports, _ := m.connect(others).survey(context.Background(), query)
+	pulses.Wait()
+	for _, p := range others {
+		if a.Reports = reports; reports[p.ID] == nil {
+			a.Silent = append(a.Silent, p.ID)
+		}
+	}
+	return a
+}

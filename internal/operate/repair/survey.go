@@ -1,0 +1,81 @@
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/balance"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// requestTime bounds a request that this package makes itself.
+const requestTime = 20 * time.Second
+
+// client reaches the routes of package placement on some processes.
+type client struct {
+	hosts map[raft.PeerID]string // of their URLs: not every id is a valid host
+	wire  http.RoundTripper
+}
+
+func (m *Loop) connect(processes []directory.Process) client {
+	hosts, peers := map[raft.PeerID]string{}, map[string]raft.Peer{}
+	for i, p := range processes {
+		hosts[p.ID] = fmt.Sprint("process-", i)
+		peers[hosts[p.ID]] = p.Peer()
+	}
+	return client{hosts, m.Endpoint.RoundTripper(placementService, func(host string) (raft.Peer, bool) {
+		p, ok := peers[host]
+		return p, ok
+	})}
+}
+
+// survey returns the reports of the processes that answer, and the errors of the others.
+func (c client) survey(ctx context.Context, query url.Values) (balance.Cluster, error) {
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	var errs []error
+	processes := balance.Cluster{}
+	for id := range c.hosts {
+		calls.Go(func() {
+			report := &balance.Process{}
+			err := c.ask(ctx, http.MethodGet, id, "/placement", query, report)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				errs = append(errs, fmt.Errorf("%s has not reported its replicas: %w", id, err))
+			} else {
+				processes[id] = report
+			}
+		})
+	}
+	calls.Wait()
+	return processes, errors.Join(errs...)
+}
+
+func (c client) ask(
+	ctx context.Context, method string, to raft.PeerID, path string, query url.Values, answer any,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	u := url.URL{Scheme: "http", Host: c.hosts[to], Path: path, RawQuery: query.Encode()}
+	request, err := http.NewRequestWithContext(ctx, method, u.String(), nil)
+	if err != nil {
+		return err
+	}
+	response, err := c.wire.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return json.NewDecoder(response.Body).Decode(answer)
+}
