@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxCalls is how many calls of one service of one peer are in progress at most.
-const maxCalls = 8192
+// maxCalls is how many calls of one service of one peer are in progress at most. The peer refuses
+// those beyond Service.MaxRequests.
+const maxCalls = 1 << 18
 
 // call is a request of this process that waits for its reply.
 type call struct {
@@ -27,7 +29,8 @@ type call struct {
 // ends, or the peer has been silent for [Options].Patience. It does not keep the body.
 //
 // An error of the service keeps its text, its sentinels and the fields of its [raft.Error]. Any
-// other error wraps [ErrNotServed] or [ErrNoAnswer].
+// other error wraps [ErrNotServed] or [ErrNoAnswer]. A service wraps those only if it passes the
+// request on, and they are true of that.
 func (e *Endpoint) Call(
 	ctx context.Context, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
@@ -64,11 +67,14 @@ func callError(to raft.Peer, outcome, cause error) error {
 	return fmt.Errorf("process %s: %w: %w", to.ID, outcome, cause)
 }
 
-// Silent reports whether the last attempt to reach a peer has failed, see [Endpoint.Trouble].
+// Silent reports whether there is [Endpoint.Trouble] with a peer.
 func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != nil }
 
-// Trouble returns why the last attempt to reach a peer has failed, or nil. It does not wait, but
-// tries again in the background, so that a later answer is up to date.
+var errOneWay = errors.New("it can't reach this process")
+
+// Trouble returns why the last attempt to reach a peer has failed, or that the peer can't send its
+// replies, or nil. It does not wait, but tries again in the background, so that a later answer is
+// up to date.
 //
 // A suspicion is what else speaks against the peer, or nil. It counts as a failed attempt, unless
 // the peer has just answered.
@@ -82,14 +88,14 @@ func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 			l.greet()
 		}
 	}
-	if l == nil || l.failure == nil {
+	if l == nil || l.failure == nil && !l.oneWay {
 		return nil
 	}
 	if l.usedAt < e.now {
 		l.usedAt = e.now
 		l.greet()
 	}
-	return callError(peer, ErrNotServed, l.failure)
+	return callError(peer, ErrNotServed, cmp.Or(l.failure, errOneWay))
 }
 
 func (e *Endpoint) callSelf(
@@ -151,9 +157,12 @@ func (e *Endpoint) end(c *call, err error) {
 
 // failCall ends a call without a reply. The peer serves a request only if it has all of its parts.
 func (e *Endpoint) failCall(c *call, cause error) {
-	outcome := ErrNotServed
-	if c.allTaken && !c.refused {
-		outcome = ErrNoAnswer
+	outcome := ErrNoAnswer
+	switch {
+	case !c.allTaken || c.refused:
+		outcome = ErrNotServed
+	case c.delivered() && !c.link.leaving():
+		outcome = ErrInterrupted
 	}
 	e.end(c, callError(c.link.peer, outcome, cause))
 }

@@ -6,8 +6,8 @@
 // share a batch, and a large one takes many. Replies return in batches of the other process, each
 // when it is ready.
 //
-// Nothing is ever sent twice, so a request is served at most once. Because acknowledgements don't
-// wait for any handler, they tell a peer that is frozen from a request that takes long.
+// A request is served at most once, also if the transport repeats a batch. Because acknowledgements
+// don't wait for any handler, they tell a peer that is frozen from a request that takes long.
 //
 // The format is in docs/internals/FORMAT.md.
 package rpc
@@ -37,12 +37,17 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
+// ErrInterrupted is the [ErrNoAnswer] of a request that the peer has acknowledged. So the peer was
+// alive then, and the request may be why it has fallen silent.
+var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
+
 // Time is counted in ticks, so that a process that was frozen itself does not blame its peers.
 const (
 	patienceTicks = 4                  // Options.Patience
 	lostTicks     = 4 * patienceTicks  // for one batch, while others are acknowledged
 	orphanTicks   = 8 * patienceTicks  // until a request ends whose caller no longer asks for it
 	idleTicks     = 60 * patienceTicks // until a link without traffic is forgotten
+	tokenTicks    = 2 * idleTicks      // for which a token is valid
 )
 
 // Options are the settings of an [Endpoint].
@@ -62,6 +67,7 @@ type Options struct {
 type Endpoint struct {
 	opts   Options
 	errors errorCodec
+	began  time.Time
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // goroutines begin with mu held, while ctx has not ended
@@ -74,6 +80,7 @@ type Endpoint struct {
 	links    map[raft.Peer]*link
 	calls    map[uint64]*call
 	requests map[requestKey]*request
+	stamps   stamps
 	idle     []chan func() // see spawn
 }
 
@@ -86,6 +93,7 @@ func New(o Options) (*Endpoint, error) {
 		opts: o, errors: newErrorCodec(o.Errors), lastID: rand.Uint64(),
 		services: map[string]*service{}, links: map[raft.Peer]*link{},
 		calls: map[uint64]*call{}, requests: map[requestKey]*request{},
+		began: time.Now(), stamps: newStamps(rand.Uint64()),
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	member := transport.Member{Cluster: o.Cluster, Group: Group, ID: o.ID}
@@ -152,6 +160,7 @@ func (e *Endpoint) tick() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.now++
+	e.stamps.tick()
 	e.dismiss()
 	for _, r := range e.requests {
 		if e.now-r.askedAt > orphanTicks {
@@ -195,11 +204,23 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		return nil, nil, err
 	}
 	e, from := r.e, raft.Peer{ID: req.From, Addr: b.addr}
-	ack := appendHead(nil, "")
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ctx.Err() != nil {
 		return nil, nil, errors.New("the process is stopping")
+	}
+	ack := whole(kindToken, e.stamps.token, nil).append(appendHead(nil, ""))
+	switch err := e.stamps.admit(from.ID, b.frames); {
+	case errors.Is(err, errRepeated):
+		return ack, nil, nil
+	case errors.Is(err, errStale):
+		return whole(kindStale, uint64(time.Since(e.began)), nil).append(ack), nil, nil
+	case err != nil:
+		return nil, nil, err
+	}
+	back := e.links[from]
+	if back != nil && back.hear() {
+		ack = whole(kindOneWay, 0, nil).append(ack)
 	}
 	for i := range b.frames {
 		f := &b.frames[i]
@@ -215,8 +236,8 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 				e.abandon(r)
 			}
 		case kindFarewell:
-			if l := e.links[from]; l != nil {
-				l.proven = false
+			if back != nil {
+				back.proven, back.leavingUntil = false, e.now+patienceTicks
 			}
 		case kindProbe:
 			if !e.takeProbe(key) {

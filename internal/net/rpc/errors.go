@@ -25,6 +25,7 @@ var sentinels = map[string]error{
 	"wrong-cluster": raft.ErrWrongCluster, "not-allowed": raft.ErrNotAllowed,
 	"deadline": context.DeadlineExceeded, "canceled": context.Canceled,
 	"unsupported": errors.ErrUnsupported, "reply-dropped": ErrReplyDropped,
+	"not-served": ErrNotServed, "no-answer": ErrNoAnswer, "interrupted": ErrInterrupted,
 }
 
 // The shapes of an error.

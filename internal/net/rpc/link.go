@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -21,7 +22,7 @@ const (
 	partBytes = 16 << 10
 	maxLinks  = 4096
 	// maxNotes bounds the probes and cancellations that wait. The peer does without one that is lost.
-	maxNotes = 4 * maxCalls
+	maxNotes = maxCalls
 )
 
 // link sends batches to one peer. Endpoint.mu guards it.
@@ -34,6 +35,12 @@ type link struct {
 	proven   bool
 	provenAt int
 	failure  error // nil once something is acknowledged
+	oneWay   bool  // the peer has said that it can't reach this process
+	heard    int   // the batches of the peer
+
+	leavingUntil int // the tick until which the peer's farewell counts
+
+	stamp stamp // of the last batch, but with the last token
 
 	greeting bool // a batch is due, even an empty one
 	notes    []frame
@@ -71,6 +78,8 @@ func (o *outgoing) delivered() bool { return o.allTaken && o.inFlight == 0 }
 // flight is a batch that is not acknowledged yet.
 type flight struct {
 	sentAt int
+	heard  int // link.heard then
+	stamp  stamp
 	parts  []*outgoing
 	cancel context.CancelFunc
 }
@@ -84,7 +93,7 @@ func (e *Endpoint) link(to raft.Peer) (*link, error) {
 	case l == nil && len(e.links) >= maxLinks:
 		return nil, fmt.Errorf("%w: this process talks to %d others", raft.ErrBusy, maxLinks)
 	case l == nil:
-		l = &link{e: e, peer: to, flights: map[*flight]bool{}}
+		l = &link{e: e, peer: to, flights: map[*flight]bool{}, stamp: stamp{link: rand.Uint64()}}
 		e.links[to] = l
 	}
 	l.usedAt = e.now
@@ -124,6 +133,20 @@ func (l *link) greet() {
 		l.wake()
 	}
 }
+
+// hear notes a batch of the peer, and reports whether the other direction has failed. Then it tries
+// that again.
+func (l *link) hear() (failed bool) {
+	l.heard++
+	if l.oneWay = false; l.failure != nil {
+		l.usedAt = l.e.now
+		l.greet()
+	}
+	return l.failure != nil
+}
+
+// leaving reports whether the peer has just said that it stops. It has sent its replies before.
+func (l *link) leaving() bool { return l.e.now < l.leavingUntil }
 
 // await is called in each tick for a call in progress. It keeps the request alive at the peer, and
 // finds out if the peer is gone or the reply is lost.
@@ -215,12 +238,25 @@ func (l *link) send() {
 			cancel()
 			return
 		}
-		f.sentAt, l.flights[f] = e.now, true
-		body := l.fill(f, appendHead(buffer[:0], e.opts.Transport.Addr()))
+		f.sentAt, f.heard, f.stamp = e.now, l.heard, l.nextStamp()
+		l.flights[f] = true
+		head := appendHead(buffer[:0], e.opts.Transport.Addr())
+		body := l.fill(f, f.stamp.append(head))
 		l.wake()
 		e.mu.Unlock()
 
+		began := time.Now()
 		ack, err := l.transmit(ctx, body)
+		if uptime, stale := ack.find(kindStale); stale && time.Since(began) <= time.Duration(uptime) {
+			// The peer has restarted before the batch was sent, so no earlier run has seen it.
+			renewed := f.stamp
+			renewed.token, _ = ack.find(kindToken)
+			renewed.append(head) // in the place of the old one
+			ack, err = l.transmit(ctx, body)
+		}
+		if _, stale := ack.find(kindStale); stale {
+			err = errForgotten
+		}
 		cancel()
 
 		e.mu.Lock()
@@ -232,6 +268,17 @@ func (l *link) send() {
 		}
 		e.mu.Unlock()
 	}
+}
+
+// nextStamp returns the stamp of a new batch, with a slot that no flight has.
+func (l *link) nextStamp() stamp {
+	var used [window]bool
+	for f := range l.flights {
+		used[f.stamp.slot] = true
+	}
+	l.stamp.slot = byte(slices.Index(used[:], false))
+	l.stamp.number++
+	return l.stamp
 }
 
 // fill appends frames to a batch. The queues take turns, and so do the bodies in each.
@@ -299,13 +346,18 @@ func (l *link) land(f *flight, ack batch, err error) {
 			err = fmt.Errorf("it takes no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
+		// Without a farewell this may be the answer to a repetition, after a crash and a restart.
+		refused := l.leaving() && (absent || errors.Is(err, transport.ErrServe))
 		for _, o := range f.parts {
-			o.refused = o.refused || absent || errors.Is(err, transport.ErrServe)
+			o.refused = o.refused || refused
 		}
 		l.fail(err)
 		return
 	}
 	l.proven, l.provenAt, l.failure = true, e.now, nil
+	l.stamp.token, _ = ack.find(kindToken)
+	_, oneWay := ack.find(kindOneWay)
+	l.oneWay = oneWay && l.heard == f.heard
 	for _, o := range f.parts {
 		if o.inFlight--; o.of != nil && o.delivered() {
 			e.abandon(o.of)

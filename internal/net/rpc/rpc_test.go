@@ -265,7 +265,7 @@ func TestFrozenPeer(t *testing.T) {
 
 		setLinks(net, transport.Link{Drop: 1})
 		began := time.Now()
-		require.ErrorIs(t, <-result, ErrNoAnswer)
+		require.ErrorIs(t, <-result, ErrInterrupted)
 		require.LessOrEqual(t, time.Since(began), patience*3/2)
 		require.True(t, a.Silent(b.peer))
 		require.ErrorIs(t, <-a.beginCall(t.Context(), b, "echo"), ErrNotServed)

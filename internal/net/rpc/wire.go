@@ -22,6 +22,13 @@ const (
 	kindUnknown = 7 // the answer to a probe: no reply will come
 
 	kindFarewell = 8 // in a batch: the sender is stopping
+
+	// See stamp.go.
+	kindStamp = 9  // the first frame of a batch
+	kindToken = 10 // the first frame of an acknowledgement; the id is the token
+	kindStale = 11 // in an acknowledgement: the batch had no effect; the id is the uptime in ns
+
+	kindOneWay = 12 // in an acknowledgement: the receiver's own batches don't reach the sender
 )
 
 const (
@@ -34,6 +41,16 @@ const (
 type batch struct {
 	addr   string // of the sender, for the replies
 	frames []frame
+}
+
+// find returns the id of the first frame of a kind.
+func (b batch) find(kind byte) (id uint64, found bool) {
+	for i := range b.frames {
+		if b.frames[i].kind == kind {
+			return b.frames[i].id, true
+		}
+	}
+	return 0, false
 }
 
 // frame says something about one request.

@@ -63,6 +63,7 @@ func FuzzError(f *testing.F) {
 // FuzzBatch gives an endpoint any batch. It refuses it or acknowledges it, and leaks nothing.
 func FuzzBatch(f *testing.F) {
 	f.Add(goldenBatch.encode())
+	f.Add(stampedRequest(stamp{number: 1}))
 	f.Add(frame{kind: kindRequest, service: []byte("echo")}.append(appendHead(nil, "a:1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := start(t, transport.NewNetwork(1).Transport("b:1"), "B", time.Millisecond)

@@ -1,0 +1,102 @@
+package rpc
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A transport may deliver a batch again, at any later time. So each batch has a stamp, and the
+// receiver takes it once.
+//
+// A link has at most one batch on its way in each slot of its window, and numbers its batches. So
+// the receiver needs only the last number of each slot. It forgets those when it restarts, and when
+// the link has been idle for long. That is safe, because a batch with requests must also show a
+// token from a recent acknowledgement, and those have expired by then.
+
+// stamp tells a batch from all others.
+type stamp struct {
+	link   uint64 // drawn at random
+	token  uint64
+	number uint64
+	slot   byte
+}
+
+// append always appends the same number of bytes.
+func (s stamp) append(b []byte) []byte {
+	var data [17]byte
+	binary.LittleEndian.PutUint64(data[:], s.token)
+	binary.LittleEndian.PutUint64(data[8:], s.number)
+	data[16] = s.slot
+	return whole(kindStamp, s.link, data[:]).append(b)
+}
+
+func decodeStamp(f *frame) (stamp, error) {
+	r := Fields{Rest: f.data}
+	s := stamp{link: f.id, token: r.Uint64(), number: r.Uint64(), slot: r.Byte()}
+	if s.slot >= window {
+		return s, fmt.Errorf("%w: a batch in slot %d", raft.ErrCorrupt, s.slot)
+	}
+	return s, r.Err()
+}
+
+// stamps is what a receiver remembers.
+type stamps struct {
+	token uint64 // begins at random, and counts the ticks
+	links map[linkKey]*slots
+}
+
+type linkKey struct {
+	from raft.PeerID
+	link uint64
+}
+
+type slots struct {
+	last  [window]uint64
+	token uint64 // the receiver's, at the last batch
+}
+
+func newStamps(random uint64) stamps { return stamps{random, map[linkKey]*slots{}} }
+
+func (s *stamps) expired(token uint64) bool { return s.token-token > tokenTicks }
+
+func (s *stamps) tick() {
+	s.token++
+	maps.DeleteFunc(s.links, func(_ linkKey, l *slots) bool { return s.expired(l.token) })
+}
+
+var (
+	errRepeated = errors.New("the batch was taken before, or its sender has given it up")
+	errStale    = errors.New("the token of the batch has expired")
+)
+
+// admit returns nil if a batch is to be taken, which it does once for each that has a stamp.
+func (s *stamps) admit(from raft.PeerID, frames []frame) error {
+	if len(frames) < 2 || frames[0].kind != kindStamp {
+		return nil // it is empty, or of an earlier release
+	}
+	st, err := decodeStamp(&frames[0])
+	if err != nil {
+		return err
+	}
+	key := linkKey{from, st.link}
+	l := s.links[key]
+	isRequest := func(f frame) bool { return f.kind == kindRequest }
+	switch {
+	case l != nil && st.number <= l.last[st.slot]:
+		return errRepeated
+	case s.expired(st.token) && slices.ContainsFunc(frames, isRequest):
+		return errStale
+	case l == nil && len(s.links) >= maxLinks:
+		return fmt.Errorf("%w: %d links lead to this process", raft.ErrBusy, maxLinks)
+	case l == nil:
+		l = &slots{}
+		s.links[key] = l
+	}
+	l.last[st.slot], l.token = st.number, s.token
+	return nil
+}
