@@ -23,6 +23,9 @@
 //	job, err := enqueue.Do(ctx, g.Node("n1"), "payload")
 //	g.Chaos(0, time.Minute)
 //
+// [Schema] fails for an edit of such an application that would break a rolling upgrade, a rollback
+// or old snapshots.
+//
 // [Simulate] runs the state machine in the simulator of the library, with many seeds and more kinds
 // of faults, and checks its results with a model.
 //

@@ -32,6 +32,8 @@ func TestAJobReturnsUnlessItIsAcknowledged(t *testing.T) {
 	require.ErrorIs(t, err, errEmpty)
 }
 
+func TestReleaseIsCompatible(t *testing.T) { rafttest.Schema(t, app, "testdata/schema.txt") }
+
 func TestMembersAgreeThroughFaults(t *testing.T) {
 	rafttest.Simulate(t, 1, app.NewMachine, rafttest.WithCommands(func(r *rand.Rand) []byte {
 		commands := [][]byte{enqueue.Encode("job"), claim.Encode(time.Second), ack.Encode(r.Uint64N(50))}

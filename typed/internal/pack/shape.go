@@ -28,6 +28,7 @@ type FieldShape struct {
 	Name   string // under which it is stored
 	GoName string
 	Shape  *Shape
+	Tag    reflect.StructTag `json:"-"`
 }
 
 // Kind says what a [Shape] is.
@@ -90,7 +91,8 @@ func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
 	case KindStruct:
 		for _, f := range t.fields {
 			goField := goType.FieldByIndex(f.index)
-			s.Fields = append(s.Fields, FieldShape{f.name, goField.Name, f.typ.shape(goField.Type, around)})
+			s.Fields = append(s.Fields,
+				FieldShape{f.name, goField.Name, f.typ.shape(goField.Type, around), goField.Tag})
 		}
 	}
 	return s

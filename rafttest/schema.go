@@ -1,0 +1,135 @@
+package rafttest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jraft-go/jraft/fsm"
+)
+
+// Schema keeps the commands, queries and stored types of a typed.App in a text file, which belongs
+// into version control. It fails whenever the application differs from the file, and names each
+// edit:
+//
+//	func TestReleaseIsCompatible(t *testing.T) { rafttest.Schema(t, app, "testdata/schema.txt") }
+//
+// If all edits are safe, it also writes the file, so the next run passes. If one would break a
+// rolling upgrade, a rollback or old snapshots, it leaves the file alone and says what to do.
+//
+// It compares types, so it can't tell that a command does something else, or that a type's own
+// MarshalBinary has changed.
+func Schema(t testing.TB, app interface{ NewMachine() fsm.StateMachine }, file string) {
+	t.Helper()
+	m, ok := app.NewMachine().(interface{ TypedSchema() map[string]string })
+	if !ok {
+		t.Errorf("rafttest.Schema needs a *typed.App, not a %T", app)
+		return
+	}
+	if err := checkSchema(m.TypedSchema(), file); err != nil {
+		t.Error(err)
+	}
+}
+
+func checkSchema(now schema, file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	was, err := parseSchema(string(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
+	}
+	if now["snapshots"] == "own" { // only fields that earlier snapshots have are stored
+		maps.DeleteFunc(now, func(path, _ string) bool {
+			return roleOf(path) == inState && was[path] == ""
+		})
+	}
+	if maps.Equal(was, now) {
+		return nil
+	}
+	var breaks, safe []string
+	if len(was) > 0 {
+		breaks, safe = compareSchemas(was, now)
+	}
+	if len(breaks) > 0 {
+		return fmt.Errorf("the application is not compatible with the release in %s:\n%sIf the "+
+			"file has edits that were never released, restore it from the last release. If you have taken "+
+			"care of all this, delete it", file, bullets(breaks))
+	}
+	if err = os.MkdirAll(filepath.Dir(file), 0o777); err == nil {
+		err = os.WriteFile(file, []byte(now.String()), 0o666)
+	}
+	if err != nil {
+		return fmt.Errorf("%s is out of date, and can't be written: %w\n%s", file, err, bullets(safe))
+	}
+	return fmt.Errorf("%s was written: commit it. The next run passes.\n%s", file, bullets(safe))
+}
+
+func bullets(items []string) (text string) {
+	for _, item := range items {
+		text += "- " + item + "\n"
+	}
+	return text
+}
+
+// schema has a value for each path. Package typed makes it, and says what they look like.
+type schema map[string]string
+
+const schemaHead = "# What other releases of this program rely on. Written by rafttest.Schema.\n"
+
+// String returns the file: a line for each path, and a paragraph for each command and query.
+func (s schema) String() string {
+	var b strings.Builder
+	b.WriteString(schemaHead)
+	last := ""
+	for _, path := range s.paths() {
+		if owner := fmt.Sprint(sectionOf(path), methodPath.FindString(path)); owner != last {
+			b.WriteString("\n")
+			last = owner
+		}
+		fmt.Fprintf(&b, "%s: %s\n", path, s[path])
+	}
+	return b.String()
+}
+
+func (s schema) paths() []string {
+	paths := slices.Sorted(maps.Keys(s))
+	slices.SortStableFunc(paths, func(a, b string) int { return sectionOf(a) - sectionOf(b) })
+	return paths
+}
+
+func sectionOf(path string) int {
+	return slices.IndexFunc([]string{"state", "command ", "query ", "error "},
+		func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+}
+
+const quotedName = `"(?:[^"\\]|\\.)*"`
+
+var (
+	schemaLine = regexp.MustCompile(`^((?:[^":]|` + quotedName + `)+): +(.+)$`)
+	methodPath = regexp.MustCompile(`^(?:command|query) (?:[^" ]+|` + quotedName + `)`)
+	lastField  = regexp.MustCompile(`(?:\.\(key\))*\.([\w/-]+|` + quotedName + `)$`)
+)
+
+func parseSchema(text string) (schema, error) {
+	s := schema{}
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		m := schemaLine.FindStringSubmatch(line)
+		if m == nil || s[m[1]] != "" {
+			return nil, fmt.Errorf("line %d, %q, is malformed or repeats a name", i+1, line)
+		}
+		s[m[1]] = m[2]
+	}
+	return s, nil
+}

@@ -1,0 +1,251 @@
+package rafttest
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// role is what a path of a schema is about.
+type role int
+
+const (
+	setting role = iota // the version, the codec, or who saves the state
+	inState
+	isCommand
+	inArgument // of a command
+	inResult   // of a command
+	inQuery
+	isError
+)
+
+func roleOf(path string) role {
+	switch rest := path[len(methodPath.FindString(path)):]; {
+	case strings.HasPrefix(path, "state"):
+		return inState
+	case strings.HasPrefix(path, "query "):
+		return inQuery
+	case strings.HasPrefix(path, "error "):
+		return isError
+	case strings.HasPrefix(rest, " argument"):
+		return inArgument
+	case strings.HasPrefix(rest, " result"):
+		return inResult
+	case rest == "":
+		return isCommand
+	}
+	return setting
+}
+
+// parentOf returns the struct that has a field, or the method that has an argument or a result.
+func parentOf(path string) string {
+	owner := methodPath.FindString(path)
+	if roleOf(path) == isError || owner == path {
+		return ""
+	}
+	if field := lastField.FindString(path); field != "" {
+		return strings.TrimSuffix(path, field)
+	}
+	return owner
+}
+
+// comparison sorts the edits between two releases.
+type comparison struct {
+	was, now     schema
+	breaks, safe []string
+}
+
+// compareSchemas says in the user's words which edits break something, and which are safe.
+func compareSchemas(was, now schema) (breaks, safe []string) {
+	c := comparison{was: was, now: now}
+	for _, path := range was.paths() {
+		switch {
+		case !c.corresponds(parentOf(path)), was[path] == now[path]:
+		case now[path] == "":
+			c.removed(path)
+		default:
+			c.changed(path)
+		}
+	}
+	for _, path := range c.additions() {
+		c.added(path)
+	}
+	return c.breaks, c.safe
+}
+
+// corresponds reports whether both releases have a path, and its type is still the same.
+func (c *comparison) corresponds(path string) bool {
+	if path == "" {
+		return true
+	}
+	was, now := c.was[path], c.now[path]
+	isType := path != methodPath.FindString(path)
+	return was != "" && now != "" && (!isType || holds(now, was)) && c.corresponds(parentOf(path))
+}
+
+// additions returns the new paths, without those inside of them.
+func (c *comparison) additions() []string {
+	return slices.DeleteFunc(c.now.paths(), func(path string) bool {
+		return c.was[path] != "" || !c.corresponds(parentOf(path))
+	})
+}
+
+func (c *comparison) refuse(format string, args ...any) {
+	c.breaks = append(c.breaks, fmt.Sprintf(format, args...))
+}
+
+func (c *comparison) allow(format string, args ...any) {
+	c.safe = append(c.safe, fmt.Sprintf(format, args...))
+}
+
+// What breaks when a stored type changes, and what to do instead.
+var (
+	harm = map[role]string{
+		inState:    "Snapshots and backups that have it can't be restored.",
+		inArgument: "The commands in the log that have it can't be replayed.",
+		inResult:   "Retries with a key, and calls to a process of the other release, can't read it.",
+	}
+	cure = map[role]string{
+		inState: "Keep the field as it is, and add a command that moves or clears its data. Delete it " +
+			"when no snapshot or backup has it.",
+		inArgument: "Keep the command as it is, and add one with another name and typed.Replaces.",
+		inResult:   "Keep it, and add a field beside it.",
+	}
+)
+
+const queryNote = "During the upgrade of a cluster, the query fails where no replica knows it as " +
+	"the caller does."
+
+func (c *comparison) removed(path string) {
+	switch r := roleOf(path); r {
+	case isCommand:
+		c.refuse("%s is gone. A member that replays it stops. Keep it under this name, and stop calling "+
+			"it; delete it when every member has a later snapshot.", path)
+	case inQuery:
+		c.allow("%s is gone. %s", path, queryNote)
+	case isError:
+		c.allow("%s is gone. In a retry of a command from before the upgrade, errors.Is fails for it.",
+			path)
+	default:
+		if successor := c.successorOf(path); successor != "" {
+			name := strings.Trim(lastField.FindStringSubmatch(path)[1], `"`)
+			c.refuse("%s is gone, and %s is new. %s To rename a field, keep its stored name with the tag "+
+				"`codec:\"%s\"`.", path, successor, harm[r], name)
+			return
+		}
+		c.refuse("%s is gone. %s %s", path, harm[r], cure[r])
+	}
+}
+
+// successorOf returns a new field that may be an old one under another name.
+func (c *comparison) successorOf(path string) string {
+	for _, other := range c.additions() {
+		if lastField.MatchString(path) && parentOf(other) == parentOf(path) &&
+			c.now[other] == c.was[path] {
+			return other
+		}
+	}
+	return ""
+}
+
+func (c *comparison) changed(path string) {
+	was, now := c.was[path], c.now[path]
+	edit := fmt.Sprintf("%s has changed from %s to %s.", path, was, now)
+	switch r := roleOf(path); {
+	case r == setting:
+		c.changedSetting(path, edit)
+	case r == inQuery:
+		c.allow("%s %s", edit, queryNote)
+	case r == isCommand:
+		c.refuse("%s typed.Since names the version that added the command, and never changes.", edit)
+	case holds(now, was):
+		c.allow("%s Use the wider range only in new commands: the earlier release can't read it.", edit)
+	default:
+		c.refuse("%s %s %s", edit, harm[r], cure[r])
+	}
+}
+
+func (c *comparison) changedSetting(path, edit string) {
+	switch {
+	case path == "version" && c.raisesVersion():
+		c.allow("%s Once the group has that version, the earlier release no longer starts; to keep the "+
+			"way back open, use --hold-version.", edit)
+	case path == "version":
+		c.refuse("%s A member with a lower version than its group does not start: give typed.New the "+
+			"option typed.Since(%s).", edit, c.was[path])
+	case path == "codec":
+		c.refuse("%s Nothing that is stored can be read. Start a new group, and copy the data with "+
+			"commands.", edit)
+	case c.now[path] != "own":
+		c.refuse("the state has lost its methods Snapshot and Restore, and nothing else can read its " +
+			"snapshots and backups. Keep them.")
+	case c.raisesVersion():
+		c.allow("the state now saves itself. Keep its fields for earlier snapshots, and let each " +
+			"member catch up before you upgrade the next one.")
+	default:
+		c.refuse("the state now saves itself, which changes its digest. Give typed.New the option " +
+			"typed.Since with the next version.")
+	}
+}
+
+func (c *comparison) raisesVersion() bool {
+	was, _ := strconv.ParseUint(c.was["version"], 10, 32)
+	now, _ := strconv.ParseUint(c.now["version"], 10, 32)
+	return now > was
+}
+
+func (c *comparison) added(path string) {
+	const gated = "until all members run this release. After that there is no rollback"
+	switch roleOf(path) {
+	case isCommand:
+		c.allow("%s is new. It is refused %s.", path, gated)
+	case inArgument:
+		c.allow("%s is new. A call that sets it is refused %s. While it is zero, the command must do "+
+			"what it did before.", path, gated)
+	case inState:
+		c.addedToState(path)
+	case inQuery:
+		c.allow("%s is new. %s", path, queryNote)
+	default:
+		c.allow("%s is new.", path)
+	}
+}
+
+// addedToState refuses a field that only an old command could set.
+func (c *comparison) addedToState(path string) {
+	additions := c.additions()
+	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {
+		return c.now[old] == "" && c.successorOf(old) == path
+	})
+	switch {
+	case renamed:
+	case c.raisesVersion() || slices.ContainsFunc(additions, func(other string) bool {
+		return roleOf(other) == isCommand || roleOf(other) == inArgument
+	}):
+		c.allow("%s is new. Set it only in a new command, or for a new field of an argument.", path)
+	default:
+		c.refuse("%s is new, but no command or argument is. If an old command sets it, the members' "+
+			"states differ during the upgrade, and the earlier release can't read the snapshots. Set it in "+
+			"a new command, or for a new field of an argument. If it need not be stored, tag it "+
+			"`codec:\"-\"`.",
+			path)
+	}
+}
+
+var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)
+
+// holds reports whether two types are the same, except that numbers may be wider in the first.
+func holds(wide, narrow string) bool {
+	if number.ReplaceAllString(wide, "#") != number.ReplaceAllString(narrow, "#") {
+		return false
+	}
+	return slices.EqualFunc(number.FindAllStringSubmatch(wide, -1),
+		number.FindAllStringSubmatch(narrow, -1), func(w, n []string) bool {
+			wideBits, _ := strconv.Atoi(w[2])
+			narrowBits, _ := strconv.Atoi(n[2])
+			return w[1] == n[1] && wideBits >= narrowBits ||
+				w[1] == "int" && n[1] == "uint" && wideBits > narrowBits
+		})
+}

@@ -1,0 +1,104 @@
+package typed
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"strconv"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// TypedSchema is for rafttest.Schema. It returns all that another release can notice of the
+// application, as a value for each path: "state.Jobs.ID" is "uint64".
+func (m *machine[S]) TypedSchema() map[string]string {
+	app := m.app
+	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
+	l.values["version"] = fmt.Sprint(app.Version())
+	l.values["codec"] = codecText(app.codec)
+	if l.values["snapshots"] = "typed"; app.state.savesItself {
+		l.values["snapshots"] = "own"
+	}
+	l.addType("state", reflect.TypeFor[S]())
+	for kind, methods := range map[string]map[string]*method{
+		"command": app.commands, "query": app.queries,
+	} {
+		for name, method := range methods {
+			path := kind + " " + quoteUnlessPlain(name)
+			l.values[path] = fmt.Sprint("since ", method.since)
+			l.addType(path+" argument", method.argType)
+			l.addType(path+" result", method.resultType)
+			for text := range method.errors {
+				l.values["error "+strconv.Quote(text)] = "declared"
+			}
+		}
+	}
+	return l.values
+}
+
+// codecText tells codecs apart by what they make of a sample.
+func codecText(own *ownCodec) (text string) {
+	if own == nil {
+		return "MessagePack"
+	}
+	defer func() { _ = recover() }() // a codec may take only its own types
+	text = "own"
+	if sample, err := own.marshal(&struct{ A uint8 }{1}); err == nil {
+		text = fmt.Sprintf("own, which writes {A 1} as %q", sample)
+	}
+	return text
+}
+
+// listing is a schema in the making.
+type listing struct {
+	values   map[string]string
+	ownCodec bool
+}
+
+// addType leaves out a type that can't be stored. Only a state that saves itself has one.
+func (l listing) addType(path string, t reflect.Type) {
+	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec}); err == nil {
+		l.values[path] = l.typeText(path, compiled.Shape(t))
+	}
+}
+
+// typeText returns a type much as Go writes it, and adds the fields of its structs below path.
+func (l listing) typeText(path string, s *pack.Shape) string {
+	length := ""
+	if s.Array {
+		length = strconv.Itoa(s.Len)
+	}
+	switch s.Kind {
+	case pack.KindInt, pack.KindUint, pack.KindFloat:
+		return fmt.Sprint(string(s.Kind), s.Bits)
+	case pack.KindBytes:
+		return "[" + length + "]byte"
+	case pack.KindList:
+		return "[" + length + "]" + l.typeText(path, s.Elem)
+	case pack.KindPointer:
+		return "*" + l.typeText(path, s.Elem)
+	case pack.KindMap:
+		return "map[" + l.typeText(path+".(key)", s.Key) + "]" + l.typeText(path, s.Elem)
+	case pack.KindOwn:
+		return s.Name
+	case pack.KindRecursive:
+		return fmt.Sprintf("recursive(%d)", s.Up)
+	case pack.KindStruct:
+		for _, f := range s.Fields {
+			at := path + "." + quoteUnlessPlain(f.Name)
+			if l.values[at] = l.typeText(at, f.Shape); l.ownCodec && f.Tag != "" {
+				l.values[at] += " " + strconv.Quote(string(f.Tag)) // it may hold the stored name
+			}
+		}
+	}
+	return string(s.Kind)
+}
+
+var plainName = regexp.MustCompile(`^[\w/-]+$`)
+
+func quoteUnlessPlain(name string) string {
+	if plainName.MatchString(name) {
+		return name
+	}
+	return strconv.Quote(name)
+}
