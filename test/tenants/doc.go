@@ -12,6 +12,9 @@
 //   - a tenant does not end with three replicas in three zones;
 //   - a process or its directory keeps a replica that it should not have.
 //
+// TestLongEveryProcessIsEmptiedInTurn replaces each of three processes with an empty one, under
+// load and as soon as the probes allow it. No acknowledged write may be lost.
+//
 // A failure prints the command that repeats its choices. The timing of real processes can't be
 // repeated.
 package tenants

@@ -49,6 +49,7 @@ type process struct {
 	*launch.Process
 	id             raft.PeerID
 	zone, dir, url string
+	args           []string
 }
 
 func newSite(t *testing.T) *site {
@@ -77,17 +78,22 @@ func (s *site) start(zone string) *process {
 		require.NoError(s.t, os.WriteFile(filepath.Join(keys, name), []byte(text), 0o600))
 	}
 	p := &process{id: raft.PeerID(id), zone: zone, dir: s.t.TempDir(), url: "https://" + web}
-	cmd := exec.Command(s.program, "--id", id, "--dir", p.dir, "--label", "zone="+zone,
+	p.args = []string{"--id", id, "--dir", p.dir, "--label", "zone=" + zone,
 		"--addr", addr, "--http", web, "--tls", keys, "--cluster", clusterName,
 		"--seeds", strings.Join(s.seeds, ","), "--dead-after", deadAfter.String(),
-		"--election-timeout", electionTimeout.String(), "--request-timeout", requestTimeout.String())
+		"--election-timeout", electionTimeout.String(), "--request-timeout", requestTimeout.String()}
+	s.launch(p)
+	return p
+}
+
+func (s *site) launch(p *process) {
+	cmd := exec.Command(s.program, p.args...)
 	cmd.Env = append(os.Environ(), "TENANTS_PASSWORD="+password)
-	p.Process = launch.Start(s.t, id, cmd)
+	p.Process = launch.Start(s.t, string(p.id), cmd)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.processes = append(s.processes, p)
-	return p
 }
 
 func (s *site) kill(p *process) {
