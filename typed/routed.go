@@ -95,12 +95,19 @@ func (m *machine[S]) Check(cmd []byte) error {
 	return nil
 }
 
-// Ask implements bridge.Machine.
-func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
-	q := m.app.queries[name]
-	if q == nil {
-		return nil, fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
+// CheckQuery implements bridge.Machine.
+func (m *machine[S]) CheckQuery(name string, _ []byte) error {
+	if m.app.queries[name] == nil {
+		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
 			raft.ErrVersion, name)
 	}
-	return m.query(q, arg)
+	return nil
+}
+
+// Ask implements bridge.Machine.
+func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
+	if err := m.CheckQuery(name, nil); err != nil {
+		return nil, err
+	}
+	return m.query(m.app.queries[name], arg)
 }

@@ -64,6 +64,9 @@ func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A
 type Machine interface {
 	// Check returns why the machine would not understand a command.
 	Check(cmd []byte) error
+	// CheckQuery returns an error that wraps raft.ErrVersion unless the machine knows a query as its
+	// caller does. The shape is that of a [Query], and empty from a caller of an earlier release.
+	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply.
 	Ask(name string, arg []byte) ([]byte, error)
 	// NextChange returns a channel that is closed when the state may have changed.
@@ -91,6 +94,10 @@ type Query[R any] struct {
 	Options []R
 	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
 	Unless []byte
+	// Shape says how the caller knows the query, see Machine.CheckQuery. A release that can't check it
+	// is asked only if no other serves the query, and never if that is Strict.
+	Shape  []byte
+	Strict bool
 }
 
 // Router passes calls on to the replicas of one group, wherever they are.
