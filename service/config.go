@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
@@ -51,7 +52,9 @@ type Config struct {
 
 	// Password guards the routes below /raft/, except the probes. Requests send it as a bearer token,
 	// or by HTTP Basic authentication with any user name. It does not guard the program's own routes.
-	// It is required unless all addresses are on loopback, or Authorize is set.
+	// It is required unless all addresses are on loopback, or Authorize is set. Without it, those
+	// routes serve only the user that the process runs as; on other systems than Linux, every local
+	// user. So set it if there is a proxy in front.
 	Password string
 	// Authorize decides on those requests instead of Password, see [admin.WithAuthorize].
 	Authorize func(*http.Request) error
@@ -59,7 +62,15 @@ type Config struct {
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
 	// ends with an error when the group has no quorum. For a stream, use [StreamContext]. With 0 there
 	// is no limit, unless a handler sets one; [Flags] sets 10s.
+	//
+	// A client that takes less than 64 KiB of a response in six times that time, or in five seconds
+	// if that is longer, is dropped. A route lifts this with [http.ResponseController.SetWriteDeadline].
 	RequestTimeout time.Duration
+	// RequestBodyLimit is how many bytes the program's own routes read of a request. Beyond that,
+	// reading fails, the request's context ends, and the status of the failure is 413. The default is
+	// 32 MiB, or eight times Node.MaxCommandBytes if that is more. A negative number is no limit.
+	// [StreamContext] lifts the limit for one route.
+	RequestBodyLimit int64
 	// Drain is for how long a process that was told to stop fails its readiness probe and still
 	// serves. Make it longer than your load balancer needs to notice.
 	Drain time.Duration
@@ -74,6 +85,7 @@ type Config struct {
 
 	holdVersion *uint32 // the highest Node.Version; nil: no limit
 	environment error   // what Flags could not read
+	commandLine *commandLine
 }
 
 // ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. The options
@@ -110,7 +122,7 @@ func (c *Config) tlsFiles() (certificate, key, authorities string) {
 
 // check returns what is wrong for every part.
 func (c *Config) check() error {
-	errs := []error{c.environment}
+	errs := []error{c.environment, c.commandLine.check()}
 	if c.Name == "" {
 		errs = append(errs, errors.New("service: Config.Name is required"))
 	}
@@ -127,6 +139,9 @@ func (c *Config) checkRaft() error {
 		return fmt.Errorf("service: --addr is %q, need the host:port that other members dial; "+
 			"to listen on all interfaces, add --listen", c.addr())
 	}
+	if err := c.checkAddresses(); err != nil {
+		return err
+	}
 	addrs := append([]string{c.addr(), c.Listen, c.Autopilot.SeedName}, c.Autopilot.Seeds...)
 	for _, p := range slices.Concat(c.Node.Peers, c.Node.Learners) {
 		addrs = append(addrs, p.Addr)
@@ -139,12 +154,53 @@ func (c *Config) checkRaft() error {
 	return nil
 }
 
+// checkAddresses finds typing mistakes, which would otherwise pass for hosts beyond loopback.
+func (c *Config) checkAddresses() error {
+	var errs []error
+	check := func(flag string, addrs ...string) {
+		for _, addr := range addrs {
+			err := address.CheckTyped(addr)
+			if host, _, _ := net.SplitHostPort(addr); strings.Contains(host, "=") {
+				err = errors.New("need host:port, without an id")
+			}
+			if addr != "" && err != nil {
+				errs = append(errs, fmt.Errorf("service: --%s has %q: %w", flag, addr, err))
+			}
+		}
+	}
+	check("addr", c.Addr)
+	check("seeds", c.Autopilot.Seeds...)
+	check("seed-name", c.Autopilot.SeedName)
+	if c.Listen != "" {
+		errs = append(errs, checkListener("listen", c.Listen))
+	}
+	return errors.Join(errs...)
+}
+
+// checkListener finds typing mistakes in an address to listen on, whose host may be empty.
+func checkListener(flag, addr string) error {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("service: --%s is %q, need host:port", flag, addr)
+	}
+	if _, err = net.LookupPort("tcp", port); err == nil && host != "" {
+		err = address.CheckHost(host)
+	}
+	if err != nil {
+		return fmt.Errorf("service: --%s is %q: %w", flag, addr, err)
+	}
+	return nil
+}
+
 // checkHTTP returns why the HTTP server may not start.
 func (c *Config) checkHTTP() error {
-	if _, _, err := net.SplitHostPort(c.httpAddr()); err != nil {
-		return fmt.Errorf("service: --http is %q, need host:port", c.HTTP)
+	if err := checkListener("http", c.httpAddr()); err != nil {
+		return err
 	}
 	var errs []error
+	if c.Password != "" && clean(c.Password) == "" {
+		errs = append(errs, fmt.Errorf("service: the password in %s is blank", c.variable("password")))
+	}
 	if far := beyondLoopback(c.HTTP); far != "" && c.TLS == "" && !c.PlainHTTP {
 		errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and requests and the password "+
 			"would travel in plain text: use --tls, or --plain-http on a network that you trust", far))

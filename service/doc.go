@@ -7,8 +7,7 @@
 //	flag.Parse()
 //	err := service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
 //		mux.HandleFunc("POST /jobs", func(w http.ResponseWriter, r *http.Request) {
-//			key := typed.Key(r.Header.Get("Idempotency-Key"))
-//			job, err := enqueue.Do(r.Context(), n, r.FormValue("payload"), key)
+//			job, err := enqueue.Do(r.Context(), n, r.FormValue("payload"), service.Key(r, ""))
 //			service.Reply(w, job, err)
 //		})
 //	})
@@ -22,6 +21,7 @@
 // Beyond loopback a process refuses to start without TLS, unless it is asked for plain text, and
 // without a password for the admin routes. It never bootstraps a group there by itself. The
 // program's own routes are open to whoever reaches the port: authenticate their clients yourself.
+// Their time, the size of their requests and the time for reading a response are bounded.
 //
 // # Parts
 //

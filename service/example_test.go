@@ -52,8 +52,7 @@ func Example() {
 	defer stop()
 	err = service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("POST /shows/{show}", func(w http.ResponseWriter, r *http.Request) {
-			key := typed.Key(r.Header.Get("Idempotency-Key"))
-			seat, err := buy.Do(r.Context(), n, r.PathValue("show"), key)
+			seat, err := buy.Do(r.Context(), n, r.PathValue("show"), service.Key(r, ""))
 			service.Reply(w, seat, err)
 		})
 		go func() {

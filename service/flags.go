@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,30 +19,32 @@ import (
 // Flags adds the flags of a service to a set, and returns the Config that parsing the set fills.
 // The fields of defaults that are set replace the defaults below. Its Name is required.
 //
-//	--id                the name of this member, for ever; required with seeds, otherwise n1
-//	--dir               the directory for its data; required with seeds, otherwise data/CLUSTER
-//	--cluster           the name of the cluster, as in the certificates; default: Name
-//	--addr              where other members reach this one; default 127.0.0.1:7000
-//	--listen            where it listens for them; default: --addr
-//	--http              where it serves clients, probes and operators; default 127.0.0.1:8080
-//	--tls               the directory with tls.crt, tls.key and ca.crt
-//	--plain-raft        let members talk beyond loopback without TLS
-//	--plain-http        serve HTTP instead of HTTPS, also beyond loopback
-//	--seeds             the --addr of the first machines, with commas; without seeds, a group of one
-//	--seed-name         instead of --seeds, a name:port that resolves to all machines
-//	--voters            how many members vote; default 3
-//	--dead-after        when a silent member is replaced; default 10m, and 0 is never
-//	--label             key=value about this member, such as zone=a; may be repeated
-//	--election-timeout  default 1s
-//	--verify            the time between comparisons of the members' states; default never
-//	--hold-version      keeps the group at an older version of the commands, for a rollback
-//	--request-timeout   default 10s, and 0 is none
-//	--drain             for how long readiness fails before a graceful shutdown; default 0
+//	--id                  the name of this member, for ever; required with seeds, otherwise n1
+//	--dir                 the directory for its data; required with seeds, otherwise data/CLUSTER
+//	--cluster             the name of the cluster, as in the certificates; default: Name
+//	--addr                where other members reach this one; default 127.0.0.1:7000
+//	--listen              where it listens for them; default: --addr
+//	--http                where it serves clients, probes and operators; default 127.0.0.1:8080
+//	--tls                 the directory with tls.crt, tls.key and ca.crt
+//	--plain-raft          let members talk beyond loopback without TLS
+//	--plain-http          serve HTTP instead of HTTPS, also beyond loopback
+//	--seeds               the --addr of the first machines, with commas; without seeds, a group of one
+//	--seed-name           instead of --seeds, a name:port that resolves to all machines
+//	--voters              how many members vote; default 3
+//	--dead-after          when a silent member is replaced; default 10m, and 0 is never
+//	--label               key=value about this member, such as zone=a; may be repeated, or a list
+//	--election-timeout    default 1s
+//	--verify              the time between comparisons of the members' states; default never
+//	--hold-version        keeps the group at an older version of the commands, for a rollback
+//	--request-timeout     default 10s, and 0 is none
+//	--request-body-limit  the longest body of a request, such as 100MiB; default 32MiB, and 0 is none
+//	--drain               for how long readiness fails before a graceful shutdown; default 0
 //
 // Each flag may also be given by an environment variable that begins with the Name: for the service
 // "queue", --dead-after is QUEUE_DEAD_AFTER. The command line wins, and an empty variable counts as
 // unset. The password has no flag, because other users can see command lines: it is QUEUE_PASSWORD.
-// If a variable can't be read, [Run] and the methods of Config fail.
+// Spaces, line ends and quotes around a value are dropped. If a variable can't be read, or a stray
+// word has kept flags from being parsed, [Run] and the methods of Config fail.
 //
 // By default the autopilot admits every machine that the transport lets in.
 func Flags(set *flag.FlagSet, defaults Config) *Config {
@@ -55,11 +58,15 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	var own flag.FlagSet
 	c.defineProcess(&own)
 	c.defineGroup(&own)
+	c.commandLine = &commandLine{set: set}
 	own.VisitAll(func(f *flag.Flag) {
-		name := c.variable(f.Name)
-		set.Var(f.Value, f.Name, f.Usage+" [$"+name+"]")
-		if value := os.Getenv(name); value != "" {
-			if err := f.Value.Set(value); err != nil {
+		name, path := c.variable(f.Name), f.Name == "dir" || f.Name == "tls"
+		set.Var(setting{f.Value, c.commandLine, path}, f.Name, f.Usage+" [$"+name+"]")
+		if f.DefValue == "false" || f.DefValue == "0s" {
+			set.Lookup(f.Name).DefValue = "" // not worth a word in the help
+		}
+		if value := os.Getenv(name); clean(value) != "" {
+			if err := (setting{f.Value, nil, path}).Set(value); err != nil {
 				c.environment = errors.Join(c.environment,
 					fmt.Errorf("service: %s=%q is no value for --%s: %w", name, value, f.Name, err))
 			}
@@ -87,6 +94,8 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
 		"`time` after which a client's request fails; 0: never")
+	f.Func("request-body-limit", "`size` of the longest body of a client's request; 0: any "+
+		"(default 32MiB)", c.setBodyLimit)
 	f.DurationVar(&c.Drain, "drain", c.Drain,
 		"`time` for which the readiness probe fails before a graceful shutdown")
 }
@@ -108,15 +117,28 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"program can still be rolled back", c.setHoldVersion)
 }
 
+var (
+	labelSeparator = regexp.MustCompile(`[\s,;]+`)
+	labelEquals    = regexp.MustCompile(`\s*=\s*`)
+	labelInList    = regexp.MustCompile(`^[\w./-]+=[^=]*$`)
+)
+
+// setLabel takes a list if each of its items is a label. Otherwise the value has the separators.
 func (c *Config) setLabel(text string) error {
-	key, value, ok := strings.Cut(text, "=")
-	if !ok {
-		return errors.New("need key=value")
+	list := labelSeparator.Split(labelEquals.ReplaceAllString(strings.TrimRight(text, ",;"), "="), -1)
+	if slices.ContainsFunc(list, func(item string) bool { return !labelInList.MatchString(item) }) {
+		list = []string{text}
 	}
-	if c.Node.Labels == nil {
-		c.Node.Labels = map[string]string{}
+	for _, label := range list {
+		key, value, ok := strings.Cut(label, "=")
+		if !ok {
+			return errors.New("need key=value")
+		}
+		if c.Node.Labels == nil {
+			c.Node.Labels = map[string]string{}
+		}
+		c.Node.Labels[trim(key)] = clean(value)
 	}
-	c.Node.Labels[key] = value
 	return nil
 }
 
@@ -125,9 +147,17 @@ var separator = regexp.MustCompile(`\s*,\s*|\s+`)
 // setSeeds keeps an empty item, which the autopilot refuses: it is what an unset variable leaves of
 // a seed.
 func (c *Config) setSeeds(list string) error {
-	list = strings.TrimSuffix(strings.TrimSpace(strings.TrimPrefix(list, "\ufeff")), ",")
+	list = strings.TrimSuffix(list, ",")
 	c.Autopilot.Seeds = separator.Split(strings.TrimSpace(list), -1)
 	return nil
+}
+
+func (c *Config) setBodyLimit(text string) error {
+	size, err := parseSize(text)
+	if err == nil {
+		c.RequestBodyLimit = cmp.Or(size, -1)
+	}
+	return err
 }
 
 func (c *Config) setHoldVersion(text string) error {

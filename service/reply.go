@@ -4,9 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -17,13 +21,13 @@ import (
 // the error with an HTTP status.
 //
 //	any  the status of an [Error]
-//	400  a cluster can't have a group of that name
+//	400  the request is no valid JSON, its argument can't be encoded, or its group's name is invalid
 //	404  the cluster has no such group
 //	409  the command or query has itself returned the error, or a session has expired
 //	413  the request or the command is too large
-//	422  the idempotency key was used for another request
+//	422  another request has run with the idempotency key
 //	501  the command needs a version that not all members run yet
-//	503  nothing was changed, and the request may be repeated on any member
+//	503  nothing was changed, and the request may be repeated on any member after Retry-After
 //	504  the write may have happened: repeat it only with the same idempotency key
 //	507  the disk or the cluster is full, and nothing was changed
 //	500  any other error, such as a write that has happened and whose result is lost
@@ -31,10 +35,15 @@ import (
 // The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
 // "changed" is "no", "yes" or "maybe", and "next" says what to do. The program's own errors have
 // only "error". The text of err is sent as it is, and may name members and their addresses.
+//
+// A proxy makes up statuses of its own, also 503, when a member ends after it has applied a write.
+// So tell clients that only "changed": "no" in the body means that the request has changed nothing,
+// and that they repeat any other failure only with the same idempotency key.
 func Reply[T any](w http.ResponseWriter, value T, err error) {
 	if err == nil {
 		if err = write(w, http.StatusOK, value); err != nil {
-			err = fmt.Errorf("service: the result can't be written as JSON: %w", err)
+			// Not wrapped, or it could pass for a mistake in the request's JSON.
+			err = fmt.Errorf("service: the result can't be written as JSON: %v", err)
 		}
 	}
 	if err != nil {
@@ -75,7 +84,7 @@ var refusals = []struct {
 	status int
 	next   string
 }{
-	{typed.ErrKeyReused, http.StatusUnprocessableEntity, "use a new key for a new request"},
+	{bridge.ErrArgument, http.StatusBadRequest, "correct the request"},
 	{raft.ErrTooLarge, http.StatusRequestEntityTooLarge, "make the request smaller"},
 	{raft.ErrVersion, http.StatusNotImplemented, "repeat the request when all members are upgraded"},
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "repeat the request when there is room"},
@@ -87,7 +96,9 @@ var refusals = []struct {
 func fail(w http.ResponseWriter, err error) {
 	status, changed, next := classify(err)
 	if status == http.StatusServiceUnavailable {
-		w.Header().Set("Retry-After", "1")
+		delayed, _ := errors.AsType[bridge.Delayed](err)
+		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
+		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
 	_ = write(w, status, failure{err.Error(), changed, next}) // strings can always be encoded
 }
@@ -111,6 +122,15 @@ func classify(err error) (status int, changed, next string) {
 		return http.StatusConflict, "", ""
 	case isLong:
 		return http.StatusRequestEntityTooLarge, "no", "make the request smaller"
+	case !isRaft && isBadJSON(err):
+		return http.StatusBadRequest, "no", "correct the request"
+	case err == io.EOF, err == io.ErrUnexpectedEOF:
+		// So json.Decoder reports a body that is empty or cut short. Other readers do, too.
+		return http.StatusBadRequest, "", "correct the request"
+	case errors.Is(err, typed.ErrKeyReused):
+		// An earlier release may have made another command of this very request.
+		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
+			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
 	case errors.Is(err, raft.ErrSessionExpired):
 		return http.StatusConflict, changed, "begin another session"
 	case outcome == raft.NotAppended:
@@ -118,6 +138,9 @@ func classify(err error) (status int, changed, next string) {
 			if errors.Is(err, r.cause) {
 				return r.status, changed, r.next
 			}
+		}
+		if errors.As(err, new(bridge.Delayed)) {
+			return http.StatusServiceUnavailable, changed, "repeat the request after Retry-After"
 		}
 		return http.StatusServiceUnavailable, changed, "repeat the request, on any member"
 	case outcome == raft.Committed && !interrupted(err):
@@ -128,6 +151,13 @@ func classify(err error) (status int, changed, next string) {
 			"repeat the request only with the same idempotency key, or if it may be applied twice"
 	}
 	return http.StatusInternalServerError, changed, ""
+}
+
+func isBadJSON(err error) bool {
+	if errors.As(err, new(*json.MarshalerError)) {
+		return false
+	}
+	return errors.As(err, new(*json.SyntaxError)) || errors.As(err, new(*json.UnmarshalTypeError))
 }
 
 // interrupted reports whether a call has ended early, so that a retry may still get its result.

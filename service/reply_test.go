@@ -8,11 +8,13 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -38,7 +40,12 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 		{failed(errors.New("its result is lost"), raft.Committed), 500, "yes"},
 		{context.DeadlineExceeded, 504, "maybe"},
 		{failed(raft.ErrSessionExpired, raft.Unknown), 409, "maybe"},
-		{failed(typed.ErrKeyReused, raft.NotAppended), 422, "no"},
+		{failed(typed.ErrKeyReused, raft.NotAppended), 422, "maybe"},
+		{failed(bridge.ErrArgument, raft.NotAppended), 400, "no"},
+		{fmt.Errorf("the body: %w", json.Unmarshal([]byte("{]"), new(int))), 400, "no"},
+		{json.Unmarshal([]byte("[]"), new(int)), 400, "no"},
+		{json.NewDecoder(strings.NewReader("[")).Decode(new(int)), 400, ""},
+		{failed(json.Unmarshal([]byte("{]"), new(int)), raft.Committed), 500, "yes"},
 		{failed(raft.ErrTooLarge, raft.NotAppended), 413, "no"},
 		{&http.MaxBytesError{Limit: 1}, 413, "no"},
 		{failed(raft.ErrVersion, raft.NotAppended), 501, "no"},
@@ -59,10 +66,12 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 }
 
 func TestAResultThatIsNoJSONIsNoSuccess(t *testing.T) {
-	w := httptest.NewRecorder()
-	Reply(w, math.NaN(), nil)
-	require.Equal(t, 500, w.Code)
-	require.Contains(t, w.Body.String(), `"changed":"maybe"`)
+	for _, result := range []any{math.NaN(), json.RawMessage("{]")} {
+		w := httptest.NewRecorder()
+		Reply(w, result, nil)
+		require.Equal(t, 500, w.Code)
+		require.Contains(t, w.Body.String(), `"changed":"maybe"`)
+	}
 }
 
 func TestAnErrorHasTheStatusOfOne(t *testing.T) {

@@ -79,6 +79,9 @@ func (c *Config) run(
 		c.Node.Transport = t
 	}
 	c.describe(server)
+	if rest := c.commandLine.rest(); len(rest) > 0 {
+		c.log().Warn("service: the end of the command line is no flag, and sets nothing", "first", rest[0])
+	}
 	c.log().Info("service: listening", "id", c.Node.ID, "addr", c.Node.Transport.Addr(),
 		"dir", c.Node.Dir, "admin", server.AdminURL()+"/")
 
@@ -107,6 +110,11 @@ func (c *Config) complete() error {
 	}
 	if n.Transport != nil {
 		c.Addr = n.Transport.Addr()
+	}
+	if n.Transport == nil {
+		if err := errors.Join(c.environment, c.commandLine.check(), c.checkAddresses()); err != nil {
+			return err // what follows would give advice for settings that were not meant
+		}
 	}
 	errs := []error{c.check(), c.checkHTTP()}
 	if n.Transport == nil {

@@ -123,7 +123,7 @@ func TestSeedsWaitForTheBootstrap(t *testing.T) {
 // fragile is a state machine that no command suits.
 type fragile struct{}
 
-func (fragile) Apply(raft.Entry) any             { panic("as told") }
+func (fragile) Apply(raft.Entry) any             { panic("as told\nby a client") }
 func (fragile) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
 func (fragile) Restore(fsm.SnapshotReader) error { return nil }
 
@@ -134,7 +134,7 @@ func TestAFailedMemberEndsRunAndFreesEverything(t *testing.T) {
 		err := RunMachine(t.Context(), c, fragile{}, func(n *node.Node, _ *http.ServeMux) {
 			_, _ = n.Apply(t.Context(), []byte("anything"))
 		})
-		require.ErrorContains(t, err, "as told")
+		require.ErrorContains(t, err, `as told\nby a client`)
 	}
 }
 

@@ -2,21 +2,18 @@ package service
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
@@ -120,42 +117,8 @@ func (s *Server) AdminURL() string { return s.url.String() }
 //
 //	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
 func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
-	opts := []admin.Option{admin.WithReady(s.ready)}
-	switch c := &s.config; {
-	case c.Authorize != nil:
-		opts = append(opts, admin.WithAuthorize(c.Authorize))
-	case c.Password != "":
-		opts = append(opts, admin.WithAuthorize(c.checkPassword))
-	default: // on loopback
-		opts = append(opts, admin.WithAuthorize(c.checkLocal), admin.WithHosts())
-	}
+	opts := append(s.guard(), admin.WithReady(s.ready))
 	s.admin.Store(new(http.StripPrefix(adminPath, f(opts...))))
-}
-
-func (c *Config) checkPassword(r *http.Request) error {
-	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		_, given, _ = r.BasicAuth()
-	}
-	got, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(c.Password)) // of equal length
-	if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
-		return admin.ErrPassword
-	}
-	return nil
-}
-
-// checkLocal refuses requests that come from another machine, also if a proxy on this one says so.
-func (c *Config) checkLocal(r *http.Request) error {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	local := address.IsLoopback(host)
-	for _, name := range []string{"Forwarded", "Via", "X-Forwarded-For", "X-Real-Ip"} {
-		local = local && r.Header.Get(name) == ""
-	}
-	if !local {
-		return fmt.Errorf("requests through a proxy need a password: start the service with one in %s",
-			c.variable("password"))
-	}
-	return nil
 }
 
 func (s *Server) ready() error {
@@ -171,12 +134,16 @@ func (s *Server) ready() error {
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc(adminPath+"/", s.serveAdmin)
-	mux.HandleFunc("/", s.serveRoutes)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		s.serveRoutes(w.(*response), r)
+	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.draining.Load() { // a client that keeps its connection would stay until the end
 			w.Header().Set("Connection", "close")
 		}
-		mux.ServeHTTP(w, r)
+		paced := newResponse(w, s.config.pieceTime())
+		mux.ServeHTTP(paced, r)
+		paced.begin() // for what is still in the buffers
 	})
 }
 
@@ -191,19 +158,30 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) serveRoutes(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveRoutes(w *response, r *http.Request) {
 	h := s.routes.Load()
 	if h == nil {
 		fail(w, errStarting)
 		return
 	}
-	ctx := context.WithValue(r.Context(), streamKey{}, streamEnds{r.Context(), s.streams})
-	if limit := s.config.RequestTimeout; limit > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
+	ends := &streamEnds{request: r.Context(), server: s.streams}
+	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
+	defer cancel()
+	r = r.WithContext(ctx)
+	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
+		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit, cancel: cancel}
+		ends.body = w.body
+		// For any other type, Request.ParseForm has a lower limit of its own, and a nameless error.
+		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
-	(*h).ServeHTTP(w, r.WithContext(ctx))
+	(*h).ServeHTTP(w, r)
+}
+
+func (c *Config) requestContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.RequestTimeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, c.RequestTimeout)
 }
 
 // Serve serves the program's routes until ctx ends, and then shuts down gracefully, in the order

@@ -11,11 +11,18 @@ import (
 //
 //	for jobs, err := range list.Watch(service.StreamContext(r), n, Filter{}) { ... }
 //
+// It also lifts [Config].RequestBodyLimit, for a route that takes large uploads. Such a route sets
+// its own limit with [http.MaxBytesReader], and its own time for reading with
+// [http.ResponseController].
+//
 // For a request that no [Server] has passed on, it returns the request's context.
 func StreamContext(r *http.Request) context.Context {
-	ends, ok := r.Context().Value(streamKey{}).(streamEnds)
+	ends, ok := r.Context().Value(streamKey{}).(*streamEnds)
 	if !ok {
 		return r.Context()
+	}
+	if ends.body != nil {
+		ends.body.lifted.Store(true)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	forget := context.AfterFunc(ends.server, cancel)
@@ -30,4 +37,7 @@ func StreamContext(r *http.Request) context.Context {
 type streamKey struct{}
 
 // streamEnds are the contexts with which a stream ends. Neither has the time limit of requests.
-type streamEnds struct{ request, server context.Context }
+type streamEnds struct {
+	request, server context.Context
+	body            *requestBody // nil: it has no limit
+}

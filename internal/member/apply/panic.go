@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strconv"
+	"strings"
+	"unicode"
 )
 
 // Panic is the error for a panic that was recovered. Its text is short, because callers get it; the
@@ -27,8 +30,15 @@ func Recovered(where string, r any) *Panic {
 	return &Panic{where, cause, debug.Stack()}
 }
 
-// Error returns where the panic was, and its value.
-func (p *Panic) Error() string { return fmt.Sprintf("panic in %s: %v", p.Where, p.Cause) }
+// Error returns where the panic was, and its value. That may hold a client's text, so it is quoted
+// if it could forge a line of a log.
+func (p *Panic) Error() string {
+	value := fmt.Sprint(p.Cause)
+	if strings.ContainsFunc(value, unicode.IsControl) {
+		value = strconv.Quote(value)
+	}
+	return fmt.Sprintf("panic in %s: %s", p.Where, value)
+}
 
 // Unwrap returns the value, if it was an error.
 func (p *Panic) Unwrap() error { return p.Cause }

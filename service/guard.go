@@ -1,0 +1,89 @@
+package service
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/net/owner"
+)
+
+// guard returns the options that decide who may use the admin routes.
+func (s *Server) guard() []admin.Option {
+	c := &s.config
+	switch {
+	case c.Authorize != nil:
+		return []admin.Option{admin.WithAuthorize(c.Authorize)}
+	case c.Password != "":
+		return []admin.Option{admin.WithAuthorize(c.checkPassword)}
+	}
+	// All addresses are on loopback. A proxy on this machine need not say that it is one.
+	check := c.checkUser
+	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
+		check = c.checkLocal
+		c.log().Warn("service: /raft/ has no password, and this system does not tell who connects, so "+
+			"every local user and every client of a proxy can read and replace all data: set "+
+			c.variable("password")+" before you put a proxy in front", "error", err)
+	} else {
+		c.log().Warn("service: /raft/ has no password, so it serves only this process's user, but that "+
+			"includes the clients of a proxy that runs as this user: set "+c.variable("password")+
+			" before you put one in front", "uid", os.Geteuid())
+	}
+	return []admin.Option{admin.WithAuthorize(check), admin.WithHosts()}
+}
+
+// checkPassword also takes the password without the newline or the quotes that a file has added.
+func (c *Config) checkPassword(r *http.Request) error {
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		_, given, _ = r.BasicAuth()
+	}
+	got, matches := sha256.Sum256([]byte(given)), 0 // hashes are of equal length
+	for _, form := range []string{c.Password, trim(c.Password), clean(c.Password)} {
+		want := sha256.Sum256([]byte(form))
+		matches |= subtle.ConstantTimeCompare(got[:], want[:])
+	}
+	if matches == 0 || given == "" {
+		return admin.ErrPassword
+	}
+	return nil
+}
+
+// checkLocal refuses requests that come from another machine, also if a proxy on this one says so.
+func (c *Config) checkLocal(r *http.Request) error {
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	local := client.Addr().IsLoopback()
+	for _, name := range []string{"Forwarded", "Via", "X-Forwarded-For", "X-Real-Ip"} {
+		local = local && r.Header.Get(name) == ""
+	}
+	if !local {
+		return fmt.Errorf("requests through a proxy need a password: start the service with one in %s",
+			c.variable("password"))
+	}
+	return nil
+}
+
+// checkUser also refuses a connection whose other end belongs to another user than this process.
+// Root is no exception, because many proxies run as root.
+func (c *Config) checkUser(r *http.Request) error {
+	if err := c.checkLocal(r); err != nil {
+		return err
+	}
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	server, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	uid, err := owner.Of(client, server.AddrPort())
+	if err != nil {
+		return fmt.Errorf("the user who has connected is not known, and there is no password: %w", err)
+	}
+	if uid != os.Geteuid() {
+		return fmt.Errorf("requests through a proxy, or from another user than the service's, need a "+
+			"password: start the service with one in %s", c.variable("password"))
+	}
+	return nil
+}

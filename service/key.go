@@ -1,0 +1,37 @@
+package service
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Key returns the [typed.Key] for a request's header Idempotency-Key, so that all requests with one
+// key are applied once. A request without a key, or with an empty one, is applied each time.
+//
+//	job, err := enqueue.Do(r.Context(), n, payload, service.Key(r, user))
+//
+// Keys count within their scope. Pass the user whom you have authenticated, so that no client can
+// get another's result by guessing its key. Pass "" if all clients trust each other.
+//
+// The key may be in quotes, as the IETF's draft has it, or bare: "k1" and k1 are the same. In the
+// empty scope, a bare key is the same as typed.Key of the header. Whoever changes the scope or the
+// form of keys in a running service has the retries that cross that upgrade applied again.
+func Key(r *http.Request, scope string) typed.DoOption {
+	key := strings.Trim(r.Header.Get("Idempotency-Key"), " \t")
+	if m := quotedKey.FindStringSubmatch(key); m != nil {
+		key = unescapeKey.Replace(m[1])
+	}
+	if key == "" || scope == "" {
+		return typed.Key(key)
+	}
+	return typed.Key(scope + "\x00" + key) // net/http lets no header contain that byte
+}
+
+// quotedKey is a string of RFC 8941, with any parameters.
+var (
+	quotedKey   = regexp.MustCompile(`^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$`)
+	unescapeKey = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
+)

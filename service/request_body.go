@@ -1,0 +1,51 @@
+package service
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync/atomic"
+)
+
+// The default of [Config].RequestBodyLimit is far above what a command can hold, because a form or
+// JSON may take several times the room of its content.
+const (
+	leastBodyLimit = 32 << 20
+	bodyPerCommand = 8
+)
+
+// bodyLimit returns a negative number for no limit.
+func (c *Config) bodyLimit() int64 {
+	if c.RequestBodyLimit != 0 {
+		return c.RequestBodyLimit
+	}
+	return max(leastBodyLimit, bodyPerCommand*int64(c.Node.MaxCommandBytes))
+}
+
+// requestBody bounds the body of a request. It fails in Read, and not before the handler runs, so
+// that a route can lift the limit. But it reads nothing of a body that is announced as too long.
+type requestBody struct {
+	io.ReadCloser
+	announced, limit int64
+	// cancel ends the request's context. Request.FormValue hides errors, and its caller must not go
+	// on to send a command with an empty argument.
+	cancel context.CancelFunc
+
+	read             atomic.Int64
+	lifted, exceeded atomic.Bool
+}
+
+// Read implements io.Reader.
+func (b *requestBody) Read(p []byte) (n int, err error) {
+	if b.lifted.Load() {
+		return b.ReadCloser.Read(p)
+	}
+	if b.announced <= b.limit && !b.exceeded.Load() {
+		if n, err = b.ReadCloser.Read(p); b.read.Add(int64(n)) <= b.limit {
+			return n, err
+		}
+	}
+	b.exceeded.Store(true)
+	b.cancel()
+	return 0, &http.MaxBytesError{Limit: b.limit}
+}

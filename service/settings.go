@@ -1,0 +1,193 @@
+package service
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// This file reads settings as people type them, and as editors and other programs save them.
+
+// trim removes what can't be seen around a value, such as the line end of Windows.
+func trim(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool {
+		return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b'
+	})
+}
+
+// clean also removes quotes, which "docker run --env-file" keeps.
+func clean(text string) string {
+	text = trim(text)
+	for _, q := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
+		rest, opens := strings.CutPrefix(text, q[0])
+		if inner, closes := strings.CutSuffix(rest, q[1]); opens && closes {
+			return trim(inner)
+		}
+	}
+	return text
+}
+
+// setting is a flag's value that cleans its text, and says what it needs if it can't read that.
+type setting struct {
+	flag.Value
+	line *commandLine // nil for a variable
+	path bool
+}
+
+// Set implements flag.Value.
+func (s setting) Set(text string) (err error) {
+	if s.line != nil {
+		s.line.last, s.line.lastText = s, text
+	}
+	if s.path {
+		if text, err = readPath(text); err != nil {
+			return err
+		}
+		return s.Value.Set(text)
+	}
+	text = clean(text)
+	if truth, ok := truthOf(text); ok && s.IsBoolFlag() {
+		text = strconv.FormatBool(truth)
+	}
+	if err = s.Value.Set(text); err == nil {
+		return nil
+	}
+	switch s.Get().(type) {
+	case bool:
+		return errors.New("need true or false")
+	case int:
+		return errors.New("need a whole number")
+	case time.Duration:
+		return errors.New("need a number with the unit ms, s, m or h, such as 10s or 24h")
+	}
+	return err
+}
+
+// String implements flag.Value. Package flag also calls it on the zero setting.
+func (s setting) String() string {
+	if s.Value == nil {
+		return ""
+	}
+	return s.Value.String()
+}
+
+// Get implements flag.Getter.
+func (s setting) Get() any {
+	if g, ok := s.Value.(flag.Getter); ok {
+		return g.Get()
+	}
+	return nil
+}
+
+// IsBoolFlag tells package flag that the flag needs no value.
+func (s setting) IsBoolFlag() bool {
+	_, is := s.Get().(bool)
+	return is
+}
+
+func truthOf(word string) (truth, ok bool) {
+	switch word = strings.ToLower(word); word {
+	case "yes", "on":
+		return true, true
+	case "no", "off":
+		return false, true
+	}
+	truth, err := strconv.ParseBool(word)
+	return truth, err == nil
+}
+
+var (
+	forShell    = regexp.MustCompile(`^~|\$[{(A-Z]|%[A-Za-z_]{3,}%`)
+	strayInPath = regexp.MustCompile(`^["'“‘=]|^--|["'”’]$|\s#|\pC`)
+)
+
+// readPath returns the directory that a text means. A member creates its directory, so a mistake
+// would put the data elsewhere without a word. One that exists is taken as it is written, because
+// it may have the data.
+func readPath(text string) (string, error) {
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	if exists(text) {
+		return text, nil
+	}
+	switch text = clean(text); {
+	case exists(text):
+	case forShell.MatchString(text):
+		return "", fmt.Errorf("no shell has expanded %q: write the full path", forShell.FindString(text))
+	case strayInPath.MatchString(text):
+		return "", fmt.Errorf("the path has a stray %q: if that is meant, create the directory first",
+			strayInPath.FindString(text))
+	}
+	return text, nil
+}
+
+var sizeText = regexp.MustCompile(`(?i)^(\d{1,12}) *(?:([KMG])(i?)B?|B)?$`)
+
+// parseSize reads a number of bytes, such as 1000, 64MiB or 1GB.
+func parseSize(text string) (int64, error) {
+	m := sizeText.FindStringSubmatch(text)
+	if m == nil {
+		return 0, errors.New("need a whole number of bytes, or a size such as 100MiB or 2GB")
+	}
+	size, _ := strconv.ParseInt(m[1], 10, 64)
+	step := int64(1000)
+	if m[3] != "" {
+		step = 1024
+	}
+	for range map[string]int{"K": 1, "M": 2, "G": 3}[strings.ToUpper(m[2])] {
+		size = min(size, 1<<50) * step
+	}
+	return size, nil
+}
+
+// commandLine finds the mistakes that package flag passes over: it stops at the first word that is
+// no flag. Such words may also be the program's own arguments.
+type commandLine struct {
+	set      *flag.FlagSet
+	last     setting // the last flag of a service that was parsed
+	lastText string
+}
+
+// rest returns the words that were not parsed.
+func (l *commandLine) rest() []string {
+	if l == nil {
+		return nil
+	}
+	return l.set.Args()
+}
+
+// check returns an error if the rest was meant for the service.
+func (l *commandLine) check() error {
+	rest := l.rest()
+	if len(rest) == 0 {
+		return nil
+	}
+	stray := func(advice string) error {
+		return fmt.Errorf("service: %q on the command line is no flag, so it and all after it would be "+
+			"ignored: %s", rest[0], advice)
+	}
+	const quote = "write a list without spaces, or put the value in quotes"
+	if _, isTruth := truthOf(clean(rest[0])); isTruth && l.last.IsBoolFlag() {
+		return stray("write --FLAG=" + rest[0])
+	}
+	if strings.HasSuffix(l.lastText, ",") || strings.HasPrefix(rest[0], ",") || l.lastText == "=" {
+		return stray(quote)
+	}
+	for _, word := range rest {
+		name, _, _ := strings.Cut(strings.TrimLeft(word, "-–—"), "=")
+		if f := l.set.Lookup(name); f != nil && !strings.HasPrefix(word, name) {
+			if _, ours := f.Value.(setting); ours {
+				return stray("begin a flag with two hyphens, " + quote)
+			}
+		}
+	}
+	return nil
+}
