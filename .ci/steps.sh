@@ -77,6 +77,7 @@ step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat 
 
 step_long() {
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
+    command -v nginx >/dev/null || install_in_ci nginx-light
     JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat)
 }
 

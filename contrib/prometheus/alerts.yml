@@ -71,6 +71,16 @@ groups:
           description: Run "raftctl members" to see which and by how much. Synchronize the clocks.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+      - alert: RaftIdempotencyKeys
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{kind=~"keys-high|keys-full"})
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The table of idempotency keys of group {{ $labels.group }} is full, or nearly so.
+          description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
       # The room is half of the free space: this fires with less than 512 MiB free.
       - alert: RaftDisk
         expr: |
@@ -126,7 +136,7 @@ groups:
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
   # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
-  # RaftCertificate and RaftCommandsFail cover them, too: once for all groups, with group="*".
+  # RaftCertificate, RaftIdempotencyKeys and RaftCommandsFail cover them, too: once for all groups, with group="*".
   - name: jraft-host
     rules:
       - alert: RaftGroupsUnavailable

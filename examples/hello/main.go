@@ -35,7 +35,7 @@ var (
 
 func routes(n *node.Node, mux *http.ServeMux) {
 	mux.HandleFunc("POST /visits/{page}", func(w http.ResponseWriter, r *http.Request) {
-		key := typed.Key(r.Header.Get("Idempotency-Key")) // a retry is applied once
+		key := service.Key(r, "") // a retry with the same Idempotency-Key is applied once
 		total, err := add.Do(r.Context(), n, r.PathValue("page"), key)
 		service.Reply(w, total, err)
 	})

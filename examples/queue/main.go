@@ -11,7 +11,6 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service"
-	"github.com/jraft-go/jraft/typed"
 )
 
 func main() {
@@ -29,16 +28,16 @@ func routes(n *node.Node, mux *http.ServeMux) {
 			http.Error(w, "need payload=TEXT", http.StatusBadRequest)
 			return
 		}
-		job, err := enqueue.Do(r.Context(), n, payload, key(r))
+		job, err := enqueue.Do(r.Context(), n, payload, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("POST /claims", func(w http.ResponseWriter, r *http.Request) {
-		job, err := claim.Do(r.Context(), n, time.Minute, key(r))
+		job, err := claim.Do(r.Context(), n, time.Minute, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no job has the ID 0
-		job, err := ack.Do(r.Context(), n, id, key(r))
+		job, err := ack.Do(r.Context(), n, id, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("GET /jobs", func(w http.ResponseWriter, r *http.Request) {
@@ -46,6 +45,3 @@ func routes(n *node.Node, mux *http.ServeMux) {
 		service.Reply(w, jobs, err)
 	})
 }
-
-// key lets a client repeat a request: all requests with one key are applied once.
-func key(r *http.Request) typed.DoOption { return typed.Key(r.Header.Get("Idempotency-Key")) }

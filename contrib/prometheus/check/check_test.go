@@ -110,7 +110,9 @@ func (h *history) firing(t *testing.T, rules []rulefmt.Rule) (names []string) {
 
 func TestAlerts(t *testing.T) {
 	all := rules(t)
-	seen := map[string]bool{"RaftClock": true, "RaftStateDiverged": true} // see TestAlertsOnSamples
+	seen := map[string]bool{ // see TestAlertsOnSamples
+		"RaftClock": true, "RaftStateDiverged": true, "RaftIdempotencyKeys": true,
+	}
 	for _, test := range []struct {
 		name   string
 		fault  func(*rafttest.Group)

@@ -42,16 +42,16 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 			http.Error(w, "need payload=TEXT", http.StatusBadRequest)
 			return
 		}
-		job, err := enqueue.Do(r.Context(), tenant(r), payload, key(r))
+		job, err := enqueue.Do(r.Context(), tenant(r), payload, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("POST /tenants/{name}/claims", func(w http.ResponseWriter, r *http.Request) {
-		job, err := claim.Do(r.Context(), tenant(r), time.Minute, key(r))
+		job, err := claim.Do(r.Context(), tenant(r), time.Minute, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("DELETE /tenants/{name}/jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no job has the ID 0
-		job, err := ack.Do(r.Context(), tenant(r), id, key(r))
+		job, err := ack.Do(r.Context(), tenant(r), id, service.Key(r, ""))
 		service.Reply(w, job, err)
 	})
 	mux.HandleFunc("GET /tenants/{name}/jobs", func(w http.ResponseWriter, r *http.Request) {
@@ -59,6 +59,3 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 		service.Reply(w, jobs, err)
 	})
 }
-
-// key lets a client repeat a request: all requests with one key are applied once.
-func key(r *http.Request) typed.DoOption { return typed.Key(r.Header.Get("Idempotency-Key")) }

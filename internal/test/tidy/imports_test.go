@@ -17,6 +17,7 @@ var mayImport = map[string][]string{
 	"internal/test/bubble":         nil,
 	"internal/net/certs":           nil,
 	"internal/net/certs/certstest": nil,
+	"internal/net/owner":           nil,
 	"internal/disk/backupfile":     {"raft", "snapshot"},
 	"internal/envelope":            nil,
 	"internal/vfs":                 nil,
@@ -126,6 +127,7 @@ var mayImport = map[string][]string{
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
+		"internal/net/owner",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither
 		"transport", // only in tests
