@@ -51,7 +51,7 @@ func TestAFullTableOfKeysIsInTheVerdict(t *testing.T) {
 		require.Equal(t, time.Hour, delayed.Wait.Round(time.Minute), err)
 
 		warnings := r.verdictAt("n1").Warnings
-		require.Equal(t, []string{"keys-full"}, findingKinds(warnings))
+		require.Equal(t, []string{":keys-full"}, findingKinds(warnings))
 		require.Equal(t, []raft.GroupID{"acme"}, warnings[0].Examples)
 	})
 }

@@ -64,7 +64,8 @@ type Config struct {
 	// is no limit, unless a handler sets one; [Flags] sets 10s.
 	//
 	// A client that takes less than 64 KiB of a response in six times that time, or in five seconds
-	// if that is longer, is dropped. A route lifts this with [http.ResponseController.SetWriteDeadline].
+	// if that is longer, is dropped. A route lifts this limit by setting its own write deadline with
+	// [http.ResponseController].
 	RequestTimeout time.Duration
 	// RequestBodyLimit is how many bytes the program's own routes read of a request. Beyond that,
 	// reading fails, the request's context ends, and the status of the failure is 413. The default is

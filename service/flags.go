@@ -37,7 +37,7 @@ import (
 //	--verify              the time between comparisons of the members' states; default never
 //	--hold-version        keeps the group at an older version of the commands, for a rollback
 //	--request-timeout     default 10s, and 0 is none
-//	--request-body-limit  the longest body of a request, such as 100MiB; default 32MiB, and 0 is none
+//	--request-body-limit  the longest body of a request; default 32MiB, and 0 is no limit
 //	--drain               for how long readiness fails before a graceful shutdown; default 0
 //
 // Each flag may also be given by an environment variable that begins with the Name: for the service

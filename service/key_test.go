@@ -66,7 +66,7 @@ func (d *direct) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (no
 
 func TestAFullTableOfKeysSaysWhenToRetry(t *testing.T) {
 	app := typed.New[int](typed.KeyLimits(time.Hour, 2, 0))
-	same := typed.Command(app, "same", func(_ *int, _ raft.Entry, n int) (int, error) { return n, nil })
+	same := typed.Command(app, "same", func(*int, raft.Entry, int) (int, error) { return 0, nil })
 	to, w := &direct{machine: app.NewMachine()}, httptest.NewRecorder()
 	for i := range 3 {
 		n, err := same.Do(t.Context(), to, i, keyOf("ann", fmt.Sprint(i)))

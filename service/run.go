@@ -80,7 +80,8 @@ func (c *Config) run(
 	}
 	c.describe(server)
 	if rest := c.commandLine.rest(); len(rest) > 0 {
-		c.log().Warn("service: the end of the command line is no flag, and sets nothing", "first", rest[0])
+		c.log().Warn("service: the end of the command line is no flag, and sets nothing",
+			"first", rest[0])
 	}
 	c.log().Info("service: listening", "id", c.Node.ID, "addr", c.Node.Transport.Addr(),
 		"dir", c.Node.Dir, "admin", server.AdminURL()+"/")

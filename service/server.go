@@ -169,7 +169,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	defer cancel()
 	r = r.WithContext(ctx)
 	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
-		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit, cancel: cancel}
+		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
+			cancel: cancel}
 		ends.body = w.body
 		// For any other type, Request.ParseForm has a lower limit of its own, and a nameless error.
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)

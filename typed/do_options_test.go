@@ -95,12 +95,15 @@ type urgentJob struct {
 	Priority int
 }
 
-func (q *Queue) enqueueUrgent(e raft.Entry, j urgentJob) (Job, error) { return q.Enqueue(e, j.Payload) }
+func (q *Queue) enqueueUrgent(e raft.Entry, j urgentJob) (Job, error) {
+	return q.Enqueue(e, j.Payload)
+}
 
 func TestACommandInheritsKeys(t *testing.T) {
 	ctx, q, plain := t.Context(), newQueue(), newQueue()
 	payload := func(j urgentJob) string { return j.Payload[:len(j.Payload)-j.Priority] }
-	second := typed.Command(q.App, "second", (*Queue).enqueueUrgent, typed.Replaces(q.enqueue, payload))
+	second := typed.Command(q.App, "second", (*Queue).enqueueUrgent,
+		typed.Replaces(q.enqueue, payload))
 	third := typed.Command(q.App, "third", (*Queue).Enqueue,
 		typed.Replaces(second, func(p string) urgentJob { return urgentJob{Payload: p} }))
 	count := typed.Command(q.App, "count", func(*Queue, raft.Entry, urgentJob) (int, error) {

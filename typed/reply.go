@@ -35,8 +35,8 @@ const (
 	replyEarly   = 5 // likewise
 )
 
-// beforeWait is followed, at the end of a replyFull, by the time until there is room. That is a part
-// of the text because earlier releases show all of it.
+// beforeWait is followed, at the end of a replyFull, by the time until there is room. That is a
+// part of the text because earlier releases show all of it.
 const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {

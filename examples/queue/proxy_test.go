@@ -69,7 +69,8 @@ func TestLongBehindNginx(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxConfig,
 		strings.TrimSpace(string(group)), ports[0], ports[1], ports[2], proxy[0], proxy[1]), 0o600))
-	nginx := launch.Start(t, "nginx", exec.Command("nginx", "-e", "stderr", "-p", dir, "-c", "nginx.conf"))
+	nginx := launch.Start(t, "nginx",
+		exec.Command("nginx", "-e", "stderr", "-p", dir, "-c", "nginx.conf"))
 	defer nginx.Stop() // a kill would leave its workers
 	nginx.AwaitLog("start worker process")
 
