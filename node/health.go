@@ -26,7 +26,7 @@ type Health struct {
 	Unconfirmed []raft.PeerID
 	// Problems should be solved, or waited out, before a member is stopped.
 	Problems []Finding
-	// Warnings don't affect the group's availability: a wrong clock, for instance.
+	// Warnings are no reason to keep a member running: a wrong clock, for instance.
 	Warnings []Finding
 }
 
