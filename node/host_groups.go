@@ -67,7 +67,8 @@ func (h *Host) Stored() iter.Seq[raft.GroupID] { return h.runtime.Stored() }
 
 // Remove stops this process's member of a group as [Node.Stop] does, and deletes its log and its
 // snapshots. The member need not run, and a group that is not here is no error. Data that the state
-// machine keeps itself is yours to delete.
+// machine keeps itself is yours to delete. The entries leave the files of the shared log within 15
+// minutes, plus the time to copy those of the other groups.
 //
 // Remove does not change who the members are. To move a replica, first take it out of the group
 // with [Node.ChangePeers]. To delete a group, use [Node.DeleteGroup]: Remove does so only if it is
