@@ -3,6 +3,7 @@ package node
 import (
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,12 +23,14 @@ type Node struct {
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
 	o := &n.opts
+	schema, checkCommand := bridge.GateOf(o.ID, o.StateMachine)
 	n.replica = create(replica.Options{
 		ID: o.ID, Group: o.Group, Cluster: o.Cluster, Dir: o.Dir,
 		First: o.firstConfiguration(), NeverFounds: o.Bootstrap == BootstrapNever, Origin: o.Origin,
 		StateMachine: o.StateMachine, Transport: o.Transport, Store: o.Store, Snapshots: o.Snapshots,
 		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex,
 		Labels: o.Labels, Version: o.Version, VerifyInterval: o.VerifyInterval,
+		Schema: schema, CheckCommand: checkCommand,
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),

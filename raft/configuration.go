@@ -58,6 +58,8 @@ type Configuration struct {
 	Version uint32
 	// Verification says whether the states of the members were equal when they were last compared.
 	Verification Verification
+	// Schemas say what the programs of the members can decode, the one that was noted first in front.
+	Schemas []Schema
 }
 
 // Joint reports whether the voters are being changed (§6): decisions need a majority of the old
@@ -102,7 +104,7 @@ func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
 		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life, c.Recovery,
-		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(),
+		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(), cloneSchemas(c.Schemas),
 	}
 }
 
@@ -175,7 +177,11 @@ func (c *Configuration) Validate() error {
 		errs = append(errs, d.Validate())
 	}
 	v := &c.Verification
-	for _, id := range slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved) {
+	named := slices.Concat(v.Agreed, v.Diverged, v.Disputed, c.Moved)
+	for _, s := range c.Schemas {
+		named = append(named, s.Members...)
+	}
+	for _, id := range named {
 		errs = append(errs, id.Validate())
 	}
 	return errors.Join(append(errs, c.validIncarnations()...)...)

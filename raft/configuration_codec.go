@@ -35,6 +35,13 @@ type wireConfiguration struct {
 	Diverged  []PeerID `codec:"diverged,omitempty"`
 	Disputed  []PeerID `codec:"disputed,omitempty"`
 	Verifying Index    `codec:"verifying,omitempty"`
+
+	Schemas []wireSchema `codec:"schemas,omitempty"`
+}
+
+type wireSchema struct {
+	Members []PeerID `codec:"members"`
+	Data    []byte   `codec:"data"`
 }
 
 type wireDescription struct {
@@ -104,6 +111,9 @@ func EncodeConfiguration(c Configuration) []byte {
 	for _, d := range c.Descriptions {
 		w.Descriptions = append(w.Descriptions, wireDescription(d))
 	}
+	for _, s := range c.Schemas {
+		w.Schemas = append(w.Schemas, wireSchema{orNil(s.Members), append([]byte{}, s.Data...)})
+	}
 	for _, i := range c.Incarnations {
 		w.Incarnations = append(w.Incarnations, wireIncarnation{string(i.ID), i.Number})
 	}
@@ -144,6 +154,9 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 		}
 		c.Descriptions = append(c.Descriptions, Description(d))
 	}
+	for _, s := range w.Schemas {
+		c.Schemas = append(c.Schemas, Schema{orNil(s.Members), shared(string(s.Data))})
+	}
 	for _, n := range w.Incarnations {
 		c.Incarnations = append(c.Incarnations, Incarnation{PeerID(shared(n.ID)), n.Number})
 	}
@@ -174,6 +187,7 @@ func checkSize(data []byte) error {
 		Agreed       codec.Raw `codec:"agreed"`
 		Diverged     codec.Raw `codec:"diverged"`
 		Disputed     codec.Raw `codec:"disputed"`
+		Schemas      codec.Raw `codec:"schemas"`
 	}
 	if _, err := decode(data, &lists); err != nil {
 		return err
@@ -187,7 +201,7 @@ func checkSize(data []byte) error {
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
 	}
 	for _, list := range [][]byte{
-		lists.Moved, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed,
+		lists.Moved, lists.Descriptions, lists.Agreed, lists.Diverged, lists.Disputed, lists.Schemas,
 	} {
 		if n := listLength(list); n > 2*MaxMembers {
 			return fmt.Errorf("it has notes about %d members, the limit is %d", n, 2*MaxMembers)

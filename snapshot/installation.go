@@ -206,8 +206,9 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 // source had to replace that one, so the leader must name what there is now.
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
-	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration),
-		raft.EncodeConfiguration(in.meta.Configuration))
+	named := in.meta.Configuration
+	named.Schemas = meta.Configuration.Schemas // a leader of an earlier release leaves them out
+	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(named))
 	if meta.Last == in.meta.Last && meta.Bytes == in.meta.Bytes && meta.Files == in.meta.Files &&
 		same && meta.Configuration.Index == in.meta.Configuration.Index && !meta.Mark {
 		return nil

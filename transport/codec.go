@@ -131,6 +131,8 @@ func EncodedBytes(m *raft.Message) int {
 		n += smallBodyBytes + len(b.Addr)
 	case *message.Beat:
 		n += beatBytes(b)
+	case *message.Report:
+		n += smallBodyBytes + len(b.Schema)
 	case *message.AskMembers:
 		n += smallBodyBytes + len(b.Addr)
 	case *message.Locate:

@@ -13,7 +13,7 @@ import (
 // InstallSnapshot and Members have a configuration.
 const (
 	maxControlBytes = 512
-	maxReportBytes  = 2 << 10 // it has labels
+	maxReportBytes  = 8 << 10 // it has labels and a schema
 	maxInstallBytes = 64 << 10
 
 	maxFiles = 1 << 20 // of a snapshot
@@ -70,6 +70,7 @@ type wireReport struct {
 	Digest      []byte            `codec:"digest,omitempty"`
 	VerifyAfter uint64            `codec:"verify_after,omitempty"`
 	Withheld    uint32            `codec:"withheld,omitempty"`
+	Schema      []byte            `codec:"schema,omitempty"`
 }
 
 type wireMembers struct {
@@ -140,7 +141,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireLocated{b.ID}
 	case *message.Report:
 		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
-			uint64(b.VerifyAfter), b.Withheld}
+			uint64(b.VerifyAfter), b.Withheld, []byte(b.Schema)}
 	case *message.Beat:
 		w = beatToWire(b)
 	case *message.Hello:
@@ -253,8 +254,8 @@ func decodeReport(body []byte) (raft.Body, error) {
 	}
 	return &message.Report{
 		Round: w.Round, Version: w.Version, Labels: w.Labels, VerifyAfter: raft.Index(w.VerifyAfter),
-		Withheld: w.Withheld,
-		Digest:   message.Digest{Index: raft.Index(w.DigestIndex), Sum: message.Sum(w.Digest)},
+		Withheld: w.Withheld, Schema: string(w.Schema),
+		Digest: message.Digest{Index: raft.Index(w.DigestIndex), Sum: message.Sum(w.Digest)},
 	}, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // App is an application with the state S: its commands and queries. It holds no state itself, so
@@ -27,6 +28,7 @@ type registry struct {
 	version  uint32
 	commands map[string]*method
 	queries  map[string]*method
+	schemas  schemas
 }
 
 // method is a command or a query, apart from its types.
@@ -42,6 +44,8 @@ type method struct {
 	anyArg, anyResult func([]byte) any
 
 	argType, resultType reflect.Type
+	arg                 *pack.Type
+	shape               []byte // of a query, see shapeOf
 	replaces            []predecessor
 }
 
@@ -74,7 +78,9 @@ func New[S any](opts ...Option) *App[S] {
 // To wrap it in a state machine of your own, give that a method Unwrap() fsm.StateMachine.
 func (a *App[S]) NewMachine() fsm.StateMachine {
 	a.mu.Lock()
-	a.sealed = true
+	if !a.sealed {
+		a.sealed, a.schemas.own = true, a.newSchema()
+	}
 	a.mu.Unlock()
 	m := &machine[S]{app: a, state: a.state.empty(), version: unknownVersion}
 	if a.state.digests {
@@ -140,6 +146,9 @@ func newMethod[S, A, R any](
 	check("in the result, ", err)
 	m := &method{name: name, anyArg: args.decodeAny, anyResult: results.decodeAny}
 	m.argType, m.resultType = reflect.TypeFor[A](), reflect.TypeFor[R]()
+	if m.arg = args.packed; kind == forQuery {
+		m.shape = shapeOf(results.packed, m.resultType)
+	}
 	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
 		var call struct { // one allocation
 			arg    A

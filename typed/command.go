@@ -70,7 +70,9 @@ func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOp
 	return c.attempt(ctx, to, cmd, o)
 }
 
-func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
+func (c *CommandOf[A, R]) attempt(
+	ctx context.Context, to Target, cmd []byte, o DoOption,
+) (R, error) {
 	var gate []node.ApplyOption
 	if c.method.since > 0 {
 		gate = append(gate, node.NeedsVersion(c.method.since))
@@ -89,7 +91,9 @@ func (c *CommandOf[A, R]) attempt(ctx context.Context, to Target, cmd []byte, o 
 }
 
 // doOnce repeats a command that has a key until the group has answered it.
-func (c *CommandOf[A, R]) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption) (R, error) {
+func (c *CommandOf[A, R]) doOnce(
+	ctx context.Context, to Target, cmd []byte, o DoOption,
+) (R, error) {
 	begun, unanswered := time.Now(), unanswered
 	if routerOf(to) != nil {
 		unanswered = unansweredByGroup

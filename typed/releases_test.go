@@ -131,21 +131,6 @@ func TestARollingUpgradeWithSince(t *testing.T) {
 	})
 }
 
-func TestWithoutSinceTheOldMemberStopsUntilItIsUpgraded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		ctx, s := t.Context(), newShops()
-		g := upgrading(t, s)
-		g.Restart("n1")
-		g.Restart("n2")
-		must(s.coupon.Do(ctx, g.Node("n1"), "spring", typed.Key("a")))
-		<-g.Node("n3").Done()
-		require.ErrorIs(t, g.Node("n3").Err(), raft.ErrFormat)
-		g.Restart("n3")
-		require.Equal(t, 2, must(s.coupon.Do(ctx, g.Node("n3"), "spring", typed.Key("b"))))
-		require.Len(t, must(g.Node("n3").Verify(ctx)).Agreed, 3)
-	})
-}
-
 func TestSinceNeedsTheVersionInTheOptions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newShops(typed.Since(2))

@@ -1,14 +1,17 @@
 package typed
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // This file has what calls need whose target is a group of package cluster.
@@ -38,7 +41,7 @@ func unansweredByGroup(err error) bool {
 
 // routed returns the first call of the query.
 func (q *QueryOf[A, R]) routed(r router, arg *A, opts []node.ReadOption) (routedQuery, error) {
-	call := routedQuery{Name: q.method.name, Options: opts}
+	call := routedQuery{Name: q.method.name, Options: opts, Shape: q.method.shape}
 	err := q.method.checkRouter(r)
 	if err != nil {
 		return call, querying.fail(q.method, raft.NotAppended, "%w", err)
@@ -95,10 +98,26 @@ func (m *machine[S]) Check(cmd []byte) error {
 	return nil
 }
 
-// CheckQuery implements bridge.Machine.
-func (m *machine[S]) CheckQuery(name string, _ []byte) error {
-	if m.app.queries[name] == nil {
+// shapeOf returns the bridge.Query.Shape of a query: the outline of its result.
+func shapeOf(result *pack.Type, goType reflect.Type) []byte {
+	return pack.NewOutline([]pack.Named{{Type: result, GoType: goType}}).Append(nil)
+}
+
+// CheckQuery implements bridge.Machine. A field of the caller's result that this program does not
+// have would come back as zero, and look right.
+func (m *machine[S]) CheckQuery(name string, shape []byte) error {
+	q := m.app.queries[name]
+	if q == nil {
 		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
+			raft.ErrVersion, name)
+	}
+	if len(shape) == 0 || bytes.Equal(shape, q.shape) {
+		return nil
+	}
+	ours, _ := pack.DecodeOutline(q.shape)
+	if theirs, err := pack.DecodeOutline(shape); err != nil || ours.LacksField(nil, theirs) {
+		return fmt.Errorf("%w: in the program of the replica that was asked, the result of %q lacks a "+
+			"field that the caller expects; the query works once a replica runs the caller's release",
 			raft.ErrVersion, name)
 	}
 	return nil
@@ -109,5 +128,10 @@ func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
 		return nil, err
 	}
-	return m.query(m.app.queries[name], arg)
+	reply, err := m.query(m.app.queries[name], arg)
+	if err != nil && !errors.Is(err, errTorn) {
+		err = fmt.Errorf("%w: the program of the replica that was asked can't read the argument of "+
+			"%q: %w", raft.ErrVersion, name, err)
+	}
+	return reply, err
 }

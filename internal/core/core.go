@@ -57,6 +57,11 @@ type Options struct {
 	Version        uint32            // of the state machine, see package notes
 	Labels         map[string]string // valid, and never changed
 	VerifyInterval time.Duration     // between comparisons of the states; 0: on request
+	// Schema says what the state machine can decode, see schema.go; empty: it does not say.
+	Schema string
+	// CheckCommand returns why a program with a schema could not apply a command in a group of that
+	// version. It is a pure function, and is set together with Schema.
+	CheckCommand func(cmd []byte, schema string, version uint32) error
 
 	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
@@ -169,6 +174,7 @@ type Core struct {
 	believed       raft.PeerID   // the last stranger that was believed
 	wasMember      bool          // some configuration, now or earlier, contained this member
 	wasCurrent     bool          // since its start, it has once caught up with a leader
+	arrivedAt      raft.Index    // the commit index then, if it has a schema; 0: not yet
 	rolledBack     bool          // since its start, the log has lacked what it had acknowledged
 	outsiderTermAt time.Duration // when a peer without a vote may end a term of this leader again
 

@@ -26,6 +26,10 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitVersion(p.Version); err != nil {
 		return err
 	}
+	// The leader checks again, but its refusal has no room for the reason.
+	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
+		return err
+	}
 	c.forwards.Add(p.ID,
 		message.Command{Data: bytes.Clone(p.Data), ExpectTerm: p.ExpectTerm, Kind: p.Kind})
 	c.pendingBytes = c.forwards.Bytes()
@@ -137,6 +141,9 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		err := c.admit(len(cmd.Data), cmd.ExpectTerm)
 		if err == nil {
 			err = c.admitKind(from, cmd.Kind, cmd.Data)
+		}
+		if err == nil && c.admitSchemas(cmd.Kind, cmd.Data) != nil {
+			err = message.ErrCannotApply
 		}
 		if err != nil {
 			reply.Refused[i] = message.RefusalOf(err)

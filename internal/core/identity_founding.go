@@ -212,8 +212,10 @@ func (c *Core) openingConfiguration() raft.Configuration {
 }
 
 // holdsCommands reports whether this member leads, and must not append commands yet: see
-// identity.go.
-func (c *Core) holdsCommands() bool { return c.role == Leader && c.tentativeFrom() != 0 }
+// identity.go and schema.go.
+func (c *Core) holdsCommands() bool {
+	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas
+}
 
 // loneFounder reports whether this member has founded its group alone, and is still its only voter.
 // Nobody could object to that, so it may have been a mistake.

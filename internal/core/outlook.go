@@ -33,7 +33,7 @@ func (c *Core) TakeAndLook(o *Output) (found bool, outlook Outlook) {
 func (c *Core) steady() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Index > c.applied || conf.Joint() || c.installing.From != "" ||
-		len(c.held.proposals) > 0 || c.room.full() || c.hasBacklog() {
+		len(c.held.proposals) > 0 || c.room.full() || c.hasBacklog() || c.arriving() {
 		return false
 	}
 	l := c.leading

@@ -41,6 +41,9 @@ func (c *Core) decide(ps []Proposal) {
 		if err == nil {
 			err = c.admitVersion(p.Version)
 		}
+		if err == nil {
+			err = c.admitSchemas(p.Kind, p.Data)
+		}
 		if err != nil {
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: err})
 			continue

@@ -55,6 +55,7 @@ func (c *Core) flush() {
 		c.releaseLeavers() // this member may have been paused
 	}
 	c.checkBacklog()
+	c.tendSchemas()
 	c.releaseHeld()
 	c.search()
 	c.startReads()

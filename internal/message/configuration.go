@@ -109,7 +109,7 @@ func SameVoters(a, b *raft.Configuration) bool {
 }
 
 // CopyNotes gives a configuration the version of an earlier one, and what that says about the
-// members that remain: their descriptions, and how their states compared.
+// members that remain: their descriptions and schemas, and how their states compared.
 func CopyNotes(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)
@@ -123,4 +123,10 @@ func CopyNotes(next, before *raft.Configuration) {
 	next.Version, next.Verification = notes.Version, *v
 	next.Descriptions = slices.DeleteFunc(notes.Descriptions,
 		func(d raft.Description) bool { return gone(d.ID) })
+	next.Schemas = nil
+	for _, s := range notes.Schemas {
+		if s.Members = slices.DeleteFunc(s.Members, gone); len(s.Members) > 0 {
+			next.Schemas = append(next.Schemas, s)
+		}
+	}
 }

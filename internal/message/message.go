@@ -202,8 +202,9 @@ const (
 	RefusedCorrupt  Refusal = 5
 	RefusedSender   Refusal = 6 // the sender is not allowed to propose it
 	RefusedDiskFull Refusal = 7
+	RefusedSchema   Refusal = 8 // earlier releases take it for RefusedTerm
 
-	refusalsEnd = 8
+	refusalsEnd = 9
 )
 
 // Err returns the error for the caller; nil for [RefusedNot].
@@ -223,6 +224,8 @@ func (r Refusal) Err() error {
 		return raft.ErrNotAllowed
 	case RefusedDiskFull:
 		return raft.ErrDiskFull
+	case RefusedSchema:
+		return ErrCannotApply
 	}
 	return raft.ErrTermChanged
 }

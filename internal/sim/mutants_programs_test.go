@@ -11,6 +11,12 @@ var programScripted = []mutant{
 		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
 	{"a voter of any version is added", "internal/core/version.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
+	{"the leader takes forwarded commands of any schema", "internal/core/forward.go", [][2]string{
+		{"err == nil && c.admitSchemas(", "false && c.admitSchemas("}}},
+	{"a new group takes commands before it knows the schemas", "internal/core/role.go", [][2]string{
+		{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
+	{"the schema of a member that is down does not count", "internal/core/schema.go", [][2]string{
+		{`p != nil && p.schema != ""`, `p != nil && (p.schema != "" || c.speaker(id) == nil)`}}},
 	{"the first digest is taken to be right", "internal/core/notes/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, witness)", "witness(p.ID)"}}},
 	{"a diverged member is a witness", "internal/core/notes/compare.go", [][2]string{

@@ -14,14 +14,17 @@ import (
 
 var programsFlag = flag.Int("programs", 0, "how many seeds TestScenarioPrograms runs")
 
-// TestScenarioPrograms rolls out versions and labels, and tampers with states, amid faults.
+// TestScenarioPrograms rolls out versions, labels and schemas amid faults, and tampers with states.
 func TestScenarioPrograms(t *testing.T) {
 	seen := map[string]int{}
-	script := func(c *Cluster) { c.operate(mistakes.RunPrograms) }
+	scripts := [...]func(*Cluster){
+		func(c *Cluster) { c.operate(mistakes.RunPrograms) },
+		func(c *Cluster) { c.operate(mistakes.RunSchemas) },
+	}
 	seeds := cmp.Or(*programsFlag, 12)
-	for i := range seeds {
-		seed := *fromFlag + uint64(i)
-		r := Run(Config{Seed: seed, Script: script})
+	for i := range seeds * len(scripts) {
+		seed := *fromFlag + uint64(i/len(scripts))
+		r := Run(Config{Seed: seed, Script: scripts[i%len(scripts)]})
 		if r.Failure != nil {
 			replay := fmt.Sprint("go test ./internal/sim -run TestScenarioPrograms -programs 1 -from ", seed)
 			t.Fatal(strings.Replace(r.Failure.String(), r.Failure.Replay(), replay, 1))
@@ -32,6 +35,7 @@ func TestScenarioPrograms(t *testing.T) {
 	}
 	for _, what := range []string{
 		"takes an upgrade back", "an old program is refused", "tampers with the leader",
+		"a new program leads", "adds an old program",
 	} {
 		require.True(t, seen[what] > 0 || seeds < 12, what)
 	}

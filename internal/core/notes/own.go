@@ -1,5 +1,5 @@
 // Package notes keeps up to date what a configuration says about its members, besides who they are:
-// their descriptions, the version of the group, and whose state has diverged.
+// their descriptions and schemas, the version of the group, and whose state has diverged.
 //
 // All are kept up to date in one way. A follower reports to the leader for as long as its
 // configuration lacks something that it knows ([Own]), and the leader appends a configuration with

@@ -40,6 +40,9 @@ func (r *Review) Revise(next *raft.Configuration, h *Heard) bool {
 // describe brings the descriptions up to date, and reports whether one has changed. They may fill a
 // configuration by half, so that members can still be added; beyond that, new labels are left out.
 func describe(next *raft.Configuration, h *Heard) (changed bool) {
+	schemas := next.Schemas // they have their own share
+	next.Schemas = nil
+	defer func() { next.Schemas = schemas }()
 	for _, p := range next.Members() {
 		r, old := h.Reports[p.ID], next.Description(p.ID)
 		if r == nil {
@@ -83,12 +86,12 @@ func MaxBytes(maxEntryBytes int) int {
 func Trim(next *raft.Configuration, maxBytes int) {
 	message.CopyNotes(next, next)
 	v := &next.Verification
-	if len(next.Descriptions) == 0 && v.Index == 0 {
+	if len(next.Descriptions)+len(next.Schemas) == 0 && v.Index == 0 {
 		return
 	}
 	tooLarge := func() bool { return len(raft.EncodeConfiguration(*next)) > maxBytes }
 	if tooLarge() {
-		next.Descriptions = nil // the members report again
+		next.Descriptions, next.Schemas = nil, nil // the members report again
 	}
 	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Disputed, &v.Diverged} {
 		for len(*list) > 1 && tooLarge() {

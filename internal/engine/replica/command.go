@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -17,13 +18,18 @@ import (
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
+	var schemasBy time.Duration
 	for caughtUp := false; ; {
 		leader, applied := r.leader.load(), r.applied.Load()
 		result, err := r.attempt(ctx, cmd, o)
 		if err == nil {
 			return result, nil
 		}
-		if o.Version != 0 && !caughtUp && errors.Is(err, raft.ErrVersion) {
+		if errors.Is(err, message.ErrCannotApply) {
+			if r.awaitSchemas(ctx, &schemasBy) {
+				continue
+			}
+		} else if o.Version != 0 && !caughtUp && errors.Is(err, raft.ErrVersion) {
 			if caughtUp = r.catchUpOnVersion(ctx, o.Version); caughtUp {
 				continue
 			}

@@ -37,6 +37,8 @@ type Options struct {
 	Labels           map[string]string
 	Version          uint32
 	VerifyInterval   time.Duration
+	Schema           string // see core.Options
+	CheckCommand     func(cmd []byte, schema string, version uint32) error
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool

@@ -199,6 +199,7 @@ func (r *Replica) coreOptions() core.Options {
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
+		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand,
 		StrictMembership: r.opts.StrictMembership,
 		Seed:             random(), Sender: random(),
 		Replication:     r.opts.Replication,

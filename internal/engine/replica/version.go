@@ -32,3 +32,24 @@ func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 		}
 	}
 }
+
+// awaitSchemas is for a command that a member can't apply. That member may just have been upgraded,
+// and be about to say so. It reports whether to try again, which is so for one election timeout. It
+// sets until at the first call.
+func (r *Replica) awaitSchemas(ctx context.Context, until *time.Duration) bool {
+	if *until == 0 {
+		*until = r.now() + r.ElectionTimeout()
+	}
+	pause := r.heartbeatInterval()
+	// The caller should get the reason, and not a timeout with an unknown outcome.
+	if end, ok := ctx.Deadline(); r.now() >= *until || ok && time.Until(end) < 3*pause {
+		return false
+	}
+	select {
+	case <-time.After(pause):
+		return true
+	case <-ctx.Done():
+	case <-r.life.Done():
+	}
+	return false
+}

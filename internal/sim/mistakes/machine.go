@@ -80,6 +80,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		Origin:          m.disk.record.Origin,
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
+		Schema: m.schema, CheckCommand: m.commandCheck(),
 		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
 		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
@@ -118,6 +119,7 @@ func (m *machine) write() uint64 {
 	m.w.serial++
 	p := core.Proposal{ID: m.w.serial, Data: binary.BigEndian.AppendUint64(nil, m.w.serial)}
 	p = m.w.versioned(p)
+	m.w.drawKind(p.ID)
 	m.input(func(now time.Duration) { m.member.Propose(now, p) })
 	return p.ID
 }
@@ -202,6 +204,7 @@ func (m *machine) apply(e *raft.Entry) {
 		m.digest()
 	case raft.EntryCommand:
 		m.checkVersion(commandOf(e))
+		m.checkKind(commandOf(e))
 		m.w.checkApplied(m, commandOf(e))
 		s.commands = append(s.commands, commandOf(e))
 	}

@@ -24,6 +24,7 @@ const (
 // program is what the operator has installed on a machine.
 type program struct {
 	version        uint32
+	schema         string
 	labels         map[string]string
 	verifyInterval time.Duration
 	tampered       bool // its state was changed behind the log

@@ -49,6 +49,8 @@ type world struct {
 
 	wantedVersion uint32            // the one that is being rolled out
 	needs         map[uint64]uint32 // the version that each command needs
+	wantedKind    string            // of command, see schemas.go
+	kinds         map[uint64]string // of each command
 }
 
 func newWorld(env Env) *world {

@@ -58,8 +58,8 @@ var kinds = map[form]Kind{
 	formStruct: KindStruct,
 }
 
-// Shape describes t, which was compiled from goType. With [Rules.Foreign], the other codec may store
-// fields under other names.
+// Shape describes t, which was compiled from goType. With [Rules.Foreign], the other codec may
+// store fields under other names.
 func (t *Type) Shape(goType reflect.Type) *Shape { return t.shape(goType, nil) }
 
 func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {

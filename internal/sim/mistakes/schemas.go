@@ -1,0 +1,151 @@
+package mistakes
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Here a schema is a list of letters, one for each kind of command that a program knows. No release
+// raises the version, so only the schemas keep a command from a member that does not know it.
+
+// RunSchemas plays an operator whose releases add commands. It returns what has occurred.
+func RunSchemas(env Env) map[string]int {
+	w := newWorld(env)
+	w.kinds = map[uint64]string{}
+	conf := w.foundMixed()
+	w.finishRelease(&conf, "ab")
+
+	w.wantedKind = "c"
+	all := w.shuffled(conf.Voters)
+	for _, m := range all[1:] {
+		m.release("abc")
+		w.storm(4)
+		if w.leader(0) == m {
+			w.count("a new program leads")
+		}
+	}
+	w.calm()
+	all[0].stop()
+	w.pass(5 * election) // it counts while it is down
+	w.finishRelease(&conf, "abc")
+
+	w.releaseUnused(&conf, "abcd")
+	w.shuffled(conf.Voters)[0].release("abc")
+	w.count("rolls a member back")
+	w.tryKind(&conf, "d")
+	w.finishRelease(&conf, "abcd")
+
+	w.releaseUnused(&conf, "abcde")
+	joiner := w.newMachine()
+	joiner.release("abcd")
+	w.mustChange(message.Edit{Kind: message.EditAdd, Peers: []raft.Peer{joiner.Peer}})
+	w.count("adds an old program")
+	conf = w.awaitWhole(0)
+	w.tryKind(&conf, "e")
+	w.finishRelease(&conf, "abcde")
+	return w.counts
+}
+
+// foundMixed starts a group in which one member lacks a command that clients send from the start.
+func (w *world) foundMixed() raft.Configuration {
+	for range [...]int{3, 3, 5}[w.draw.Pick(3)] {
+		m := w.newMachine()
+		m.schema, w.peers = "ab", append(w.peers, m.Peer)
+	}
+	w.shuffled(w.peers)[0].schema, w.wantedKind = "a", "b"
+	w.calm()
+	for end := w.Now() + patience; len(w.acked) == 0 && w.Now() < end; {
+		w.machines[w.draw.Pick(len(w.machines))].write()
+		w.RunUntil(w.Now() + 2*time.Millisecond)
+	}
+	w.pass(election)
+	return w.awaitWhole(0)
+}
+
+func (m *machine) release(schema string) {
+	m.w.Note(m.index, "is given the schema "+schema)
+	m.schema = schema
+	m.restart()
+}
+
+// releaseUnused upgrades all members, and no client sends the new command.
+func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
+	for _, m := range w.shuffled(conf.Voters) {
+		m.release(schema)
+		w.storm(2)
+	}
+	w.awaitSchemas(conf)
+}
+
+// tryKind lets clients send a command amid faults, once it is noted that a member does not know it.
+func (w *world) tryKind(conf *raft.Configuration, kind string) {
+	w.awaitSchemas(conf)
+	w.wantedKind = kind
+	w.pass(election)
+	w.storm(8)
+}
+
+// finishRelease upgrades the members that lag, and waits until the new command is applied.
+func (w *world) finishRelease(conf *raft.Configuration, schema string) {
+	for _, m := range w.shuffled(conf.Voters) {
+		if m.schema != schema {
+			m.release(schema)
+		}
+	}
+	w.awaitSchemas(conf)
+	w.await(understood, "the new command is accepted once all members know it", func() bool {
+		command := w.awaitLeader(0).write()
+		w.RunUntil(w.Now() + heartbeat)
+		_, acked := w.acked[command]
+		return acked && w.kinds[command] == w.wantedKind
+	})
+}
+
+// awaitSchemas is I70 for schemas.
+func (w *world) awaitSchemas(conf *raft.Configuration) {
+	w.calm()
+	w.pass(2 * election) // no report of an earlier program is still on its way
+	w.await(described, "all members know the schemas of all", func() bool {
+		return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
+			return slices.ContainsFunc(conf.Voters, func(q raft.Peer) bool {
+				noted := w.machine(p.ID).state.Configuration.Schemas
+				return !slices.ContainsFunc(noted, func(s raft.Schema) bool {
+					return s.Data == w.machine(q.ID).schema && slices.Contains(s.Members, q.ID)
+				})
+			})
+		})
+	})
+}
+
+// drawKind makes half of the commands of the kind that is being rolled out.
+func (w *world) drawKind(command uint64) {
+	if w.wantedKind != "" && w.draw.Chance(0.5) {
+		w.kinds[command] = w.wantedKind
+	}
+}
+
+// commandCheck returns core.Options.CheckCommand for a machine.
+func (m *machine) commandCheck() func([]byte, string, uint32) error {
+	if m.schema == "" {
+		return nil
+	}
+	return func(cmd []byte, schema string, _ uint32) error {
+		if !strings.Contains(schema, m.w.kinds[binary.BigEndian.Uint64(cmd)]) {
+			return errors.New("there is no such command")
+		}
+		return nil
+	}
+}
+
+// checkKind is I71 for a command that a machine applies: its program knows the command.
+func (m *machine) checkKind(command uint64) {
+	kind := m.w.kinds[command]
+	m.w.check(strings.Contains(m.schema, kind), understood,
+		"m%d, with the schema %s, gets command %d of kind %s", m.index, m.schema, command, kind)
+}

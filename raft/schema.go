@@ -1,0 +1,18 @@
+package raft
+
+import "slices"
+
+// Schema says what the program of some members can decode. Members whose state machine is from
+// package typed make that known, and the leader refuses a command that one of them could not apply.
+type Schema struct {
+	Members []PeerID
+	Data    string // for package typed; equal for programs with equal commands and types
+}
+
+func cloneSchemas(list []Schema) []Schema {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Members = slices.Clone(list[i].Members)
+	}
+	return list
+}

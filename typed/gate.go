@@ -1,0 +1,211 @@
+package typed
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// Members tell each other what their programs can decode, so that no command enters the log that
+// would stop one of them. The core carries these schemas, and this file makes and reads them.
+
+// maxSchemaBytes is what the core has room for. That is enough for about a thousand fields.
+const maxSchemaBytes = 6000
+
+// schema is a [raft.Schema].
+type schema struct {
+	data    string
+	flags   byte          // those of its snapshots
+	outline *pack.Outline // the argument of each command, and the state under an empty name
+}
+
+// schemas are those that an application knows.
+type schemas struct {
+	own *schema // set when the application is sealed
+
+	mu     sync.Mutex
+	others map[string]*schema // nil for one that can't be decoded
+}
+
+// newSchema returns the schema of an application. If that would be too large, it says nothing about
+// the state, and then nothing about arguments.
+func (a *App[S]) newSchema() *schema {
+	types := []pack.Named{{GoType: reflect.TypeFor[S]()}}
+	if a.state.unfit == nil && a.codec == nil {
+		types[0].Type = a.state.coder.packed
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.commands)) {
+		c := a.commands[name]
+		if types = append(types, pack.Named{Name: name, GoType: c.argType}); a.codec == nil {
+			types[len(types)-1].Type = c.arg
+		}
+	}
+	s := &schema{}
+	s.flags = flag(a.codec != nil, flagOwnCodec) | flag(a.state.savesItself, flagOwnSnapshot)
+	for _, unsaid := range []int{0, 1, len(types)} {
+		for i := range unsaid {
+			types[i].Type = nil
+		}
+		s.outline = pack.NewOutline(types)
+		s.data = string(s.outline.Append([]byte{formatVersion, s.flags}))
+		if len(s.data) <= maxSchemaBytes {
+			break
+		}
+	}
+	return s
+}
+
+// find returns the schema with that data, or nil if a later release has written it.
+func (all *schemas) find(data string) *schema {
+	if data == all.own.data {
+		return all.own
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	s, known := all.others[data]
+	if known {
+		return s
+	}
+	if len(data) > 2 && checkFormat(data[0], data[1]) == nil {
+		if outline, err := pack.DecodeOutline([]byte(data[2:])); err == nil {
+			s = &schema{data, data[1], outline}
+		}
+	}
+	const maxKnown = 16
+	if all.others == nil || len(all.others) == maxKnown {
+		all.others = map[string]*schema{}
+	}
+	all.others[data] = s
+	return s
+}
+
+// Gate is called by the member that gets this machine, see [bridge.GateOf].
+func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
+	m.id = id
+	all := &m.app.schemas
+	return all.own.data, func(cmd []byte, data string, version uint32) error {
+		if len(cmd) == 0 || wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
+			return nil // a barrier, or a command of the wrapper
+		}
+		c, err := decodeEnvelope(cmd)
+		if err != nil {
+			return fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err)
+		}
+		s := all.find(data)
+		if s == nil || c.since > uint64(version) { // every release answers the latter with replyEarly
+			return nil
+		}
+		if err = s.checkCommand(&c); err != nil && s == all.own {
+			return fmt.Errorf("%w: this member's program can't apply the command: %w", raft.ErrVersion, err)
+		}
+		return err
+	}
+}
+
+// checkCommand returns why a program with this schema would stop at a command.
+func (s *schema) checkCommand(c *envelope) error {
+	if len(c.name) == 0 || !s.outline.Has(c.name) {
+		return fmt.Errorf("there is no command %.255q", c.name)
+	}
+	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
+		return errOtherCodec
+	}
+	if err := s.outline.Check(c.name, c.arg); err != nil {
+		return fmt.Errorf("the argument of %q: %w", c.name, err)
+	}
+	return nil
+}
+
+// checkState returns why a program with this schema could not restore a snapshot. The state is nil
+// if it has saved itself.
+func (s *schema) checkState(flags byte, state []byte) error {
+	switch {
+	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
+		return errors.New("its state has no method Restore")
+	case flags&flagOwnSnapshot != 0:
+		return nil
+	case flags&flagOwnCodec != s.flags&flagOwnCodec:
+		return errOtherCodec
+	}
+	return s.outline.Check(nil, state)
+}
+
+// otherPrograms are the members of a group whose schemas differ from this member's. The value is
+// never changed.
+type otherPrograms struct {
+	list   []otherProgram
+	voters int // of the whole group
+}
+
+type otherProgram struct {
+	*schema
+	members []raft.PeerID
+	voters  int
+	// keepsMore says that it was in the group first, and that its state has a field that ours lacks.
+	keepsMore bool
+}
+
+// otherPrograms returns those in a configuration, as a member sees them.
+func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
+	others, earlier := otherPrograms{voters: len(conf.Voters)}, true
+	for _, noted := range conf.Schemas {
+		p := otherProgram{schema: all.find(noted.Data)}
+		if earlier = earlier && p.schema != all.own; p.schema == nil || p.schema == all.own {
+			continue
+		}
+		p.members = slices.DeleteFunc(noted.Members, func(id raft.PeerID) bool { return id == self })
+		for _, v := range conf.Voters {
+			if slices.Contains(p.members, v.ID) {
+				p.voters++
+			}
+		}
+		p.keepsMore = earlier && (p.flags|all.own.flags)&flagOwnSnapshot == 0 &&
+			all.own.outline.LacksField(nil, p.outline)
+		if len(p.members) > 0 {
+			others.list = append(others.list, p)
+		}
+	}
+	return others
+}
+
+// checkSnapshot returns an error unless a majority of the voters could go on with a state. So a
+// canary writes no snapshot that would stop the others, or itself after a rollback, and its state
+// is not compared with theirs. A majority is enough, so that neither a canary nor a member that is
+// gone can keep the others from compacting their logs.
+func (o otherPrograms) checkSnapshot(flags byte, state []byte) error {
+	against := 0
+	for _, p := range o.list {
+		err := p.checkState(flags, state)
+		if err == nil && p.keepsMore {
+			err = errors.New("its state has a field that this program does not keep")
+		}
+		if err == nil {
+			continue
+		}
+		if against += p.voters; 2*against >= o.voters {
+			return fmt.Errorf("typed: %w: the state is neither saved nor compared until most voters run "+
+				"a release like this one; the program of %v could not go on with it: %w",
+				raft.ErrVersion, p.members, err)
+		}
+	}
+	return nil
+}
+
+// checkBackup returns an error unless every member could restore a state.
+func (o otherPrograms) checkBackup(flags byte, state []byte) error {
+	for _, p := range o.list {
+		if err := p.checkState(flags, state); err != nil {
+			return fmt.Errorf("%w: the program of %v could not restore it: %w", raft.ErrVersion,
+				p.members, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,367 @@
+package pack
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+)
+
+// Outline says which encoded values a program can decode, for each of some names. It is small
+// enough to be sent to the other members, because it has only a hash of each name. Its format is in
+// docs/internals/FORMAT.md.
+type Outline struct {
+	parts []part // the plain ones, and then a struct with a field for each name
+}
+
+// part is one type of an [Outline]. It refers to others by their numbers.
+type part struct {
+	code      byte
+	length    uint64 // of an array
+	key, elem int
+	fields    []outlinedField
+}
+
+type outlinedField struct {
+	name uint32
+	part int
+}
+
+// The codes of parts. A plain part has its code as its number, and is not written.
+const (
+	partAny     = 0 // nothing is known
+	partBool    = 1
+	partInt8    = 2 // followed by the wider ones
+	partUint8   = 6 // likewise
+	partFloat32 = 10
+	partFloat64 = 11
+	partString  = 12
+	partBytes   = 13
+	partTime    = 14
+	partOwn     = 15
+
+	plainParts = 16
+
+	partStruct    = 16
+	partPointer   = 17
+	partSlice     = 18
+	partArray     = 19
+	partByteArray = 20
+	partMap       = 21
+)
+
+// Named is a type with a name. If Type is nil, nothing is said about its values.
+type Named struct {
+	Name   string
+	Type   *Type
+	GoType reflect.Type
+}
+
+// NewOutline returns the outline of some types.
+func NewOutline(types []Named) *Outline {
+	b := outliner{emptyOutline(), map[reflect.Type]int{}}
+	b.parts = append(b.parts, part{code: partStruct})
+	for _, t := range types {
+		number := partAny
+		if t.Type != nil {
+			number = b.add(t.Type, t.GoType)
+		}
+		b.parts[plainParts].addField(t.Name, number)
+	}
+	return b.Outline
+}
+
+func emptyOutline() *Outline {
+	o := &Outline{parts: make([]part, plainParts)}
+	for code := range o.parts {
+		o.parts[code].code = byte(code)
+	}
+	return o
+}
+
+type outliner struct {
+	*Outline
+	numbers map[reflect.Type]int
+}
+
+// add returns the number of a type.
+func (b outliner) add(t *Type, goType reflect.Type) int {
+	switch kinds[t.form] {
+	case KindBool:
+		return partBool
+	case KindInt:
+		return partInt8 + widthOf(goType)
+	case KindUint:
+		return partUint8 + widthOf(goType)
+	case KindFloat:
+		return partFloat32 + widthOf(goType) - 2
+	case KindString:
+		return partString
+	case KindTime:
+		return partTime
+	case KindOwn:
+		return partOwn
+	case KindBytes:
+		if goType.Kind() == reflect.Slice {
+			return partBytes
+		}
+	}
+	number, known := b.numbers[goType]
+	if !known {
+		number = len(b.parts)
+		b.numbers[goType], b.parts = number, append(b.parts, part{})
+		p := b.composite(t, goType)
+		b.parts[number] = p
+	}
+	return number
+}
+
+// widthOf returns 0 to 3 for numbers of 1 to 8 bytes.
+func widthOf(number reflect.Type) int {
+	return map[int]int{8: 0, 16: 1, 32: 2, 64: 3}[number.Bits()]
+}
+
+func (b outliner) composite(t *Type, goType reflect.Type) part {
+	switch kind := kinds[t.form]; {
+	case kind == KindBytes:
+		return part{code: partByteArray, length: uint64(goType.Len())}
+	case kind == KindPointer:
+		return part{code: partPointer, elem: b.add(t.elem, goType.Elem())}
+	case kind == KindList && goType.Kind() == reflect.Array:
+		return part{code: partArray, length: uint64(goType.Len()), elem: b.add(t.elem, goType.Elem())}
+	case kind == KindList:
+		return part{code: partSlice, elem: b.add(t.elem, goType.Elem())}
+	case kind == KindMap:
+		return part{code: partMap, key: b.add(t.key, goType.Key()), elem: b.add(t.elem, goType.Elem())}
+	}
+	p := part{code: partStruct}
+	for _, f := range t.fields {
+		p.addField(f.name, b.add(f.typ, goType.FieldByIndex(f.index).Type))
+	}
+	return p
+}
+
+func (p *part) addField(name string, number int) {
+	if f := p.field(hashName(name)); f != nil {
+		f.part = partAny // two names have one hash
+		return
+	}
+	p.fields = append(p.fields, outlinedField{hashName(name), number})
+}
+
+func (p *part) field(name uint32) *outlinedField {
+	for i := range p.fields {
+		if p.fields[i].name == name {
+			return &p.fields[i]
+		}
+	}
+	return nil
+}
+
+// hashName is FNV-1a.
+func hashName[T string | []byte](name T) uint32 {
+	h := uint32(2166136261)
+	for i := range len(name) {
+		h = (h ^ uint32(name[i])) * 16777619
+	}
+	return h
+}
+
+// Append appends the encoding of the outline.
+func (o *Outline) Append(b []byte) []byte {
+	for _, p := range o.parts[plainParts:] {
+		b = append(b, p.code)
+		switch p.code {
+		case partStruct:
+			b = binary.AppendUvarint(b, uint64(len(p.fields)))
+			for _, f := range p.fields {
+				b = binary.AppendUvarint(be.AppendUint32(b, f.name), uint64(f.part))
+			}
+		case partArray, partByteArray:
+			b = binary.AppendUvarint(b, p.length)
+		case partMap:
+			b = binary.AppendUvarint(b, uint64(p.key))
+		}
+		if p.code != partStruct && p.code != partByteArray {
+			b = binary.AppendUvarint(b, uint64(p.elem))
+		}
+	}
+	return b
+}
+
+var errOutline = errors.New("the outline is damaged, or of a later release")
+
+// DecodeOutline decodes what [Outline.Append] has written.
+func DecodeOutline(b []byte) (*Outline, error) {
+	o, r, highest := emptyOutline(), reader{b: b}, 0
+	varint := func() uint64 {
+		n, size := binary.Uvarint(r.b)
+		if size <= 0 {
+			r.fail(errShort)
+			return 0
+		}
+		r.b = r.b[size:]
+		return n
+	}
+	reference := func() int {
+		n := int(min(varint(), math.MaxInt32))
+		highest = max(highest, n)
+		return n
+	}
+	for len(r.b) > 0 {
+		p := part{code: byte(r.number(0))}
+		switch p.code {
+		case partStruct:
+			for n := varint(); n > 0 && r.err == nil; n-- {
+				p.fields = append(p.fields, outlinedField{uint32(r.number(2)), reference()})
+			}
+		case partPointer, partSlice:
+			p.elem = reference()
+		case partArray:
+			p.length, p.elem = varint(), reference()
+		case partByteArray:
+			p.length = varint()
+		case partMap:
+			p.key, p.elem = reference(), reference()
+		default:
+			return nil, errOutline
+		}
+		o.parts = append(o.parts, p)
+	}
+	if r.err != nil || len(o.parts) <= max(highest, plainParts) ||
+		o.parts[plainParts].code != partStruct {
+		return nil, errOutline
+	}
+	return o, nil
+}
+
+// Has reports whether there is a type of that name.
+func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashName(name)) != nil }
+
+// Check returns why [Type.Decode] of the type with that name would fail. It calls no method of a
+// type that encodes itself, and does not look for a key that a map has twice.
+func (o *Outline) Check(name, value []byte) error {
+	f := o.parts[plainParts].field(hashName(name))
+	if f == nil {
+		return fmt.Errorf("there is no %q", name)
+	}
+	if f.part == partAny {
+		return nil // it may be of another codec
+	}
+	r := reader{b: value}
+	if o.check(&r, &o.parts[f.part]); r.err == nil && len(r.b) > 0 {
+		return fmt.Errorf("%d bytes follow the value", len(r.b))
+	}
+	return r.err
+}
+
+// check is [reader.value] without a Go value.
+func (o *Outline) check(r *reader, p *part) {
+	if r.depth++; r.depth > 2*maxLastingDepth {
+		r.fail(tooDeep(2 * maxLastingDepth))
+	}
+	if p.code == partAny {
+		r.skip()
+	} else if p.code == partPointer && len(r.b) > 0 && r.b[0] != codeNil {
+		o.check(r, &o.parts[p.elem])
+	} else if it := r.next(); r.err == nil && !o.fits(r, p, it) {
+		r.fail(fmt.Errorf("%s does not fit into its type", formNames[it.form]))
+	}
+	r.depth--
+}
+
+// fits is [reader.store] without a Go value.
+func (o *Outline) fits(r *reader, p *part, it item) bool {
+	switch c, n := p.code, it.number; it.form {
+	case formPointer:
+		return c == partPointer || c == partSlice || c == partBytes || c == partMap
+	case formBool:
+		return c == partBool
+	case formInt:
+		return c-partInt8 < 4 && int64(n) >= -1<<(8<<(c-partInt8)-1)
+	case formUint:
+		return c-partInt8 < 4 && n>>(8<<(c-partInt8)-1) == 0 ||
+			c-partUint8 < 4 && n>>(8<<(c-partUint8)) == 0
+	case formFloat32:
+		return c == partFloat32 || c == partFloat64
+	case formFloat64:
+		return c == partFloat64
+	case formString:
+		return c == partString
+	case formTime:
+		return c == partTime
+	case formBytes:
+		return c == partBytes || c == partOwn || c == partByteArray && uint64(len(it.data)) <= p.length
+	case formList:
+		if c != partSlice && (c != partArray || n > p.length) {
+			return false
+		}
+		for ; n > 0 && r.err == nil; n-- {
+			o.check(r, &o.parts[p.elem])
+		}
+		return true
+	}
+	for n := it.number; n > 0 && r.err == nil; n-- {
+		switch p.code {
+		case partMap:
+			o.check(r, &o.parts[p.key])
+			o.check(r, &o.parts[p.elem])
+		case partStruct:
+			o.checkField(r, p)
+		default:
+			return false
+		}
+	}
+	return p.code == partMap || p.code == partStruct
+}
+
+func (o *Outline) checkField(r *reader, p *part) {
+	name := r.next()
+	switch f := p.field(hashName(name.data)); {
+	case name.form != formString:
+		r.fail(errors.New("a map does not fit into a struct"))
+	case f == nil:
+		r.fail(fieldError{fmt.Errorf("there is no field %.255q", name.data)})
+	default:
+		if o.check(r, &o.parts[f.part]); r.err != nil && !errors.As(r.err, new(fieldError)) {
+			r.err = fieldError{fmt.Errorf("in the field %.255q, %w", name.data, r.err)}
+		}
+	}
+}
+
+// LacksField reports whether the type with that name has a field in another outline, at any depth,
+// that it does not have in this one.
+func (o *Outline) LacksField(name []byte, other *Outline) bool {
+	hash := hashName(name)
+	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
+	if ours == nil || theirs == nil {
+		return theirs != nil
+	}
+	type pair struct{ ours, theirs int }
+	seen := map[pair]bool{}
+	for left := []pair{{ours.part, theirs.part}}; len(left) > 0; left = left[1:] {
+		at := left[0]
+		if seen[at] {
+			continue
+		}
+		seen[at] = true
+		switch a, b := &o.parts[at.ours], &other.parts[at.theirs]; {
+		case a.code == partPointer:
+			left = append(left, pair{a.elem, at.theirs})
+		case b.code == partPointer:
+			left = append(left, pair{at.ours, b.elem})
+		case a.code == partStruct && b.code == partStruct:
+			for _, f := range b.fields {
+				same := a.field(f.name)
+				if same == nil {
+					return true
+				}
+				left = append(left, pair{same.part, f.part})
+			}
+		default: // what a part does not have is partAny
+			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
+		}
+	}
+	return false
+}
