@@ -148,6 +148,8 @@ func newMethod[S, A, R any](
 	m.argType, m.resultType = reflect.TypeFor[A](), reflect.TypeFor[R]()
 	if m.arg = args.packed; kind == forQuery {
 		m.shape = shapeOf(results.packed, m.resultType)
+	} else {
+		results.packed.WriteZeros()
 	}
 	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
 		var call struct { // one allocation

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -105,7 +106,10 @@ func (d *direct) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (no
 	d.entry.Data = cmd
 	value := d.machines[0].Apply(d.entry)
 	for _, m := range d.machines[1:] {
-		require.Equal(d.t, value, m.Apply(d.entry))
+		// A reply names the zero fields of its release, too.
+		if other := m.Apply(d.entry); reflect.TypeOf(m) == reflect.TypeOf(d.machines[0]) {
+			require.Equal(d.t, value, other)
+		}
 	}
 	return node.Result{Index: d.entry.Index, Term: 1, Value: value}, nil
 }

@@ -100,6 +100,35 @@ func TestAnEarlierReleaseReadsLaterResults(t *testing.T) {
 	require.Equal(t, order1{"tea", 1}, must(s.order1.Result(value)))
 }
 
+func TestARenamedFieldOfAResultIsNoZero(t *testing.T) {
+	type (
+		receipt struct{ ID, Discount int }
+		added   struct{ ID, Discount, Points int }
+		renamed struct{ OrderID, Discount int }
+	)
+	before, later, careless := typed.New[none](), typed.New[none](), typed.New[none]()
+	order := typed.Command(before, "order", func(*none, raft.Entry, none) ([]receipt, error) {
+		return []receipt{{ID: 1}}, nil
+	})
+	orderAdded := typed.Command(later, "order", func(*none, raft.Entry, none) ([]added, error) {
+		return []added{{ID: 1, Points: 5}}, nil
+	})
+	orderRenamed := typed.Command(careless, "order",
+		func(*none, raft.Entry, none) ([]renamed, error) { panic("it is applied again") })
+
+	d := newDirect(t, before.NewMachine())
+	must(order.Do(t.Context(), d, none{}, typed.Key("k")))
+	d.machines[0] = restored(careless.NewMachine(), d.machines[0])
+	_, err := orderRenamed.Do(t.Context(), d, none{}, typed.Key("k"))
+	requireFails(t, err, raft.ErrFormat, raft.Committed)
+	require.ErrorContains(t, err, `without "OrderID"`)
+	require.Equal(t, []added{{ID: 1}}, must(orderAdded.Do(t.Context(), d, none{}, typed.Key("k"))))
+
+	// An unknown field beside one that is zero is no renaming.
+	d = newDirect(t, later.NewMachine())
+	require.Equal(t, []receipt{{ID: 1}}, must(order.Do(t.Context(), d, none{})))
+}
+
 // upgrading starts a group of the first release. Members that restart afterwards run the second.
 func upgrading(t *testing.T, s shops) *rafttest.Group {
 	release := s.app1.NewMachine

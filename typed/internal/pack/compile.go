@@ -17,6 +17,7 @@ type Type struct {
 	zero      []byte  // what the zero value of formBinary marshals to; nil: see zeroBinary
 	trusts    bool    // only of what Compile returns, see ReadsBack
 	maxDepth  int     // likewise
+	zeros     bool    // likewise, see WriteZeros
 }
 
 // ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if

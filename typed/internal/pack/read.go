@@ -17,7 +17,7 @@ func (t *Type) Decode(b []byte, v any) error { return t.decode(reader{b: b}, v) 
 
 // DecodeKnown is [Type.Decode], but drops the fields that v does not have.
 func (t *Type) DecodeKnown(b []byte, v any) error {
-	return t.decode(reader{b: b, lenient: true}, v)
+	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
 func (t *Type) decode(r reader, v any) error {
@@ -30,6 +30,7 @@ func (t *Type) decode(r reader, v any) error {
 type reader struct {
 	b       []byte
 	lenient bool
+	zeros   bool
 	depth   int
 	err     error // once it is set, b is empty
 }
@@ -223,8 +224,9 @@ func (r *reader) entries(t *Type, v reflect.Value, n int) {
 	}
 }
 
-func (r *reader) fields(t *Type, v reflect.Value, n int) {
-	for ; n > 0 && r.err == nil; n-- {
+func (r *reader) fields(t *Type, v reflect.Value, count int) {
+	encoded, unknown := r.b, []byte(nil)
+	for n := count; n > 0 && r.err == nil; n-- {
 		name := r.next()
 		i := slices.IndexFunc(t.fields, func(f field) bool { return f.name == string(name.data) })
 		switch {
@@ -236,10 +238,14 @@ func (r *reader) fields(t *Type, v reflect.Value, n int) {
 				r.err = fieldError{fmt.Errorf("field %s of %v: %w", name.data, v.Type(), r.err)}
 			}
 		case r.lenient:
+			unknown = name.data
 			r.skip()
 		default:
 			r.fail(fieldError{fmt.Errorf("%v has no field %q", v.Type(), name.data)})
 		}
+	}
+	if unknown != nil && r.zeros && r.err == nil {
+		r.checkRenamed(t, v, encoded, count, unknown)
 	}
 }
 

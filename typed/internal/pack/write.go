@@ -22,7 +22,7 @@ func tooDeep(levels int) error {
 
 // Append appends the encoding of what v points to. Equal values have equal encodings.
 func (t *Type) Append(b []byte, v any) ([]byte, error) {
-	w := writer{b: b, maxDepth: t.maxDepth}
+	w := writer{b: b, maxDepth: t.maxDepth, zeros: t.zeros}
 	w.value(t, reflect.ValueOf(v).Elem())
 	return w.b, w.err
 }
@@ -31,6 +31,7 @@ type writer struct {
 	b        []byte
 	depth    int
 	maxDepth int
+	zeros    bool
 	err      error // once it is set, nothing more is written
 }
 
@@ -139,23 +140,28 @@ func canonical(v reflect.Value) float64 {
 
 // fields writes a map of the fields that are not zero.
 func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
-	head, n := len(w.b), 0
+	head, n, zero := len(w.b), 0, true
 	w.b = append(w.b, 0)
 	for i := range t.fields {
 		f, before := &t.fields[i], len(w.b)
 		w.string(f.name)
-		if w.value(f.typ, v.FieldByIndex(f.index)) {
-			w.b = w.b[:before]
-		} else {
+		if !w.value(f.typ, v.FieldByIndex(f.index)) {
+			n, zero = n+1, false
+		} else if w.zeros && f.writtenIfZero(v) {
 			n++
+		} else {
+			w.b = w.b[:before]
 		}
+	}
+	if zero {
+		w.b, n = w.b[:head+1], 0
 	}
 	if w.b[head] = codeMap + byte(n); n > 15 {
 		var long writer
 		long.count(codeMap, codeMap16, n)
 		w.b = slices.Replace(w.b, head, head+1, long.b...)
 	}
-	return n == 0
+	return zero
 }
 
 // entries writes a map, sorted by the encodings of its keys.
