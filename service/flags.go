@@ -28,7 +28,7 @@ import (
 //	--tls                 the directory with tls.crt, tls.key and ca.crt
 //	--plain-raft          let members talk beyond loopback without TLS
 //	--plain-http          serve HTTP instead of HTTPS, also beyond loopback
-//	--seeds               the --addr of the first machines, with commas; without seeds, a group of one
+//	--seeds               the --addr of the first machines, with commas; otherwise a group of one
 //	--seed-name           instead of --seeds, a name:port that resolves to all machines
 //	--voters              how many members vote; default 3
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"unicode"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/net/owner"
@@ -21,6 +22,10 @@ func (s *Server) guard() []admin.Option {
 	case c.Authorize != nil:
 		return []admin.Option{admin.WithAuthorize(c.Authorize)}
 	case c.Password != "":
+		if p := clean(c.Password); comment.MatchString(p) || strings.ContainsFunc(p, unicode.IsControl) {
+			c.log().Warn("service: " + c.variable("password") + " seems to hold a comment or a second " +
+				"line, which counts as a part of the password")
+		}
 		return []admin.Option{admin.WithAuthorize(c.checkPassword)}
 	}
 	// All addresses are on loopback. A proxy on this machine need not say that it is one.

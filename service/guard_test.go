@@ -15,7 +15,9 @@ import (
 )
 
 func TestWithoutAPasswordTheStartWarnsOfProxies(t *testing.T) {
-	for password, warns := range map[string]bool{"": true, "secret": false} {
+	for password, warns := range map[string]bool{
+		"": true, "secret": false, "secret # the new one": true,
+	} {
 		var log bytes.Buffer
 		s, _ := listen(t, Config{Password: password})
 		s.config.Node.Logger = slog.New(slog.NewTextHandler(&log, nil))

@@ -33,6 +33,10 @@ func clean(text string) string {
 	return text
 }
 
+// comment finds what was meant as one in a file of variables. Most programs that read such files
+// keep it in the value.
+var comment = regexp.MustCompile(`\s#(\s|$)`)
+
 // setting is a flag's value that cleans its text, and says what it needs if it can't read that.
 type setting struct {
 	flag.Value
@@ -51,7 +55,9 @@ func (s setting) Set(text string) (err error) {
 		}
 		return s.Value.Set(text)
 	}
-	text = clean(text)
+	if text = clean(text); comment.MatchString(text) {
+		return errors.New("a comment has become a part of the value: put it on a line of its own")
+	}
 	if truth, ok := truthOf(text); ok && s.IsBoolFlag() {
 		text = strconv.FormatBool(truth)
 	}

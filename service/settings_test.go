@@ -104,6 +104,11 @@ func TestMistakesAreRefusedByName(t *testing.T) {
 	}
 }
 
+func TestACommentAfterAValueIsRefused(t *testing.T) {
+	t.Setenv("JOB_QUEUE_LABEL", "zone=a  # checked")
+	require.ErrorContains(t, parse(t).complete(), "is no value for --label: a comment")
+}
+
 func TestAProgramMayHaveArgumentsOfItsOwn(t *testing.T) {
 	for _, args := range []string{"--plain-http serve --fast", "--drain 1s dir true"} {
 		require.NoError(t, parse(t, strings.Fields(args)...).complete(), args)
