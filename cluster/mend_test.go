@@ -33,7 +33,9 @@ type ward struct {
 	writes int // to each group
 }
 
-func newWard(t *testing.T, processes, groups int, adjust ...func(*node.HostOptions, *Options)) *ward {
+func newWard(
+	t *testing.T, processes, groups int, adjust ...func(*node.HostOptions, *Options),
+) *ward {
 	adjust = append(adjust, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })
 	w := &ward{groups: groups, rig: newRig(t, processes, adjust...)}
 	const creators = 250

@@ -52,8 +52,8 @@ const (
 	probePause = 250 * time.Millisecond
 	// checkPause is how long a member acknowledges entries at most after its log was removed.
 	checkPause = time.Second
-	// The store is asked every purgeCheck to purge the bytes of removed groups. That may copy the whole
-	// log, so purgePause lies between two purges. The manual states it.
+	// The store is asked every purgeCheck to purge the bytes of removed groups. That may copy the
+	// whole log, so purgePause lies between two purges. The manual states it.
 	purgeCheck = time.Minute
 	purgePause = 14 * time.Minute
 )

@@ -87,7 +87,7 @@ func (p *planner) checkVanished() error {
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
 			return fmt.Errorf("it has moved away, and may run on %s, which has not answered: "+
-				"name its address, or drain it if it is gone for good", l.ID)
+				"name the addresses of all processes, and drain those that are gone for good", l.ID)
 		}
 	}
 	if !slices.ContainsFunc(p.ids, func(q raft.PeerID) bool { return p.Cluster[q].Trace == nil }) {

@@ -30,10 +30,11 @@ func (m *Loop) connect(processes []directory.Process) client {
 		hosts[p.ID] = fmt.Sprint("process-", i)
 		peers[hosts[p.ID]] = p.Peer()
 	}
-	return client{hosts, m.Endpoint.RoundTripper(placementService, func(host string) (raft.Peer, bool) {
+	find := func(host string) (raft.Peer, bool) {
 		p, ok := peers[host]
 		return p, ok
-	})}
+	}
+	return client{hosts, m.Endpoint.RoundTripper(placementService, find)}
 }
 
 // survey returns the reports of the processes that answer, and the errors of the others.

@@ -137,6 +137,7 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",
 		"internal/sim", "internal/sim/record", // for users, too
 		"internal/member/apply", // says which results a session keeps
+		"typed",                 // only in tests
 	},
 	"internal/sim": {
 		"raft", "internal/core", "internal/member", "internal/member/apply", "internal/vfs",
