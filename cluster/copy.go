@@ -25,8 +25,7 @@ type localCopy struct {
 	journal journal
 	watches []func(directory.Changes)
 
-	current atomic.Bool   // the copy has been up to date since the process has started
-	version atomic.Uint32 // of the directory, as far as the member has applied
+	current atomic.Bool // the copy has been up to date since the process has started
 
 	mu      sync.RWMutex
 	applied *directory.State
@@ -190,9 +189,6 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 	}
 	return nil
 }
-
-// OnConfiguration implements [fsm.ConfigurationWatcher].
-func (d *localCopy) OnConfiguration(c raft.Configuration) { d.version.Store(c.Version) }
 
 // Snapshot implements [fsm.StateMachine].
 func (d *localCopy) Snapshot() (fsm.Saver, error) { return imageSaver{d.applied.Image()}, nil }
