@@ -70,11 +70,11 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	st := c.standingOf(call.group)
 	n, runs := c.host.Group(call.group)
 	switch {
-	case st.dead || st.givenUp:
+	case st.dead:
 		return nil, call.refuse(errDeleted)
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
-	case !runs || st.namesake:
+	case !runs || st.namesake || st.givenUp: // it may have been adopted since
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	}
