@@ -2,7 +2,6 @@ package typed
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -88,8 +87,7 @@ func (all *schemas) find(data string) *schema {
 }
 
 // Gate is called by the member that gets this machine, see [bridge.GateOf].
-func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
-	m.id = id
+func (m *machine[S]) Gate(wrapped bool) (string, bridge.CheckCommand) {
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
 		if len(cmd) == 0 || wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
@@ -120,92 +118,6 @@ func (s *schema) checkCommand(c *envelope) error {
 	}
 	if err := s.outline.Check(c.name, c.arg); err != nil {
 		return fmt.Errorf("the argument of %q: %w", c.name, err)
-	}
-	return nil
-}
-
-// checkState returns why a program with this schema could not restore a snapshot. The state is nil
-// if it has saved itself.
-func (s *schema) checkState(flags byte, state []byte) error {
-	switch {
-	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
-		return errors.New("its state has no method Restore")
-	case flags&flagOwnSnapshot != 0:
-		return nil
-	case flags&flagOwnCodec != s.flags&flagOwnCodec:
-		return errOtherCodec
-	}
-	return s.outline.Check(nil, state)
-}
-
-// otherPrograms are the members of a group whose schemas differ from this member's. The value is
-// never changed.
-type otherPrograms struct {
-	list   []otherProgram
-	voters int // of the whole group
-}
-
-type otherProgram struct {
-	*schema
-	members []raft.PeerID
-	voters  int
-	// keepsMore says that it was in the group first, and that its state has a field that ours lacks.
-	keepsMore bool
-}
-
-// otherPrograms returns those in a configuration, as a member sees them.
-func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
-	others, earlier := otherPrograms{voters: len(conf.Voters)}, true
-	for _, noted := range conf.Schemas {
-		p := otherProgram{schema: all.find(noted.Data)}
-		if earlier = earlier && p.schema != all.own; p.schema == nil || p.schema == all.own {
-			continue
-		}
-		p.members = slices.DeleteFunc(noted.Members, func(id raft.PeerID) bool { return id == self })
-		for _, v := range conf.Voters {
-			if slices.Contains(p.members, v.ID) {
-				p.voters++
-			}
-		}
-		p.keepsMore = earlier && (p.flags|all.own.flags)&flagOwnSnapshot == 0 &&
-			all.own.outline.LacksField(nil, p.outline)
-		if len(p.members) > 0 {
-			others.list = append(others.list, p)
-		}
-	}
-	return others
-}
-
-// checkSnapshot returns an error unless a majority of the voters could go on with a state. So a
-// canary writes no snapshot that would stop the others, or itself after a rollback, and its state
-// is not compared with theirs. A majority is enough, so that neither a canary nor a member that is
-// gone can keep the others from compacting their logs.
-func (o otherPrograms) checkSnapshot(flags byte, state []byte) error {
-	against := 0
-	for _, p := range o.list {
-		err := p.checkState(flags, state)
-		if err == nil && p.keepsMore {
-			err = errors.New("its state has a field that this program does not keep")
-		}
-		if err == nil {
-			continue
-		}
-		if against += p.voters; 2*against >= o.voters {
-			return fmt.Errorf("typed: %w: the state is neither saved nor compared until most voters run "+
-				"a release like this one; the program of %v could not go on with it: %w",
-				raft.ErrVersion, p.members, err)
-		}
-	}
-	return nil
-}
-
-// checkBackup returns an error unless every member could restore a state.
-func (o otherPrograms) checkBackup(flags byte, state []byte) error {
-	for _, p := range o.list {
-		if err := p.checkState(flags, state); err != nil {
-			return fmt.Errorf("%w: the program of %v could not restore it: %w", raft.ErrVersion,
-				p.members, err)
-		}
 	}
 	return nil
 }
