@@ -59,7 +59,7 @@ func (p *planner) readdress(g *group) {
 
 // locate plans to tell a group without a leader where its members are, if some may have moved.
 func (p *planner) locate(g *group) {
-	if g.Leader == "" && !g.forked && !p.abandoned(g) &&
+	if g.firstLeader == "" && !g.forked && !p.abandoned(g) &&
 		slices.ContainsFunc(g.Voters(), p.advertisesAnother) {
 		g.add(StepLocate, "", "")
 		g.skipped = nil
