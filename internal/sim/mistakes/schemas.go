@@ -32,7 +32,10 @@ func RunSchemas(env Env) map[string]int {
 	}
 	w.calm()
 	all[0].stop()
-	w.pass(5 * election) // it counts while it is down
+	for _, m := range all[1:] {
+		m.restart()
+	}
+	w.pass(5 * election) // it counts while it is down, also for a leader that has never heard it
 	w.finishRelease(&conf, "abc")
 
 	w.releaseUnused(&conf, "abcd")
@@ -58,8 +61,13 @@ func (w *world) foundMixed() raft.Configuration {
 		m := w.newMachine()
 		m.schema, w.peers = "ab", append(w.peers, m.Peer)
 	}
-	w.shuffled(w.peers)[0].schema, w.wantedKind = "a", "b"
+	old := w.shuffled(w.peers)[0]
+	old.schema, w.wantedKind = "a", "b"
 	w.calm()
+	for end := w.Now() + patience; w.leader(0) == nil && w.Now() < end; {
+		w.RunUntil(w.Now() + 100*time.Microsecond)
+	}
+	old.cutOff(heartbeat) // the others could commit before it has reported its schema
 	for end := w.Now() + patience; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
 		w.RunUntil(w.Now() + 2*time.Millisecond)
