@@ -2,6 +2,7 @@ package service
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -52,7 +53,7 @@ func overPipes(t *testing.T, test func(*testing.T, func(Config, http.HandlerFunc
 				go server.Serve(l)
 				client := &http.Client{Transport: &http.Transport{
 					Protocols: protocols, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: pieceBytes},
-					Dial: func(string, string) (net.Conn, error) {
+					DialContext: func(context.Context, string, string) (net.Conn, error) {
 						near, far := net.Pipe()
 						l.conns <- far
 						return near, nil
