@@ -26,11 +26,15 @@ func RunSchemas(env Env) map[string]int {
 	for _, m := range all[1:] {
 		m.release("abc")
 		w.storm(4)
-		if w.leader(0) == m {
-			w.count("a new program leads")
-		}
 	}
 	w.calm()
+	if w.awaitLeader(0) == all[0] {
+		all[0].cutOff(3 * election)
+	}
+	w.pass(5 * election)
+	if w.awaitLeader(0) != all[0] {
+		w.count("a new program leads")
+	}
 	all[0].stop()
 	for _, m := range all[1:] {
 		m.restart()
