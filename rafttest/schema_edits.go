@@ -115,8 +115,8 @@ var (
 	}
 )
 
-const queryNote = "During the upgrade of a cluster, the query fails where no replica knows it as " +
-	"the caller does."
+const queryNote = "In a cluster the query runs in the leader's program, so rely on this only " +
+	"after the upgrade: until then it may fail, or leave a field of its result zero."
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
@@ -208,6 +208,9 @@ func (c *comparison) added(path string) {
 		c.addedToState(path)
 	case inQuery:
 		c.allow("%s is new. %s", path, queryNote)
+	case inResult:
+		c.allow("%s is new. It is zero in retries of earlier commands, and in a cluster while the "+
+			"leader runs the earlier release.", path)
 	default:
 		c.allow("%s is new.", path)
 	}

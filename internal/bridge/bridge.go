@@ -94,10 +94,9 @@ type Query[R any] struct {
 	Options []R
 	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
 	Unless []byte
-	// Shape says how the caller knows the query, see Machine.CheckQuery. A release that can't check it
-	// is asked only if no other serves the query, and never if that is Strict.
-	Shape  []byte
-	Strict bool
+	// Shape says how the caller knows the query, see Machine.CheckQuery. Package cluster does not
+	// pass it on to the replica.
+	Shape []byte
 }
 
 // Router passes calls on to the replicas of one group, wherever they are.
