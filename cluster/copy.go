@@ -25,7 +25,8 @@ type localCopy struct {
 	journal journal
 	watches []func(directory.Changes)
 
-	current atomic.Bool // the copy has been up to date since the process has started
+	current atomic.Bool   // the copy has been up to date since the process has started
+	version atomic.Uint32 // of the directory, as far as the member has applied
 
 	mu      sync.RWMutex
 	applied *directory.State
@@ -189,6 +190,9 @@ func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
 	}
 	return nil
 }
+
+// OnConfiguration implements [fsm.ConfigurationWatcher].
+func (d *localCopy) OnConfiguration(c raft.Configuration) { d.version.Store(c.Version) }
 
 // Snapshot implements [fsm.StateMachine].
 func (d *localCopy) Snapshot() (fsm.Saver, error) { return imageSaver{d.applied.Image()}, nil }

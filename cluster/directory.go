@@ -40,7 +40,7 @@ func (c *Cluster) launchDirectory() error {
 	pilot, err := autopilot.Launch(c.life, node.Options{
 		ID: h.ID, Cluster: h.Cluster, Group: directory.GroupID, Dir: c.directoryPath(),
 		Transport: h.Transport, Logger: cmp.Or(h.Logger, logs.Default()), StateMachine: c.dir,
-		Labels: labels, Bootstrap: o.Bootstrap, ElectionTimeout: h.ElectionTimeout,
+		Version: directory.Version, Labels: labels, Bootstrap: o.Bootstrap, ElectionTimeout: h.ElectionTimeout,
 		HeartbeatInterval: h.HeartbeatInterval, SuspicionTimeout: h.SuspicionTimeout,
 	}, autopilot.Options{
 		Seeds: o.Seeds, SeedName: o.SeedName, LookupHost: o.LookupHost,
@@ -112,7 +112,8 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 		switch {
 		case err == nil:
 			return nil
-		case n.Err() != nil && errors.Is(err, raft.ErrFailed), errors.Is(err, raft.ErrTooLarge):
+		case n.Err() != nil && errors.Is(err, raft.ErrFailed), errors.Is(err, raft.ErrTooLarge),
+			errors.Is(err, raft.ErrVersion):
 			return fmt.Errorf("the directory: %w", err)
 		case !sleep(ctx, c.timeout/retriesPerTimeout):
 			return fmt.Errorf("%w: the directory does not answer: %v", context.Cause(ctx), err)
@@ -133,13 +134,19 @@ func (c *Cluster) sync(ctx context.Context) error {
 
 // propose has the directory apply a command, perhaps more than once, and returns when this
 // process's copy has it. The error is a refusal from package directory, or leaves the outcome open.
+// It wraps [raft.ErrVersion] if the command has to wait until all processes are upgraded.
 func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 	if err := cmd.Check(); err != nil {
 		return err
 	}
 	var refusal error
 	err := c.ask(ctx, func(ctx context.Context, n *node.Node) error {
-		result, err := n.Apply(ctx, cmd.Encode())
+		cmd := cmd.For(c.dir.version.Load())
+		var needs uint32 // to the Raft group, version 1 of the format is no version
+		if cmd.Version() > 1 {
+			needs = cmd.Version()
+		}
+		result, err := n.Apply(ctx, cmd.Encode(), node.NeedsVersion(needs))
 		if refusal, _ = result.Value.(error); err == nil {
 			c.dir.confirm()
 		}
@@ -147,6 +154,10 @@ func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 	})
 	return cmp.Or(err, refusal)
 }
+
+// upgraded reports whether all processes run this release, and can no longer go back. It asks
+// nobody, so it may be late.
+func (c *Cluster) upgraded() bool { return c.dir.version.Load() >= directory.Version }
 
 // await returns when the copy satisfies a condition, or with the cause for which ctx has ended.
 func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) error {

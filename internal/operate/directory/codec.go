@@ -15,10 +15,7 @@ import (
 )
 
 // Everything is stored as lines of one form: a magic, a checksum, a version, and JSON.
-const (
-	magic   = "JRDIR"
-	version = 1
-)
+const magic = "JRDIR"
 
 // Image is a state as it is stored. It shares nothing with the state that a command changes.
 type Image struct {
@@ -29,6 +26,8 @@ type Image struct {
 	Series    []Series   `json:"series,omitempty"`
 	Buried    []Grave    `json:"buried,omitempty"`
 	Departed  []SetState `json:"departed,omitempty"`
+
+	version uint32
 }
 
 // step is a line that follows the image in a journal.
@@ -37,30 +36,30 @@ type step struct {
 	Command Command    `json:"command"`
 }
 
-func encode[T Command | Image | step](v *T) []byte {
+func encode[T Command | Image | step](version uint32, v *T) []byte {
 	text, _ := json.Marshal(v) // it has only strings and numbers
 	body := fmt.Appendf(nil, "%d %s\n", version, text)
 	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
 }
 
 // decode refuses fields that it does not know: members that ignored them would diverge.
-func decode[T Command | Image | step](line []byte, v *T) error {
+func decode[T Command | Image | step](line []byte, v *T) (version uint32, err error) {
 	parts := bytes.SplitN(line, []byte(" "), 3)
 	if len(parts) != 3 || string(parts[0]) != magic ||
 		string(parts[1]) != fmt.Sprintf("%08x", raft.Checksum(parts[2])) {
-		return corrupt(errors.New("wrong magic or checksum"))
+		return 0, corrupt(errors.New("wrong magic or checksum"))
 	}
 	number, text, _ := bytes.Cut(parts[2], []byte(" "))
 	found, err := strconv.ParseUint(string(number), 10, 32)
 	if err != nil {
-		return corrupt(err)
+		return 0, corrupt(err)
 	}
-	if found != version {
-		return format.Version("the cluster's directory", uint32(found), version)
+	if found < 1 || found > Version {
+		return 0, format.Version("the cluster's directory", uint32(found), Version)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	return corrupt(d.Decode(v))
+	return uint32(found), corrupt(d.Decode(v))
 }
 
 func corrupt(err error) error {
@@ -71,12 +70,12 @@ func corrupt(err error) error {
 }
 
 // Encode returns the command as the data of an entry.
-func (c *Command) Encode() []byte { return encode(c) }
+func (c *Command) Encode() []byte { return encode(c.Version(), c) }
 
 // DecodeCommand returns a valid command. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
 func DecodeCommand(data []byte) (*Command, error) {
 	c := new(Command)
-	if err := decode(data, c); err != nil {
+	if _, err := decode(data, c); err != nil {
 		return nil, err
 	}
 	return c, corrupt(c.Check())
@@ -87,7 +86,7 @@ func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
 		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Values(s.buried)),
-		Departed: slices.Clone(s.departed),
+		Departed: slices.Clone(s.departed), version: s.version,
 	}
 }
 
@@ -95,17 +94,18 @@ func (s *State) Image() *Image {
 func (m *Image) Encode() []byte {
 	slices.SortFunc(m.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(m.Buried, func(a, b Grave) int { return cmp.Compare(a.ID, b.ID) })
-	return encode(m)
+	return encode(m.version, m)
 }
 
 // DecodeState reads a snapshot. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
 func DecodeState(data []byte) (*State, error) {
 	var m Image
-	if err := decode(data, &m); err != nil {
+	version, err := decode(data, &m)
+	if err != nil {
 		return nil, err
 	}
 	s := New()
-	s.Index, s.Paused, s.series = m.Index, m.Paused, m.Series
+	s.Index, s.Paused, s.series, s.version = m.Index, m.Paused, m.Series, version
 	var errs []error
 	for _, p := range m.Processes {
 		errs, s.processes[p.ID] = append(errs, p.ID.Validate(), checkState(p.State)), p
@@ -136,7 +136,7 @@ func DecodeState(data []byte) (*State, error) {
 }
 
 // EncodeStep returns the line of a journal for a command that was applied.
-func EncodeStep(index raft.Index, c *Command) []byte { return encode(&step{index, *c}) }
+func EncodeStep(index raft.Index, c *Command) []byte { return encode(c.Version(), &step{index, *c}) }
 
 // DecodeJournal returns the state after an image and the steps that follow it. It stops at a step
 // that it can't read, as a crash leaves one. The errors are those of [DecodeState].
@@ -148,7 +148,8 @@ func DecodeJournal(data []byte) (*State, error) {
 	}
 	for line := range bytes.Lines(data[end:]) {
 		var next step
-		if decode(line, &next) != nil || next.Command.Check() != nil || next.Index <= s.Index {
+		_, err := decode(line, &next)
+		if err != nil || next.Command.Check() != nil || next.Index <= s.Index {
 			break
 		}
 		_ = s.Apply(next.Index, &next.Command, new(Changes)) // a refusal is a result

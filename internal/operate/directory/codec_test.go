@@ -35,7 +35,7 @@ func goldenCommands() (all []Command) {
 		}}},
 		Command{Ready: "ready.abc123-1"},
 		Command{Ready: "deleting.abc123-3"},
-		Command{Assign: []Assignment{{"ready.abc123-1", ids{"a", "b", "d"}, 3, 9}}},
+		Command{Assign: []Assignment{{"ready.abc123-1", ids{"a", "b", "d"}, 3, 9, 0}}},
 		Command{Enlist: &Replica{"ready.abc123-1", "c"}},
 		Command{Delete: &Delete{"deleting", 7}},
 		Command{Dropped: &Replica{"deleting.abc123-3", "a"}},
@@ -91,7 +91,7 @@ func seal(body []byte) []byte {
 }
 
 func TestWhatIsNotUnderstoodIsRefused(t *testing.T) {
-	_, err := DecodeCommand(seal([]byte(`2 {"pause":true}`)))
+	_, err := DecodeCommand(seal([]byte(`3 {"pause":true}`)))
 	require.ErrorIs(t, err, raft.ErrFormat)
 	for _, body := range []string{
 		`1 {}`, `1 {"pause":true,"forget":"a"}`, `1 {"pause":true,"new":1}`, `1 {"ready":"a b"}`, `x`,

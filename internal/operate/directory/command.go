@@ -65,6 +65,14 @@ type Assignment struct {
 	Replicas []raft.PeerID `json:"replicas"`
 	Voters   int           `json:"voters"`
 	Conf     raft.Index    `json:"conf"`
+	Term     raft.Term     `json:"term,omitempty"` // of the leader that has the configuration
+}
+
+// Follows reports whether the assignment has a later configuration than the record. The index alone
+// can't tell, because a recovery may continue from a shorter log. But it is all that version 1 has.
+func (a Assignment) Follows(g Group) bool {
+	known := raft.LogID{Term: g.Term, Index: g.Conf}
+	return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})
 }
 
 // Delete begins to delete a group. It does not affect a later one of that name.
@@ -112,7 +120,7 @@ type Changes struct {
 
 // Apply applies the valid command at an index, and adds to ch. It returns a refusal, or nil.
 func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
-	s.Index = index
+	s.Index, s.version = index, max(s.version, c.Version())
 	switch {
 	case c.Join != nil:
 		ch.Processes = true
@@ -254,8 +262,8 @@ func (s *State) place(c *Place, ch *Changes) error {
 func (s *State) assign(all []Assignment, ch *Changes) {
 	for _, a := range all {
 		g, _ := s.GroupByID(a.ID)
-		if g.Phase == Ready && a.Conf > g.Conf {
-			g.Replicas, g.Voters, g.Conf = a.Replicas, a.Voters, a.Conf
+		if g.Phase == Ready && a.Follows(g) {
+			g.Replicas, g.Voters, g.Conf, g.Term = a.Replicas, a.Voters, a.Conf, a.Term
 			g.Joining = slices.DeleteFunc(slices.Clone(g.Joining), g.Lists)
 			s.change(g, ch)
 		}

@@ -70,12 +70,13 @@ type Group struct {
 	// Life is that of the configuration of an adopted group. Other Hosts may have groups of its id.
 	Life uint64 `json:"life,string,omitempty"`
 
-	// Replicas is the route: the members of the group's configuration at index Conf, which has so
-	// many Voters. That may have changed since, but only to processes that are Joining. While the
+	// Replicas is the route: the members of the group's configuration at Term and Conf, which has
+	// so many Voters. That may have changed since, but only to processes that are Joining. While the
 	// group is Deleting, Replicas are the processes that may still have a replica.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
+	Term     raft.Term     `json:"term,omitempty"`
 	Joining  []raft.PeerID `json:"joining,omitempty"`
 }
 
@@ -142,6 +143,7 @@ type State struct {
 	Index  raft.Index // of the last command
 	Paused bool       // nothing is repaired or balanced
 
+	version   uint32 // see [Command.Version]
 	processes map[raft.PeerID]Process
 	groups    map[string]Group
 	series    []Series               // the oldest first; no list in them is changed in place
@@ -157,7 +159,7 @@ type State struct {
 // New returns an empty directory.
 func New() *State {
 	return &State{
-		processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
+		version: 1, processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
 		buried: map[raft.GroupID]Grave{}, names: map[raft.GroupID]string{},
 		load:   map[raft.PeerID]int{},
 		phases: map[Phase]map[string]bool{Placing: {}, Founding: {}, Ready: {}, Deleting: {}},

@@ -90,7 +90,7 @@ func TestLateCommandsMissALaterGroup(t *testing.T) {
 	require.ErrorIs(t, d.try(stale), ErrStale)
 	d.do(d.placement("acme"))
 	d.do(Command{Delete: &Delete{"acme", old.Created}})
-	d.do(Command{Assign: []Assignment{{old.ID, ids{"d"}, 1, 9}}})
+	d.do(Command{Assign: []Assignment{{old.ID, ids{"d"}, 1, 9, 0}}})
 	d.dropped(old, "c")
 	require.ErrorIs(t, d.try(Command{Enlist: &Replica{old.ID, "d"}}), ErrNoGroup)
 	require.Equal(t, g, d.record("acme"))
@@ -149,11 +149,21 @@ func TestARouteNeverGoesBack(t *testing.T) {
 	d := newTester(t)
 	g := d.ready("acme")
 	d.do(Command{Enlist: &Replica{g.ID, "d"}})
-	d.do(Command{Assign: []Assignment{{g.ID, ids{"b", "c", "d"}, 3, 9}}})
-	d.do(Command{Assign: []Assignment{{g.ID, ids{"a", "b", "c"}, 3, 2}}})
+	d.do(Command{Assign: []Assignment{{g.ID, ids{"b", "c", "d"}, 3, 9, 0}}})
+	d.do(Command{Assign: []Assignment{{g.ID, ids{"a", "b", "c"}, 3, 2, 0}}})
 
 	require.Equal(t, ids{"b", "c", "d"}, d.record("acme").Replicas)
 	require.Empty(t, d.record("acme").Joining)
+}
+
+// A recovery has continued from a shorter log.
+func TestConfigurationsAreOrderedByTermAndIndex(t *testing.T) {
+	d := newTester(t)
+	g := d.ready("acme")
+	d.do(Command{Assign: []Assignment{{g.ID, ids{"b", "c", "d"}, 3, 60, 2}}})
+	d.do(Command{Assign: []Assignment{{g.ID, ids{"a"}, 1, 5, 900}}})
+	d.do(Command{Assign: []Assignment{{g.ID, ids{"c", "d", "e"}, 3, 70, 3}}})
+	require.Equal(t, ids{"a"}, d.record("acme").Replicas)
 }
 
 func TestAnAdoptedGroupIsDeletedForGood(t *testing.T) {

@@ -1,0 +1,28 @@
+package directory
+
+import "slices"
+
+// Version is the newest version of the format. Members give it as node.Options.Version, so the
+// directory's Raft group gets it once all of them run it. Until then only commands of version 1
+// enter the log.
+const Version = 2
+
+// Version returns the version that a member needs to apply the command. A state has the highest
+// version among its commands, so new state must come from a command that is listed here.
+func (c *Command) Version() uint32 {
+	if slices.ContainsFunc(c.Assign, func(a Assignment) bool { return a.Term != 0 }) {
+		return 2
+	}
+	return 1
+}
+
+// For returns the command without those optional fields that a directory of some version lacks.
+func (c Command) For(version uint32) Command {
+	if version < 2 {
+		c.Assign = slices.Clone(c.Assign)
+		for i := range c.Assign {
+			c.Assign[i].Term = 0
+		}
+	}
+	return c
+}
