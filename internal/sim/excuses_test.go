@@ -33,7 +33,7 @@ func TestExcusesAreDocumented(t *testing.T) {
 // An excuse that no checker needs any longer leaves the list.
 func TestExcusesAreUsed(t *testing.T) {
 	used := map[string]bool{}
-	require.NoError(t, filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
@@ -45,6 +45,8 @@ func TestExcusesAreUsed(t *testing.T) {
 			}
 		}
 		return err
-	}))
+	}
+	require.NoError(t, filepath.WalkDir(".", visit))
+	require.NoError(t, filepath.WalkDir("../test/history", visit))
 	require.Len(t, used, int(witness.Excuses))
 }

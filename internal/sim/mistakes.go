@@ -21,7 +21,8 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 		Note: func(machine int, what string, nums ...uint64) {
 			c.trace.Note(c.now, machine, what, nums...)
 		},
-		Fail: func(invariant, what string) { c.check(false, invariant, "%s", what) },
+		Fail:   func(invariant, what string) { c.check(false, invariant, "%s", what) },
+		Excuse: c.history.Excuse,
 	})
 	c.now += before
 }

@@ -107,6 +107,7 @@ func (m *machine) wipe(never bool) {
 	m.w.Note(m.index, "loses its disk")
 	m.stop()
 	m.disk, m.never = disk{}, never
+	m.w.mayFound = m.w.mayFound || !never
 }
 
 func (m *machine) cutOff(d time.Duration) {

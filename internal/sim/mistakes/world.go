@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -26,6 +27,7 @@ type Env struct {
 	RunUntil func(time.Duration)
 	Note     func(machine int, what string, nums ...uint64)
 	Fail     func(invariant, what string) // does not return
+	Excuse   func(witness.Excuse, bool) bool
 }
 
 // world is the machines, the network between them, and what their clients were told.
@@ -37,6 +39,7 @@ type world struct {
 	snapshots bool        // whether machines take any
 	stormy    bool        // messages are lost and late, machines crash and are cut off
 	united    bool        // all machines that run are of one group, and know it
+	mayFound  bool        // the last mistake has emptied a machine without BootstrapNever
 	forked    []*machine  // were recovered without a majority that lives on
 	backup    snapshot
 	fleet     *fleet // nil if there is an operator
@@ -70,6 +73,7 @@ func Run(env Env) map[string]int {
 		before := w.awaitLeader(0).member.Status().Configuration
 		m := mistakes[w.draw.Pick(len(mistakes))]
 		w.count(m.name)
+		w.mayFound = false
 		m.commit(w, &before)
 		if !w.recover(&before) {
 			return w.counts

@@ -3,6 +3,7 @@ package history
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -16,14 +17,14 @@ import (
 const doneIsTrue = "done is true"
 
 func (r *run) checkDone(c *command) {
-	switch r.catchUp(); c.Verb {
+	switch r.observe(); c.Verb {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
-	case Create:
-		r.noteCreated(c)
 	case Delete, DeleteByAPI:
-		c.group.deleted = true
-		r.checkDeletionsLast()
+		if !r.Directed { // there the clients find out, see check_calls.go
+			c.group.deleted = true
+			r.checkDeletionsLast()
+		}
 	case Move:
 		if g := c.group; c.alone && (g.lists(c.From) || !g.conf.IsVoter(c.To)) {
 			r.failf(doneIsTrue, "%v is done, but the group has %v", c.Command, g.conf)
@@ -36,12 +37,12 @@ func (r *run) checkDone(c *command) {
 func (r *run) checkDrained(c *command, m *machine) {
 	reopened := m.reopenedUntil.After(c.began) || slices.ContainsFunc(r.commands,
 		func(other *command) bool { return slices.Contains(other.reopens, m) })
-	if reopened && c.Verb != Retire {
+	if reopened && (c.Verb != Retire || r.Directed) {
 		return
 	}
 	m.drained, m.retiredForSure = true, m.retiredForSure || c.Verb == Retire
 	for _, g := range r.live() {
-		if r.hidesLostReplica(c, g, m) {
+		if r.Excuse(witness.UnseenReplica, r.hidesLostReplica(c, g, m)) {
 			m.drained = false
 			continue
 		}
@@ -96,7 +97,7 @@ func (r *run) checkDeletionsLast() {
 }
 
 func (r *run) checkRebalanced(c *command) {
-	if !c.alone || r.disturbed.After(c.began.Add(-lateness)) {
+	if !c.alone || r.Excuse(witness.LateVerdict, r.disturbed.After(c.began.Add(-lateness))) {
 		return
 	}
 	r.Counts["undisturbed rebalances"]++

@@ -58,7 +58,10 @@ func (r *run) checkObstacleIsNamed() {
 			r.failf(everythingEnds, "%s is outside the group, and does not say why", m.ID)
 		}
 	}
-	explained := func() bool { return r.flaw(g) == "" || slices.ContainsFunc(running, speaks) }
+	explained := func() bool {
+		r.observe()
+		return r.flaw(g) == "" || slices.ContainsFunc(running, speaks)
+	}
 	if len(running) > 0 && !r.await(lateness, explained) {
 		r.failf(everythingEnds, "%s, and no machine says what it waits for", r.flaw(g))
 	}
@@ -70,8 +73,6 @@ func (r *run) flaw(g *group) string {
 	switch {
 	case n == nil:
 		return fmt.Sprintf("%s has no leader", g.name)
-	case !n.Health().OK():
-		return fmt.Sprintf("%s is not healthy: %+v", g.name, n.Health())
 	case len(c.Voters) != r.Voters || c.Joint() || len(c.Learners) > 0 && !r.Unattended:
 		return fmt.Sprintf("%s has %v", g.name, c)
 	}
@@ -80,6 +81,9 @@ func (r *run) flaw(g *group) string {
 		m := r.machine(p.ID)
 		if !m.up || p.Addr != m.Addr {
 			return fmt.Sprintf("%s lists %s at %s, where it does not run", g.name, p.ID, p.Addr)
+		}
+		if c.IsVoter(p.ID) && !r.hasVote(g, c, p) {
+			return fmt.Sprintf("the voter %s of %s has failed, or lacks its data", p.ID, g.name)
 		}
 		if c.IsVoter(p.ID) {
 			used[m.Zone] = true
@@ -91,31 +95,51 @@ func (r *run) flaw(g *group) string {
 			return fmt.Sprintf("%s has %v, and %s has data: %t", g.name, c, m.ID, holds)
 		}
 	}
-	if len(used) < min(len(available), r.Voters) {
+	if len(used) < min(len(available), r.Voters) && !r.settling {
 		return fmt.Sprintf("%s has voters in %d of %d zones", g.name, len(used), len(available))
+	}
+	if !n.Health().OK() { // all is well, and the verdict must say so
+		return fmt.Sprintf("%s is not healthy: %+v", g.name, n.Health())
 	}
 	return ""
 }
 
-// checkEverythingEnds ends the faults, and has the groups mended.
-func (r *run) checkEverythingEnds() {
+// endFaults also takes drained machines away, and adds those that are missing.
+func (r *run) endFaults() {
 	r.noteUndecided()
 	r.logf("the faults end")
 	r.restore(filter(r.machines, (*machine).exists))
+	r.healLinks()
+	if r.Directed {
+		r.resume()
+	}
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
+	for _, m := range filter(r.machines, func(m *machine) bool { return m.drained && !m.gone }) {
+		r.scrap(m, true)
+	}
+	if !r.settling {
+		r.upgradeRest()
+	}
+	r.provide()
+}
+
+// upgradeRest completes an upgrade that has begun.
+func (r *run) upgradeRest() {
 	for _, m := range filter(r.machines, (*machine).exists) {
-		if m.drained {
-			r.scrap(m, true)
-		} else if r.upgrading() && m.Version == oldVersion {
+		if r.upgrading() && m.Version == oldVersion {
 			r.install(m, newVersion)
 		}
 	}
-	r.provide()
+}
+
+// checkEverythingEnds ends the faults, and has the groups mended.
+func (r *run) checkEverythingEnds() {
+	r.endFaults()
 	limit := mendingLimit
 	if r.Unattended {
 		r.finishRemovals()
 	} else if r.Directed {
-		r.awaitMending()
+		r.awaitMending(pick(r.choices, []time.Duration{0, 0, quietTime}))
 		limit = lateness
 	} else if limit = lateness; !r.followRunbook() && !r.hasFailed(everythingEnds) {
 		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
@@ -180,16 +204,17 @@ func (r *run) followRunbook() bool {
 
 // remains returns the first thing that is not as it should be in the end.
 func (r *run) remains() string {
+	r.observe()
 	for _, g := range r.live() {
 		if flaw := r.flaw(g); flaw != "" {
 			return flaw
 		}
-		if r.upgrading() && g.conf.Version != newVersion {
+		if r.upgrading() && !r.settling && g.conf.Version != newVersion {
 			return fmt.Sprintf("%s keeps version %d", g.name, g.conf.Version)
 		}
 	}
 	if r.Directed {
-		return "" // see checkNoTraceIsLeft
+		return r.directoryFlaw() // see also checkEnd
 	}
 	for _, g := range filter(r.groups, func(g *group) bool { return g.doomed }) {
 		reused := slices.ContainsFunc(r.live(), func(other *group) bool { return other.name == g.name })
@@ -221,7 +246,8 @@ func (r *run) describe() {
 				r.logf("    %v; %v", n.Status(), n.Status().Configuration)
 			}
 		}
-		if why := r.system.Obstacle(m.ID); why != "" {
+		var why string
+		if r.unlocked(func() { why = r.system.Obstacle(m.ID) }); why != "" {
 			r.logf("    %s: %s", m.ID, why)
 		}
 	}

@@ -3,13 +3,14 @@ package history
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Every member runs. None fails, and every machine boots, unless its program is too old for a
-// group. And that is never so after a rollback, as long as the machine has shared a group with one
-// that has not been upgraded.
+// Every member runs. None fails unless the history makes it panic, and every machine boots, unless
+// its program is too old for a group. And that is never so after a rollback, as long as the machine
+// has shared a group with one that has not been upgraded.
 const membersRun = "members run"
 
 // trackUpgrades notes who has lost the way back. It is called when a machine is upgraded or a group
@@ -30,7 +31,7 @@ func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 
 func (r *run) checkRuns(m *machine, err error) {
 	tooOld := errors.Is(err, raft.ErrVersion) && m.Version == oldVersion && !m.mayRevert
-	if err != nil && !tooOld {
+	if err != nil && !tooOld && !strings.Contains(err.Error(), plannedPanic) {
 		r.failf(membersRun, "%s: %v", m.ID, err)
 	}
 }

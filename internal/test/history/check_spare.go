@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -56,7 +57,8 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	works := func(p raft.Peer) bool { return r.surelyWorks(g, before, p, since) }
 	mayWork := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
-		return m.changed.After(since) || m.up && !m.cut && r.system.Holds(m.ID, g.name)
+		return r.Excuse(witness.LateVerdict, m.changed.After(since)) ||
+			m.up && !m.cut && r.system.Holds(m.ID, g.name)
 	}
 	gain := len(filter(in, mayWork)) - len(filter(out, works)) - (len(next)/2 - len(old)/2)
 	if gain < 0 {
@@ -71,7 +73,8 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 // surelyWorks reports whether a voter has had nothing wrong with it since some time.
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
-	return m.up && !m.cut && m.changed.Before(since) && m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
+	return m.up && !m.cut && !r.badLinks && !r.Excuse(witness.LateVerdict, !m.changed.Before(since)) &&
+		m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
 		s != nil && s.of == g && s.started.Before(since) && n != nil && n.Err() == nil
 }
 
@@ -85,9 +88,14 @@ func (r *run) crowding(voters []raft.Peer) (pairs int) {
 }
 
 func (r *run) checkDeletionKeepsSpare(g *group, id raft.PeerID) {
-	if g.isWanted() && g.conf.IsVoter(id) {
+	if g.isWanted() && g.conf.IsVoter(id) && !r.mayRebuild(g, id) {
 		r.failf(spareIsKept, "the replica of %s on %s was deleted, although it is a voter", g.name, id)
 	}
+}
+
+// mayRebuild reports whether a voter has failed, and the group has a majority without it.
+func (r *run) mayRebuild(g *group, id raft.PeerID) bool {
+	return r.panicked[replica{id, g.name}] && r.bears(g, false, []*machine{r.machine(id)})
 }
 
 // without returns the peers whose ids are not among the others.

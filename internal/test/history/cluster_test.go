@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,10 +17,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/internal/test/history"
 	"github.com/jraft-go/jraft/node"
@@ -32,17 +35,22 @@ type processes struct {
 	program history.Program
 	network *transport.Network
 	dir     string
+	leases  bool
+	repeats bool     // the network delivers some requests twice
 	running sync.Map // *process, by id
 	trap
 }
 
 type process struct {
 	*cluster.Cluster
-	link transport.Transport
+	*release
+	link  transport.Transport
+	admin http.Handler
 }
 
-func openCluster(t *testing.T, _ uint64, p history.Program) history.System {
-	s := &processes{t: t, program: p, network: transport.NewNetwork(1), dir: t.TempDir()}
+func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
+	s := &processes{t: t, program: p, network: transport.NewNetwork(seed), dir: t.TempDir(),
+		leases: seed%3 == 1, repeats: seed%4 == 2}
 	t.Cleanup(func() {
 		for id := range s.running.Range {
 			s.Halt(id.(raft.PeerID), false)
@@ -70,49 +78,95 @@ func (s *processes) lookup(context.Context, string) (hosts []string, _ error) {
 	return hosts, nil
 }
 
+func (s *processes) path(id raft.PeerID) string { return filepath.Join(s.dir, string(id)) }
+
 func (s *processes) Boot(m history.Machine) error {
-	link := s.watch(m.ID, s.network.Transport(m.Addr))
+	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), releases[m.Version]
+	if s.repeats {
+		link = &repeating{Transport: link}
+	}
 	c, err := cluster.Start(context.Background(), node.HostOptions{
-		ID: m.ID, Dir: filepath.Join(s.dir, string(m.ID)), Transport: link,
-		HeartbeatInterval: heartbeat, Logger: logger(s.t),
-	}, carrier, cluster.Options{
+		ID: m.ID, Dir: s.path(m.ID), Transport: link, HeartbeatInterval: heartbeat, Logger: logger(s.t),
+	}, r.app, cluster.Options{
 		SeedName: "cluster.test:1", LookupHost: s.lookup, Admit: autopilot.AdmitAll,
-		Bootstrap: node.BootstrapNever, DeadAfter: 20 * time.Second, Zone: m.Zone,
+		Bootstrap: node.BootstrapNever, DeadAfter: history.DeadAfter, Zone: m.Zone,
 		Configure: func(_ string, o *node.Options) {
-			o.StateMachine = carried{s.program.StateMachine(m.ID, o.Group), o.StateMachine}
-			o.Version, o.Snapshot = m.Version, snapshots
+			o.StateMachine = observed{o.StateMachine, s.program.StateMachine(m.ID, o.Group), r}
+			o.Snapshot, o.LeaseReads = snapshots, s.leases
 		},
 	})
 	require.NoError(s.t, err)
-	s.running.Store(m.ID, &process{c, link})
+	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
+	s.running.Store(m.ID, &process{c, r, link, admin.ClusterHandler(c, everybody)})
 	return nil
 }
 
-// A cluster takes only typed commands. These carry the history's own.
-var (
-	carrier = typed.New[struct{}]()
-	carry   = typed.Command(carrier, "carry",
-		func(*struct{}, raft.Entry, []byte) (struct{}, error) { return struct{}{}, nil })
-)
-
-// carried is the history's state machine, behind a typed one that has no state.
-type carried struct {
-	fsm.StateMachine
-	typed fsm.StateMachine
+// repeating is a transport that delivers some requests again, a little later.
+type repeating struct {
+	transport.Transport
+	copies sync.WaitGroup
 }
 
-func (c carried) Unwrap() fsm.StateMachine { return c.typed }
-
-func (c carried) OnConfiguration(conf raft.Configuration) {
-	c.StateMachine.(fsm.ConfigurationWatcher).OnConfiguration(conf)
-}
-
-func (c carried) Apply(e raft.Entry) (result any) {
-	if command, ok := carry.Decode(e.Data); ok {
-		result, e.Data = c.typed.Apply(e), command
+func (t *repeating) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if rand.N(8) == 0 {
+		again := *r
+		again.Body, again.ReplyBuffer = slices.Clone(r.Body), nil
+		t.copies.Go(func() {
+			time.Sleep(rand.N(200 * time.Millisecond))
+			_, _ = t.Transport.Call(context.Background(), addr, &again) // nobody waits for the reply
+		})
 	}
-	c.StateMachine.Apply(e)
-	return result
+	return t.Transport.Call(ctx, addr, r)
+}
+
+type ledger struct{ Items []int }
+
+func (l *ledger) add(_ raft.Entry, item int) ([]int, error) {
+	l.Items = append(l.Items, item)
+	return l.Items, nil
+}
+
+// release is one version of the application. Each version adds a command.
+type release struct {
+	app  *typed.App[ledger]
+	adds []*typed.CommandOf[int, []int]
+	list *typed.QueryOf[struct{}, []int]
+}
+
+var releases = map[uint32]*release{1: newRelease(1), 2: newRelease(2)}
+
+func newRelease(version uint32) *release {
+	r := &release{app: typed.New[ledger](typed.Since(version))}
+	r.list = typed.Query(r.app, "list",
+		func(l *ledger, _ struct{}) ([]int, error) { return l.Items, nil })
+	r.adds = append(r.adds, typed.Command(r.app, "add", (*ledger).add))
+	if version > 1 {
+		r.adds = append(r.adds, typed.Command(r.app, "add2", (*ledger).add, typed.Since(2)))
+	}
+	return r
+}
+
+// observed is the application's state machine. It tells the history's what it is about to do.
+type observed struct {
+	fsm.StateMachine
+	observer fsm.StateMachine
+	release  *release
+}
+
+func (o observed) Unwrap() fsm.StateMachine { return o.StateMachine }
+
+func (o observed) OnConfiguration(c raft.Configuration) {
+	o.observer.(fsm.ConfigurationWatcher).OnConfiguration(c)
+	o.StateMachine.(fsm.ConfigurationWatcher).OnConfiguration(c)
+}
+
+func (o observed) Apply(e raft.Entry) any {
+	for _, add := range o.release.adds {
+		if item, ok := add.Decode(e.Data); ok {
+			o.observer.Apply(raft.Entry{Data: []byte(strconv.Itoa(item))})
+		}
+	}
+	return o.StateMachine.Apply(e)
 }
 
 func (s *processes) Halt(id raft.PeerID, graceful bool) {
@@ -122,18 +176,12 @@ func (s *processes) Halt(id raft.PeerID, graceful bool) {
 		require.NoError(s.t, p.link.Close())
 	}
 	require.NoError(s.t, errors.Join(p.Stop(context.Background()), p.Err(), p.link.Close()))
+	if r, ok := p.link.(*repeating); ok {
+		r.copies.Wait()
+	}
 }
 
-func (s *processes) Wipe(id raft.PeerID) {
-	require.NoError(s.t, os.RemoveAll(filepath.Join(s.dir, string(id))))
-}
-
-// Found is raftctl bootstrap.
-func (s *processes) Found(_ raft.GroupID, machines []raft.PeerID) error {
-	return s.call(context.Background(), machines[0], func(ctx context.Context, p *process) error {
-		return oversee.Unwrap(p).Pilot().Bootstrap(ctx)
-	})
-}
+func (s *processes) Wipe(id raft.PeerID) { require.NoError(s.t, os.RemoveAll(s.path(id))) }
 
 // call gives f a limited time on a machine that runs.
 func (s *processes) call(
@@ -148,11 +196,36 @@ func (s *processes) call(
 	return f(ctx, p)
 }
 
-func (s *processes) Apply(ctx context.Context, via raft.PeerID, name raft.GroupID, c []byte) error {
-	return s.call(ctx, via, func(ctx context.Context, p *process) error {
-		_, err := carry.Do(ctx, p.Group(string(name)), c)
+// denial marks an error that says that there is no such group.
+func denial(err error) error {
+	if errors.Is(err, cluster.ErrNoGroup) {
+		return fmt.Errorf("%w (%w)", err, history.ErrNoGroup)
+	}
+	return err
+}
+
+func (s *processes) Append(
+	ctx context.Context, via raft.PeerID, name raft.GroupID, item int, key bool,
+) (items []int, _ error) {
+	var opts []typed.DoOption
+	if key {
+		opts = append(opts, typed.Key(strconv.Itoa(item)))
+	}
+	err := s.call(ctx, via, func(ctx context.Context, p *process) (err error) {
+		items, err = p.adds[item%len(p.adds)].Do(ctx, p.Group(string(name)), item, opts...)
 		return err
 	})
+	return items, denial(err)
+}
+
+func (s *processes) Items(
+	ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode,
+) (items []int, _ error) {
+	err := s.call(ctx, via, func(ctx context.Context, p *process) (err error) {
+		items, err = p.list.Do(ctx, p.Group(string(name)), struct{}{}, node.Mode(mode))
+		return err
+	})
+	return items, denial(err)
 }
 
 func (s *processes) Names(ctx context.Context, via raft.PeerID) (all []raft.GroupID, _ error) {
@@ -164,57 +237,6 @@ func (s *processes) Names(ctx context.Context, via raft.PeerID) (all []raft.Grou
 		return err
 	})
 	return all, err
-}
-
-func (s *processes) Do(ctx context.Context, c history.Command) error {
-	if c.Verb == history.Drain || c.Verb == history.Retire {
-		return s.drain(ctx, c)
-	}
-	return s.call(ctx, c.From, func(ctx context.Context, p *process) error {
-		if c.Verb == history.Create {
-			return p.Create(ctx, string(c.Group))
-		}
-		return p.Delete(ctx, string(c.Group))
-	})
-}
-
-// drain does what raftctl does: it stores the drain, and watches the verdict for a while.
-func (s *processes) drain(ctx context.Context, c history.Command) error {
-	stored, err := false, errors.New("no machine runs")
-	for end := time.Now().Add(3 * callTime); ctx.Err() == nil && time.Now().Before(end); {
-		time.Sleep(500 * time.Millisecond)
-		at := slices.IndexFunc(c.Named, func(id raft.PeerID) bool { return s.process(id) != nil })
-		if at < 0 {
-			continue
-		}
-		if err = s.call(ctx, c.Named[at], func(ctx context.Context, p *process) error {
-			o := oversee.Unwrap(p)
-			if !stored {
-				if err := o.Drain(ctx, c.From, c.Verb == history.Retire); err != nil {
-					return err
-				}
-				stored = true
-			}
-			v, err := o.Look(ctx, time.Now())
-			if err != nil {
-				return err
-			}
-			return checkEmpty(&v.Cluster, c.From)
-		}); err == nil {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s is not drained: %w", c.From, err)
-}
-
-func checkEmpty(v *adminjson.Cluster, id raft.PeerID) error {
-	holds := func(p adminjson.ClusterProcess) bool { return p.ID == id && p.Replicas > 0 }
-	arrives := func(m adminjson.Move) bool { return m.To == id }
-	if d := &v.Directory; !d.Quorum || d.Leader == "" || slices.Contains(d.Voters, id) ||
-		slices.ContainsFunc(v.Processes, holds) || slices.ContainsFunc(v.Repair.Moves, arrives) {
-		return fmt.Errorf("the directory is %+v, and the repair %+v", v.Directory, v.Repair)
-	}
-	return nil
 }
 
 func (s *processes) Directory(id raft.PeerID) *node.Node {
@@ -240,12 +262,4 @@ func (s *processes) Stored(id raft.PeerID) []raft.GroupID {
 
 func (s *processes) Holds(id raft.PeerID, g raft.GroupID) bool {
 	return slices.Contains(s.Stored(id), g)
-}
-
-// Obstacle is known to the directory's leader.
-func (s *processes) Obstacle(id raft.PeerID) string {
-	if n := s.Directory(id); n == nil || n.Status().Role != node.Leader {
-		return ""
-	}
-	return oversee.Unwrap(s.process(id)).Mending().Waiting
 }

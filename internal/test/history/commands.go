@@ -14,6 +14,10 @@ type command struct {
 	alone   bool       // no other command has had an effect meanwhile, nor a directory
 	group   *group     // nil: it names none
 	reopens []*machine // it may end their drains
+
+	// These are for a name of a [Directed] system.
+	call *call
+	ends []*group // that have had the name
 }
 
 var errInterrupted = errors.New("the operator has interrupted the command")
@@ -87,8 +91,8 @@ func (r *run) deleteGroup(d dice) bool {
 
 // give starts a command, and lets the history go on beside it.
 func (r *run) give(c Command, d dice) bool {
-	c.Flaky, c.Seed = d.oneIn(3), d.Uint64()
-	if d.oneIn(4) {
+	c.Flaky, c.Seed = d.oneIn(3) && !r.Directed, d.Uint64()
+	if d.oneIn(4) && !r.Directed {
 		c.Hesitation = d.upTo(8 * time.Second)
 	}
 	if c.Named == nil { // an operator keeps the address of a lost machine until it is drained
@@ -116,13 +120,14 @@ func (r *run) begin(c Command) *command {
 		other.alone = false
 	}
 	r.commands = append(r.commands, own)
+	if r.Directed && c.Group != "" {
+		r.beginByName(own)
+		return own
+	}
 	for _, g := range r.groups {
 		if g.alias == c.Group {
 			own.group = g // the latest life
 		}
-	}
-	if r.Directed && c.Group != "" {
-		r.beginByName(own)
 	}
 	switch c.Verb {
 	case Drain, Retire:
@@ -158,6 +163,9 @@ func (r *run) execute(c *command, interruption time.Duration) (err error) {
 	} else {
 		r.logf("  failed: %v: %v", c.Command, err)
 		r.checkFailure(c, err, context.Cause(ctx))
+	}
+	if c.call != nil {
+		r.endByName(c, err)
 	}
 	r.commands = slices.DeleteFunc(r.commands, func(other *command) bool { return other == c })
 	last := time.Now()

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ var (
 	fromFlag  = flag.Uint64("from", 1, "the first seed")
 	freshFlag = flag.Bool("fresh", false, "draw the first seed from the clock")
 	printFlag = flag.Bool("print", false, "print the histories that pass, too")
+	onlyFlag  = flag.String("only", "", "the operations to draw from on the cluster, with commas")
 	logsFlag  = flag.Bool("logs", false, "print the members' logs")
 )
 
@@ -42,25 +44,29 @@ func logger(t *testing.T) *slog.Logger {
 }
 
 type system struct {
-	name   string
-	traits history.Traits
-	open   func(t *testing.T, seed uint64, p history.Program) history.System
-	long   uint64 // how many histories TestLongHistories plays
+	name     string
+	traits   history.Traits
+	open     func(t *testing.T, seed uint64, p history.Program) history.System
+	long     uint64 // how many histories TestLongHistories plays
+	complete int    // so many are enough for every operation to take place
 }
 
 var systems = []system{
-	{"hosts", history.Traits{}, openHosts, manyHistories},
-	{"autopilots", history.Traits{Unattended: true}, openPilots, manyHistories},
-	{"cluster", history.Traits{Directed: true}, openCluster, 10}, // each takes over a second
+	{"hosts", history.Traits{}, openHosts, 40, 40},
+	{"autopilots", history.Traits{Unattended: true}, openPilots, 40, 40},
+	{"cluster", history.Traits{Directed: true}, openCluster, 15, 300},
 }
 
-// TestMain keeps the directories in memory if there is room. Real syncs would take long.
+// TestMain keeps the directories in memory if there is room. Real syncs would take long, and so
+// would frequent collections of a heap this small.
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
 	const memory = "/dev/shm"
 	if free, err := vfs.OS().Free(memory); err == nil && free > 4<<30 && os.Getenv("TMPDIR") == "" {
 		_ = os.Setenv("TMPDIR", memory) // otherwise the tests are only slower
 	}
 	m.Run()
+	removeRaftctl()
 }
 
 func TestHistories(t *testing.T) {
@@ -81,9 +87,6 @@ func TestLongHistories(t *testing.T) {
 		s.playAll(t, 1, s.long)
 	}
 }
-
-// manyHistories are enough for every operation to take place.
-const manyHistories = 40
 
 func (s system) playAll(t *testing.T, from, count uint64) {
 	t.Run(s.name, func(t *testing.T) {
@@ -108,10 +111,12 @@ func (s system) play(t *testing.T, seed uint64) map[string]int {
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("replay: go test ./internal/test/history -run 'TestHistories/%s' -from %d -histories 1 "+
-				"-count 20 -failfast", s.name, seed)
+				"-only '%s' -count 20 -failfast", s.name, seed, *onlyFlag)
 		}
 	})
-	r := history.Play(seed, func(p history.Program) history.System { return s.open(t, seed, p) })
+	only := strings.FieldsFunc(*onlyFlag, func(r rune) bool { return r == ',' })
+	open := func(p history.Program) history.System { return s.open(t, seed, p) }
+	r := history.Play(seed, open, only...)
 	if len(r.Failures) > 0 || *printFlag {
 		t.Logf("the history of seed %d on %s:\n%s", seed, s.name, strings.Join(r.Lines, "\n"))
 	}
@@ -129,7 +134,7 @@ func (s system) report(t *testing.T, totals map[string]int) {
 	}
 	t.Log(strings.Join(parts, "; "))
 	for _, name := range history.Operations(s.traits) {
-		if totals["histories"] >= manyHistories && totals[name] == 0 {
+		if totals["histories"] >= s.complete && *onlyFlag == "" && totals[name] == 0 {
 			t.Errorf("the operation %q never took place", name)
 		}
 	}

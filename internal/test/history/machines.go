@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 )
 
 var zones = []string{"east", "north", "west"}
@@ -43,10 +41,9 @@ func (r *run) address(d dice) string {
 	}
 	name := func(i int) string { return fmt.Sprintf("ip%d:1", i) }
 	r.addresses++
-	link := transport.Link{DelayMin: time.Millisecond, DelayMax: 20 * time.Millisecond}
 	for i := 1; i < r.addresses; i++ {
-		r.system.Network().SetLink(name(i), name(r.addresses), link)
-		r.system.Network().SetLink(name(r.addresses), name(i), link)
+		r.system.Network().SetLink(name(i), name(r.addresses), soundLink)
+		r.system.Network().SetLink(name(r.addresses), name(i), soundLink)
 	}
 	return name(r.addresses)
 }
@@ -61,6 +58,9 @@ func (r *run) boot(m *machine) {
 	var err error
 	r.unlocked(func() { err = r.system.Boot(m.Machine) })
 	r.checkRuns(m, err)
+	if r.Directed && r.directory != nil && !m.gone { // it may not know yet what it has missed
+		r.askAll(pick(r.choices, []kind{read, staleRead}), []*machine{m}, names...)
+	}
 }
 
 func (r *run) halt(m *machine, graceful bool) {
@@ -68,6 +68,7 @@ func (r *run) halt(m *machine, graceful bool) {
 		return
 	}
 	r.checkMembersRun(m)
+	r.observe()
 	r.logf("%s %s", map[bool]string{true: "stop", false: "kill"}[graceful], m.ID)
 	m.up = false
 	r.touch(m)
@@ -96,29 +97,4 @@ func (r *run) setCut(m *machine, cut bool) {
 		sides = append(sides, []string{other.Addr})
 	}
 	r.system.Network().Partition(sides...)
-}
-
-// mayHarm waits a while for the moment at which, by the leaders' verdicts, every group can do
-// without some machines for good. A majority that is lost is beyond what the tools promise.
-func (r *run) mayHarm(victims ...*machine) bool {
-	frail := func(g *group) bool { return !g.deleted && (g.doomed || !bears(r.leader(g), victims)) }
-	ok := r.await(lateness, func() bool {
-		return time.Since(r.harmed) >= lateness && !slices.ContainsFunc(r.groups, frail) &&
-			r.directoryBears(victims)
-	})
-	if ok {
-		r.harmed = time.Now()
-	}
-	return ok
-}
-
-// bears reports whether a group has a leader, by whose verdict it can do without some machines.
-func bears(leader *node.Node, victims []*machine) bool {
-	if leader == nil {
-		return false
-	}
-	s := leader.Status()
-	voters := filter(victims, func(m *machine) bool { return s.Configuration.IsVoter(m.ID) })
-	return !s.Configuration.Joint() && s.PendingChange == nil &&
-		leader.Health().Spare >= max(len(voters), 1)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -42,15 +43,29 @@ func (r *run) noteDeleted(at replica) {
 	r.left[at] = true
 }
 
+// plannedPanic is the value of a panic that the history has caused.
+const plannedPanic = "the history lets this member panic"
+
 // Apply implements [fsm.StateMachine].
 func (s *state) Apply(e raft.Entry) any {
 	r := s.run
+	if !r.Directed {
+		return s.State.Apply(e)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Directed && !r.checkArrival(s, string(e.Data)) {
-		return nil
+	if frozen := time.Until(r.machine(s.id).frozenUntil); frozen > 0 {
+		r.pause(frozen)
 	}
-	return s.State.Apply(e)
+	item, _ := strconv.Atoi(string(e.Data))
+	if r.arrived[item] = s.of; r.failing == s.replica {
+		r.failing, r.panicked[s.replica] = replica{}, true
+		panic(plannedPanic)
+	}
+	if item == r.poison {
+		panic(plannedPanic)
+	}
+	return nil
 }
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
@@ -88,24 +103,14 @@ func (r *run) groupOf(s *state, life uint64) *group {
 	return r.groups[at]
 }
 
-// catchUp notes the configurations that are committed, and not applied yet.
-func (r *run) catchUp() {
-	for _, g := range r.live() {
-		for _, m := range r.machines {
-			if n := r.member(m, g); n != nil {
-				if s := n.Status(); s.Configuration.Index <= s.Commit {
-					r.noteCommitted(g, s.Configuration)
-				}
-			}
-		}
-	}
-}
-
 func (r *run) noteCommitted(g *group, c raft.Configuration) {
-	if before := g.conf; c.Index > before.Index {
-		g.conf = c.Clone()
+	if before := g.conf; newer(&c, &before) {
+		if g.conf = c.Clone(); g == r.directory {
+			return
+		}
 		if summary(c) != summary(before) {
 			r.moved = time.Now()
+			r.noteChange(g, &before)
 			r.logf("    %s commits index %d: %s", g.name, c.Index, summary(c))
 		}
 		r.checkChangeKeepsSpare(g, &before)
@@ -127,13 +132,6 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 		if g == nil {
 			continue
 		}
-		if r.Directed {
-			r.noteDeletedReplicas()
-			if m.up {
-				r.spawn(func() { _ = r.writeByName(g, m.ID) }) // it is noted there
-			}
-			continue
-		}
 		n := r.member(m, g)
 		if n == nil {
 			n = r.leader(g)
@@ -145,21 +143,12 @@ func (r *run) keepWriting(ctx context.Context, d dice) {
 }
 
 // write applies a new command through a member, and notes the outcome.
-func (r *run) write(g *group, n *node.Node) error {
-	return r.record(g, func(ctx context.Context, command []byte) error {
-		_, err := n.Apply(ctx, command)
-		return err
-	})
-}
-
-func (r *run) record(g *group, apply func(context.Context, []byte) error) (err error) {
+func (r *run) write(g *group, n *node.Node) (err error) {
 	g.writes++
-	g.writing++
 	text := fmt.Sprint(g.tag, g.writes)
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
-	r.unlocked(func() { err = apply(ctx, []byte(text)) })
-	g.writing--
+	r.unlocked(func() { _, err = n.Apply(ctx, []byte(text)) })
 	switch raft.OutcomeOf(err) {
 	case raft.Committed:
 		g.acknowledged = append(g.acknowledged, text)

@@ -35,19 +35,34 @@ type run struct {
 	began  time.Time
 
 	// These are for a [Directed] system.
-	directed   Directed
-	unfinished []raft.GroupID          // names whose creation has begun, and is not done
-	byID       map[raft.GroupID]*group // also those that have no name yet, or never get one
-	probed     map[string]*group       // where each probe has arrived
-	probes     int
-	moved      time.Time // when the members of a group last changed
+	directed  Directed
+	directory *group
+	byID      map[raft.GroupID]*group // also those that have no name yet, or never get one
+	judge     judge
+	latest    time.Duration  // see now
+	choices   dice           // of the clients
+	arrived   map[int]*group // where each item was applied
+	owed      []Command      // they have failed, and must be repeated
+	backups   []*call
+	moved     time.Time   // when the members of a group last changed
+	changes   chan change // see strikeMove
+	target    *group      // see aim
+	victim    *machine
+	settling  bool    // the groups need not be spread over the zones
+	paused    bool    // repair may be
+	failing   replica // it panics at its next command
+	panicked  map[replica]bool
+	broken    *group // all its members panic at the item poison
+	poison    int
 
 	machines  []*machine
 	groups    []*group // also the deleted ones
 	states    map[replica]*state
 	left      map[replica]bool // the system has deleted it at some time
 	addresses int              // how many were given out
-	vacated   []string         // addresses that may be given out again
+	badLinks  bool
+	lostVotes map[vote]bool
+	vacated   []string // addresses that may be given out again
 
 	commands   []*command // that run
 	background sync.WaitGroup
@@ -68,6 +83,9 @@ type machine struct {
 	wiped         bool      // ever
 	changed       time.Time // when it last booted, halted, was cut off or reconnected
 
+	frozenUntil time.Time
+	holdings    map[*group]holding
+
 	closed, retired bool      // a command to that end was given, whatever came of it
 	drained         bool      // that command is done, and none has been given that ends the drain
 	retiredForSure  bool      // a retirement is done
@@ -85,33 +103,39 @@ type group struct {
 	tag   string             // begins each of its commands
 	conf  raft.Configuration // the newest that is committed
 
-	doomed  bool // a command to delete it was given
+	// doomed: a command to delete it was given. In a [Directed] system, no write has shown since then,
+	// or since its founding, restore or recovery, that it has a name.
+	doomed  bool
 	deleted bool // that command is done
 
 	writes         int
-	writing        int // those that have not returned
 	acknowledged   []string
 	refused        []string  // they had the outcome raft.NotAppended
 	undecidedSince time.Time // a configuration was seen that was not committed; see noteUndecided
 }
 
-// Play plays the history of a seed on the system that open returns. Call it in virtual time.
-func Play(seed uint64, open func(Program) System) Result {
-	r := newRun(open)
+// Play plays the history of a seed on the system that open returns. Call it in virtual time. For a
+// [Directed] system, only may name the operations to draw from.
+func Play(seed uint64, open func(Program) System, only ...string) Result {
+	r := newRun(seed, open)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	d := newDice(seed, 0)
 	r.setUp(d)
+	clients, list := r.keepWriting, draw(d, r.Traits)
+	if r.Directed {
+		clients, list = r.keepAsking, drawFew(d, only)
+	}
 	writing, stopWriting := context.WithCancel(context.Background())
-	r.spawn(func() { r.keepWriting(writing, newDice(seed, 1)) })
-	for i, o := range draw(d, r.Traits) {
+	r.spawn(func() { clients(writing, newDice(seed, 1)) })
+	for i, o := range list {
 		if len(r.Failures) > 0 {
 			break
 		}
 		r.noteUndecided()
 		own := newDice(seed, 2+uint64(i)) // so that one that is left out does not shift the others
-		if o.play(r, own) {
+		if r.logf("-- %s", o.name); o.play(r, own) {
 			r.Counts[o.name]++
 		}
 		if len(r.commands) > 0 && !own.oneIn(3) {
@@ -120,16 +144,20 @@ func Play(seed uint64, open func(Program) System) Result {
 		}
 		r.pause(own.pause())
 		r.checkObstacleIsNamed()
-		if len(r.away()) > 1 && own.oneIn(2) { // or most histories would spend their time without quorums
+		if (len(r.away()) > 1 || r.badLinks) && own.oneIn(2) { // or most of the time has no quorums
 			r.bringBack(own)
 		}
+		r.repeatOwed(own)
 	}
 	return r.finish(stopWriting)
 }
 
-func newRun(open func(Program) System) *run {
+func newRun(seed uint64, open func(Program) System) *run {
 	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{},
-		byID: map[raft.GroupID]*group{}, probed: map[string]*group{}}
+		byID: map[raft.GroupID]*group{}, arrived: map[int]*group{}, lostVotes: map[vote]bool{},
+		panicked: map[replica]bool{}, changes: make(chan change), choices: newDice(seed, 1<<32)}
+	r.judge = judge{records: map[raft.GroupID]record{}, writes: map[int]*call{},
+		staleFor: lateness + lateness/2, Excuse: r.Excuse}
 	r.Counts = map[string]int{}
 	r.system = open(r)
 	if r.Traits = r.system.Traits(); r.Directed {
@@ -140,12 +168,15 @@ func newRun(open func(Program) System) *run {
 
 // finish ends the faults, and checks the end.
 func (r *run) finish(stopWriting func()) Result {
-	r.checkEverythingEnds()
+	if !r.Directed || len(r.Failures) == 0 {
+		r.checkEverythingEnds()
+	}
 	stopWriting()
 	r.unlocked(r.background.Wait)
-	r.checkNothingIsLost()
-	if r.Directed {
-		r.checkNoTraceIsLeft()
+	if !r.Directed {
+		r.checkNothingIsLost()
+	} else if len(r.Failures) == 0 {
+		r.checkEnd()
 	}
 	return Result{slices.Clone(r.Lines), slices.Clone(r.Failures), r.Counts}
 }
@@ -156,9 +187,10 @@ func (r *run) setUp(d dice) {
 	}
 	if r.Directed {
 		r.foundDirectory()
-		for range 3 {
-			r.repeat(Create, r.freeName())
+		for _, name := range names[:len(names)-1] {
+			r.insist(Command{Verb: Create, Group: name}, 1, d)
 		}
+		r.pause(time.Second)
 		return
 	}
 	for r.create(d); !r.Unattended && len(r.groups) < 3 && r.create(d); {
@@ -213,10 +245,10 @@ func (r *run) machine(id raft.PeerID) *machine {
 }
 
 func (m *machine) exists() bool { return !m.gone }
-func (m *machine) runs() bool   { return m.up }
+func (m *machine) runs() bool   { return m.up && !m.gone }
 
 // serves reports whether a machine could take a replica.
-func (m *machine) serves() bool { return m.up && !m.cut && !m.closed }
+func (m *machine) serves() bool { return m.runs() && !m.cut && !m.closed }
 
 func (r *run) live() []*group { return filter(r.groups, func(g *group) bool { return !g.doomed }) }
 
@@ -235,6 +267,9 @@ func (g *group) lists(id raft.PeerID) bool {
 
 // member returns the member of this life of a group on a machine, or nil.
 func (r *run) member(m *machine, g *group) *node.Node {
+	if g == r.directory {
+		return r.directed.Directory(m.ID)
+	}
 	if n := r.system.Member(m.ID, g.name); n != nil && n.Status().Configuration.Life == g.conf.Life {
 		return n
 	}

@@ -29,7 +29,7 @@ type Crash struct {
 // PlayCrash plays a crash on six machines in three zones. The count "crashes" is 0 if the work had
 // fewer steps. Call it in virtual time.
 func PlayCrash(c Crash, open func(Program) System) Result {
-	r := newRun(open)
+	r := newRun(uint64(c.Step), open)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	d := newDice(uint64(c.Step), 0)
@@ -37,9 +37,8 @@ func PlayCrash(c Crash, open func(Program) System) Result {
 		r.add(zones[i%len(zones)], d)
 	}
 	r.foundDirectory()
-	r.repeat(Create, "g1")
+	r.insist(Command{Verb: Create, Group: "g1"}, 1, d)
 	if r.pause(lateness); len(r.live()) == 1 && r.mayHarm() {
-		_ = r.writeByName(r.groups[0], r.machines[0].ID) // it is noted there
 		r.crash(c, d)
 	} else {
 		r.failf(everythingEnds, "without faults, g1 has not become whole")
@@ -48,7 +47,7 @@ func PlayCrash(c Crash, open func(Program) System) Result {
 }
 
 func (r *run) crash(c Crash, d dice) {
-	g, leader := r.groups[0], r.machine(r.directoryLeader().Status().ID)
+	g, leader := r.live()[0], r.leaderOf(r.directory)
 	command := Command{Verb: c.Verb, Group: g.alias, From: leader.ID}
 	if !c.Own || c.Verb == Drain && !g.lists(leader.ID) {
 		command.From = pick(d, filter(r.machines, func(m *machine) bool {
@@ -89,7 +88,7 @@ func (r *run) crash(c Crash, d dice) {
 	} else {
 		r.scrap(leader, false)
 	}
-	r.spawn(func() { r.keepWriting(working, d) })
+	r.spawn(func() { r.keepAsking(working, d) })
 	r.pause(d.upTo(8 * time.Second))
 }
 

@@ -2,9 +2,9 @@
 // it draws a history: machines come, go, move and fail, and commands are given, interrupted and run
 // at once. It plays that on real members in virtual time, and checks what the manual promises.
 //
-// Three things are kept apart. The operations (operations.go, commands.go, directed.go) know a
-// [System] only by its interface. Each checker (check_*.go) has one promise. The systems are in the
-// tests.
+// Three things are kept apart. The operations (listed in operations.go) know a [System] only by its
+// interface. Each checker (check_*.go) has one promise, and goes by what callers were told and what
+// the machines really do, never by a verdict of the system. The systems are in the tests.
 //
 // A seed fixes the operations and their pauses. It does not fix the order of goroutines or the
 // members' random timeouts, so a failure may need several runs to show again.
@@ -53,7 +53,7 @@ type Traits struct {
 	// Unattended: there is one group, which every machine joins, and which mends itself. The only
 	// command is Drain. Otherwise there are several groups, and nothing changes without a command.
 	Unattended bool
-	// Directed: the system is a [Directed] one. Its commands are Create, Delete, Drain and Retire.
+	// Directed: the system is a [Directed] one.
 	Directed bool
 	Voters   int // that each group should have
 }
@@ -86,6 +86,12 @@ const (
 	Create      Verb = "create-group"     // through the machine From
 	Delete      Verb = "delete-group"     // likewise, in a [Directed] system
 	DeleteByAPI Verb = "Node.DeleteGroup" // on the member From
+
+	// Only a [Directed] system takes these, through the machine From.
+	Restore Verb = "restore" // of the group with a name, whether it exists or not
+	Pause   Verb = "pause"
+	Resume  Verb = "resume"
+	Adopt   Verb = "adopt" // all groups that the directory does not list
 )
 
 // Command is what an operator asks for.
@@ -99,6 +105,9 @@ type Command struct {
 	// Flaky: requests and answers get lost, and some requests arrive up to [MaxDelay] late.
 	Flaky bool
 	Seed  uint64 // for those faults
+
+	Backup []byte // to restore
+	source *call  // that has returned it
 }
 
 // MaxDelay is how long after the end of a command its last request may arrive.

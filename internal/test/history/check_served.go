@@ -1,0 +1,84 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Every machine serves. Without faults, each machine of a [Directed] system takes writes for each
+// name, or says that there is no such group. A broken tenant, or one link that is cut, changes that
+// for no other group.
+const everyMachineServes = "every machine serves"
+
+// checkServed returns the names that exist.
+func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
+	for _, name := range names {
+		for _, m := range machines {
+			if r.broken != nil && r.broken.alias == name {
+				continue
+			}
+			var c *call
+			answered := func() bool { c = r.ask(write, name, m); return c.err == nil || c.noGroup }
+			if !r.await(DeadAfter+2*lateness, answered) {
+				r.failf(everyMachineServes, "%v has failed for %v", c, DeadAfter+2*lateness)
+				r.describe()
+				return nil
+			}
+			if c.err == nil {
+				served = append(served, name)
+			}
+		}
+	}
+	return slices.Compact(served)
+}
+
+// No trace is left. In the end, the directory lists exactly the names that are served, on every
+// machine. No machine stores another group: neither a deleted one, nor a founding that was given
+// up. And each replica has all that was acknowledged.
+const noTraceIsLeft = "no trace is left"
+
+func (r *run) checkEnd() {
+	machines := filter(r.machines, (*machine).serves)
+	served := r.checkServed(machines)
+	if len(r.Failures) > 0 {
+		return
+	}
+	if !r.await(3*lateness, func() bool { return r.trace(machines, served) == "" }) {
+		r.failf(noTraceIsLeft, "%s", r.trace(machines, served))
+		r.describe()
+	}
+	for _, name := range served {
+		for _, m := range machines {
+			var c *call
+			caughtUp := func() bool {
+				c = r.ask(staleRead, name, m)
+				return c.err == nil && extends(c.items, r.judge.records[name].acknowledged(c))
+			}
+			if !r.await(lateness, caughtUp) {
+				r.failf(nothingIsLost, "in the end, %v lacks acknowledged items", c)
+			}
+		}
+	}
+}
+
+// trace returns the first one that it finds.
+func (r *run) trace(machines []*machine, served []raft.GroupID) string {
+	for _, m := range machines {
+		for _, id := range r.directed.Stored(m.ID) {
+			if g := r.byID[id]; g == nil || g.doomed {
+				return fmt.Sprintf("%s still stores %s", m.ID, id)
+			}
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), lateness)
+		var listed []raft.GroupID
+		var err error
+		r.unlocked(func() { listed, err = r.directed.Names(ctx, m.ID) })
+		if cancel(); err != nil || !slices.Equal(listed, served) {
+			return fmt.Sprintf("%s lists %v, and not %v: %v", m.ID, listed, served, err)
+		}
+	}
+	return ""
+}

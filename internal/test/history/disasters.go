@@ -1,0 +1,171 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// These operations follow the runbook after a disaster in a [Directed] system. Clients go on.
+
+// The last copies are kept. If machines that were given up in a recovery start again, they keep the
+// acknowledged writes that the recovered group lacks, until an operator empties them.
+const lastCopiesAreKept = "the last copies are kept"
+
+// loseMajority destroys most or all voters of a group. A survivor may have missed writes, or even
+// its own replacement. The machines may turn out not to be lost after all.
+func (r *run) loseMajority(d dice) bool {
+	if !r.settle() || len(r.live()) == 0 {
+		return false
+	}
+	g, behind := r.aim(d)
+	r.backUp(d)
+	total := d.oneIn(3)
+	if len(filter(r.machines, (*machine).serves)) <= r.Voters {
+		r.add(behind.Zone, d)
+		r.awaitProbes()
+	}
+	if !total && !d.oneIn(4) {
+		r.halt(behind, false)
+		r.pause(3 * time.Second)
+		for range 1 + d.IntN(30) {
+			r.ask(write, g.alias, r.anywhere(d))
+		}
+		if d.oneIn(3) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
+			r.pause(3 * time.Second)
+		}
+	}
+	lost := filter(r.machines, func(m *machine) bool {
+		return !m.gone && g.conf.IsVoter(m.ID) && (m != behind || total)
+	})
+	r.observe()
+	hit := filter(r.live(), func(g *group) bool { return !r.bears(g, false, lost) })
+	before := r.lastStates(hit)
+	ended := r.rewind(hit)
+	for _, m := range lost {
+		r.scrap(m, false)
+	}
+	r.pause(d.upTo(3 * time.Second))
+
+	recovered := r.recoverSurvivors(hit)
+	if r.provide(); len(r.Failures) > 0 {
+		return false
+	}
+	for _, m := range lost {
+		r.retire(m)
+	}
+	for _, g := range filter(hit, func(g *group) bool { return !slices.Contains(recovered, g) }) {
+		r.replaceLostGroup(g, d)
+	}
+	if ended(); !d.oneIn(3) && r.settle() {
+		r.returnGivenUp(lost, recovered, before)
+	}
+	return true
+}
+
+// lastStates returns the items that groups have acknowledged by now.
+func (r *run) lastStates(groups []*group) map[*group][]int {
+	states, now := map[*group][]int{}, r.now()
+	for _, g := range groups {
+		states[g] = r.judge.records[g.alias].acknowledged(&call{began: now, ended: now})
+	}
+	return states
+}
+
+// rewind lets some groups go back in time, until end is called.
+func (r *run) rewind(groups []*group) (end func()) {
+	var calls []*call
+	for _, g := range groups {
+		g.doomed, calls = true, append(calls, r.open(recovery, g.alias, ""))
+	}
+	return func() {
+		for _, c := range calls {
+			r.close(c, nil)
+		}
+	}
+}
+
+// recoverSurvivors returns those of some groups that it has recovered.
+func (r *run) recoverSurvivors(hit []*group) []*group {
+	survivors := filter(r.machines, (*machine).exists)
+	for _, m := range survivors {
+		r.halt(m, true)
+	}
+	var recovered []raft.GroupID
+	var err error
+	r.unlocked(func() { recovered, err = r.directed.Recover(ids(survivors)) })
+	if r.logf("recover %v on %v", recovered, ids(survivors)); err != nil {
+		r.failf(everythingEnds, "the recovery has failed: %v", err)
+	}
+	r.restore(survivors)
+	return filter(hit, func(g *group) bool { return slices.Contains(recovered, g.name) })
+}
+
+// retire does not wait until the command is done.
+func (r *run) retire(m *machine) {
+	c := r.begin(Command{Verb: Retire, From: m.ID})
+	r.spawn(func() { _ = r.execute(c, 0) }) // it is checked there
+}
+
+// replaceLostGroup deletes a group without a survivor, and restores it if there is a backup.
+func (r *run) replaceLostGroup(g *group, d dice) {
+	if !r.insist(Command{Verb: Delete, Group: g.alias}, 5, d) {
+		r.failf(everythingEnds, "%s has lost all its voters, and can't be deleted", g.name)
+		r.describe()
+		return
+	}
+	c := Command{Verb: Create, Group: g.alias}
+	if b := pick(d, filter(r.backups, func(b *call) bool { return b.name == g.alias })); b != nil {
+		c.Verb, c.Backup, c.source = Restore, b.archive, b
+	}
+	r.insist(c, 1, d)
+}
+
+// returnGivenUp starts machines that were taken for lost, and stops them for good after a while.
+func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
+	now := r.lastStates(recovered)
+	r.Excuse(witness.OldMajority, true) // so it may serve those groups meanwhile
+	defer r.rewind(recovered)()
+	for _, m := range lost {
+		r.boot(m)
+	}
+	r.pause(DeadAfter + lateness)
+	for _, g := range filter(recovered, func(g *group) bool { return !extends(now[g], before[g]) }) {
+		r.Counts["returns of the last copies"]++
+		if !slices.ContainsFunc(lost, func(m *machine) bool { return r.system.Holds(m.ID, g.name) }) {
+			r.failf(lastCopiesAreKept, "only %v had all of %v, and they have deleted %s, which has %v",
+				ids(lost), before[g], g.name, now[g])
+		}
+	}
+	for _, m := range lost {
+		r.halt(m, true)
+	}
+}
+
+// loseDirectory founds a new directory, on machines that have all their groups. Applications create
+// the tenants that they expect.
+func (r *run) loseDirectory(d dice) bool {
+	if !r.settle() {
+		return false
+	}
+	all := filter(r.machines, (*machine).exists)
+	for _, m := range all {
+		r.halt(m, d.oneIn(2))
+	}
+	r.logf("the directory is lost")
+	for _, m := range all {
+		r.directed.WipeDirectory(m.ID)
+	}
+	r.restore(all)
+	r.foundDirectory()
+	r.pause(d.upTo(lateness))
+	for _, g := range r.live() {
+		if d.oneIn(2) {
+			r.giveAnywhere(Command{Verb: Create, Group: g.alias}, d)
+		}
+	}
+	r.pause(d.upTo(lateness))
+	return r.insist(Command{Verb: Adopt}, 3, d)
+}

@@ -1,0 +1,148 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// These operations of a [Directed] system aim at moments that chance would rarely hit.
+
+// change is a committed change of a group's members.
+type change struct {
+	group  *group
+	voters bool // it has completed a change of the voters
+}
+
+// strikeMove makes replicas move, and strikes at the very moment when a group commits a step.
+func (r *run) strikeMove(d dice) bool {
+	g, m := r.aim(d)
+	if g == nil {
+		return false
+	}
+	if len(filter(r.machines, (*machine).serves)) <= r.Voters {
+		r.add(m.Zone, d)
+	}
+	if d.oneIn(2) {
+		r.give(Command{Verb: Drain, From: m.ID}, d)
+	} else if !r.comeBack(g, m, d) {
+		return false
+	}
+	anyStep, limit := d.oneIn(3), time.After(DeadAfter+lateness)
+	for {
+		var c change
+		r.unlocked(func() {
+			select {
+			case c = <-r.changes:
+			case <-limit:
+			}
+		})
+		if c.group == nil {
+			return false
+		}
+		if !c.group.doomed && (c.voters || anyStep) {
+			r.pause(pick(d, []time.Duration{0, d.upTo(40 * time.Millisecond)}))
+			r.strike(c.group, d)
+			return true
+		}
+	}
+}
+
+// comeBack lets a voter be replaced. It returns with its old replica when its successor is drained.
+func (r *run) comeBack(g *group, m *machine, d dice) bool {
+	before := g.conf.Voters
+	r.halt(m, false)
+	replaced := func() bool { return !g.lists(m.ID) && len(without(g.conf.Voters, before)) > 0 }
+	if m.gone || !r.await(DeadAfter+lateness, replaced) {
+		return false
+	}
+	r.give(Command{Verb: Drain, From: without(g.conf.Voters, before)[0].ID}, d)
+	r.pause(d.upTo(3 * time.Second))
+	r.boot(m)
+	return true
+}
+
+// strike kills or cuts off those who matter to a group, and often deletes it at the same time.
+func (r *run) strike(g *group, d dice) {
+	r.target = g
+	leader, planner := r.leaderOf(g), r.leaderOf(r.directory)
+	followers := filter(r.machines,
+		func(m *machine) bool { return g.conf.IsVoter(m.ID) && m != leader })
+	switch victim := pick(d, []*machine{leader, planner, pick(d, followers)}); {
+	case victim == nil || d.oneIn(2):
+		r.splitOff(followers, d)
+	case d.oneIn(2):
+		r.splitOff([]*machine{victim}, d)
+	default:
+		r.halt(victim, false)
+	}
+	if !d.oneIn(3) && r.insist(Command{Verb: Delete, Group: g.alias}, 2, d) {
+		r.pause(d.upTo(lateness))
+		r.askAll(write, filter(r.machines, (*machine).runs), g.alias)
+		r.pause(clientPatience)
+	}
+}
+
+// missReuse keeps a voter away while the name of its group goes to another customer.
+func (r *run) missReuse(d dice) bool {
+	g, m := r.aim(d)
+	if g == nil || !m.runs() {
+		return false
+	}
+	if d.oneIn(2) {
+		r.halt(m, false)
+	} else {
+		r.setCut(m, true)
+	}
+	if !r.reuse(g.alias, d) {
+		return false
+	}
+	if m.up {
+		r.ask(staleRead, g.alias, m)
+	}
+	r.pause(d.pause())
+	r.restore([]*machine{m})
+	return true
+}
+
+// failReplica lets one replica panic once, while its machine runs on.
+func (r *run) failReplica(d dice) bool {
+	g, m := r.aim(d)
+	if g == nil || !m.runs() || !r.mayHarm(m) {
+		return false
+	}
+	r.logf("%s of %s panics once", m.ID, g.name)
+	r.touch(m)
+	r.failing = replica{m.ID, g.name}
+	r.ask(write, g.alias, m)
+	r.pause(time.Second)
+	failed := r.failing == replica{}
+	r.failing = replica{}
+	return failed
+}
+
+// pauseRepair pauses repair and balancing, until the next time that the system has to settle.
+func (r *run) pauseRepair(d dice) bool {
+	r.paused = true
+	return r.insist(Command{Verb: Pause}, 1, d)
+}
+
+// leaderOf returns the machine that leads a group or the directory, or nil.
+func (r *run) leaderOf(g *group) *machine {
+	if n := r.leader(g); n != nil {
+		return r.machine(n.Status().ID)
+	}
+	return nil
+}
+
+// noteChange tells an operation that waits for one.
+func (r *run) noteChange(g *group, before *raft.Configuration) {
+	same := func(a, b raft.Peer) bool { return a.ID == b.ID }
+	voters := !g.conf.Joint() &&
+		(before.Joint() || !slices.EqualFunc(before.Voters, g.conf.Voters, same))
+	select {
+	case r.changes <- change{g, voters}:
+	default:
+	}
+}

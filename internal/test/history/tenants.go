@@ -1,0 +1,180 @@
+package history
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// These operations of a [Directed] system are about its names. They overlap with each other, and
+// with any fault.
+
+// someName returns the name that the faults are aimed at, or now and then any.
+func (r *run) someName(d dice) raft.GroupID {
+	if g, _ := r.aim(d); g != nil && !d.oneIn(4) {
+		return g.alias
+	}
+	return pick(d, names)
+}
+
+func (r *run) giveAnywhere(c Command, d dice) bool {
+	via := r.anywhere(d)
+	if via != nil {
+		c.From = via.ID
+	}
+	return via != nil && r.give(c, d)
+}
+
+// insist gives a command on one machine after the other, and reports whether it is done.
+func (r *run) insist(c Command, tries int, d dice) bool {
+	for ; tries > 0 && r.anywhere(d) != nil; tries-- {
+		if c.From = r.anywhere(d).ID; r.execute(r.begin(c), 0) == nil {
+			return true
+		}
+		r.pause(time.Second)
+	}
+	return false
+}
+
+func (r *run) createByName(d dice) bool {
+	c := Command{Verb: Create, Group: pick(d, names)}
+	return r.giveAnywhere(c, d) && (!d.oneIn(3) || r.giveAnywhere(c, d))
+}
+
+func (r *run) deleteByName(d dice) bool {
+	return len(r.live()) > 1 && r.giveAnywhere(Command{Verb: Delete, Group: r.someName(d)}, d)
+}
+
+func (r *run) createAndDelete(d dice) (given bool) {
+	name := r.someName(d)
+	for range 2 + d.IntN(3) {
+		given = r.giveAnywhere(Command{Verb: pick(d, []Verb{Create, Delete}), Group: name}, d)
+		r.pause(d.upTo(300 * time.Millisecond))
+	}
+	return given
+}
+
+// reuseName gives a name to another customer.
+func (r *run) reuseName(d dice) bool { return r.reuse(r.someName(d), d) }
+
+func (r *run) reuse(name raft.GroupID, d dice) bool {
+	return r.insist(Command{Verb: Delete, Group: name}, 2, d) &&
+		r.insist(Command{Verb: Create, Group: name}, 2, d)
+}
+
+func (r *run) backUp(d dice) bool {
+	via := r.anywhere(d)
+	if via == nil {
+		return false
+	}
+	c := r.open(backup, r.someName(d), via.ID)
+	ctx, cancel := context.WithTimeout(context.Background(), lateness)
+	defer cancel()
+	var archive []byte
+	var err error
+	r.unlocked(func() { archive, err = r.directed.Backup(ctx, via.ID, c.name) })
+	r.close(c, err)
+	if r.logf("%v", c); err == nil {
+		c.archive, r.backups = archive, append(r.backups, c)
+	}
+	return err == nil
+}
+
+// restoreBackup restores a group in place, after its deletion, or under another name.
+func (r *run) restoreBackup(d dice) bool {
+	if len(r.backups) == 0 || d.oneIn(2) {
+		r.backUp(d)
+		r.pause(d.upTo(3 * time.Second))
+	}
+	source := pick(d, r.backups)
+	if source == nil {
+		return false
+	}
+	c := Command{Verb: Restore, Group: source.name, Backup: source.archive, source: source}
+	switch d.IntN(4) {
+	case 0:
+		c.Group = pick(d, names)
+	case 1:
+		r.insist(Command{Verb: Delete, Group: c.Group}, 1, d)
+	}
+	given := r.giveAnywhere(c, d)
+	for range 4 {
+		r.pause(d.upTo(200 * time.Millisecond))
+		if m := r.anywhere(d); m != nil {
+			r.askAll(read, []*machine{m}, c.Group)
+		}
+	}
+	if g, _ := r.aim(d); g != nil && d.oneIn(3) {
+		r.strike(g, d)
+	}
+	return given
+}
+
+var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring}
+
+// beginByName notes what a command for a name may bring about from now on.
+func (r *run) beginByName(c *command) {
+	c.call = r.open(kinds[c.Verb], c.Group, c.From)
+	c.call.source = c.source
+	r.owed = slices.DeleteFunc(r.owed,
+		func(other Command) bool { return other.Verb == c.Verb && other.Group == c.Group })
+	if c.Verb != Create {
+		c.ends = filter(r.groups, func(g *group) bool { return g.alias == c.Group })
+	}
+	for _, g := range c.ends {
+		g.doomed = true
+	}
+}
+
+// endByName has every machine asked at once whether the command is done.
+func (r *run) endByName(c *command, err error) {
+	if r.close(c.call, err); err != nil {
+		r.owed = append(r.owed, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
+		return
+	}
+	for _, g := range c.ends {
+		g.deleted = g.deleted || c.Verb == Delete
+	}
+	r.askAll(write, filter(r.machines, (*machine).runs), c.Group)
+}
+
+// repeatOwed gives the commands again that have failed, as the manual says.
+func (r *run) repeatOwed(d dice) {
+	for _, c := range slices.Clone(r.owed) {
+		r.giveAnywhere(c, d)
+	}
+}
+
+// breakTenant sends a command that panics on every replica. The operator goes on with other work,
+// and then deletes the tenant, or installs a corrected program.
+func (r *run) breakTenant(d dice) bool {
+	if !r.settle() {
+		return false
+	}
+	g, m := r.aim(d)
+	if g == nil {
+		return false
+	}
+	r.logf("a command breaks %s", g.name)
+	r.broken, r.poison = g, len(r.judge.writes)+1
+	r.ask(write, g.alias, m)
+	r.pause(d.pause())
+	pick(d, []func(dice) bool{r.upgradeByProbe, r.restartMachine, r.backUp, r.addMachine})(d)
+	r.checkServed(filter(r.machines, (*machine).serves))
+	if r.awaitProbes(); d.oneIn(2) {
+		if !r.insist(Command{Verb: Delete, Group: g.alias}, 4, d) {
+			r.failf(everythingEnds, "the broken group %s can't be deleted", g.name)
+		}
+		r.broken = nil
+		return true
+	}
+	r.logf("the program is corrected")
+	r.broken, r.poison = nil, 0
+	for _, m := range filter(r.machines, (*machine).runs) {
+		r.halt(m, true)
+		r.boot(m)
+	}
+	return true
+}
