@@ -27,7 +27,8 @@ function card(p, { directory }, most) {
   const up = p.state === "up", bar = make("div", "");
   bar.style.width = `${100 * p.replicas / most}%`;
   const state = p.state + (p.retired ? ", retired" : p.drained ? ", drained" : "");
-  const facts = make("p", "facts", make("b", "", number(p.replicas)),
+  const stored = p.missing ? `${number(p.replicas - p.missing)} of ` : "";
+  const facts = make("p", "facts", make("b", "", stored + number(p.replicas)),
     p.replicas === 1 ? " replica, leads " : " replicas, leads ", make("b", "", number(p.leaders)));
   const place = make("p", "facts", p.addr);
   if (directory.voters?.includes(p.id)) {

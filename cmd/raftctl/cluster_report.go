@@ -78,8 +78,12 @@ func (r clusterReport) String() string {
 		} else if slices.Contains(r.Directory.Voters, p.ID) {
 			role = "voter"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%s\n", cmp.Or(p.Zone, "-"), p.ID, p.Addr, state,
-			p.Replicas, p.Leaders, role)
+		replicas := fmt.Sprint(p.Replicas)
+		if p.Missing > 0 {
+			replicas = fmt.Sprintf("%d of %d", p.Replicas-p.Missing, p.Replicas)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", cmp.Or(p.Zone, "-"), p.ID, p.Addr, state,
+			replicas, p.Leaders, role)
 	}
 	w.Flush()
 	b.WriteByte('\n')

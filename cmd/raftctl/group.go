@@ -1,10 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -57,19 +57,7 @@ func (r *replica) identity() identity {
 
 func (r *replica) inOtherGroup(than *replica) bool { return r.identity().differs(than.identity()) }
 
-// knowsMore sorts the leader first, or else the member with the newest configuration and state.
-func knowsMore(a, b *replica) int {
-	switch {
-	case a.leads() && b.leads():
-		return cmp.Compare(b.Term, a.Term)
-	case a.leads():
-		return -1
-	case b.leads():
-		return 1
-	}
-	return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.Applied, a.Applied),
-		cmp.Compare(b.Term, a.Term))
-}
+func knowsMore(a, b *replica) int { return oversee.KnowsMore(&a.GroupRow, &b.GroupRow) }
 
 // committed returns the highest index that the replica's answer shows to be committed.
 func (r *replica) committed() raft.Index {

@@ -8,11 +8,12 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The members judge themselves, and the leader judges the group: see package health. raftctl adds
-// only what no single member can know: who does not answer, and whether the answers fit together.
+// Package oversee merges what the replicas of a group say. This file adds what only raftctl knows:
+// which addresses it has asked, and what the details of a status show.
 
 type finding = adminjson.Finding
 
@@ -20,80 +21,39 @@ func found(id raft.PeerID, kind, format string, args ...any) finding {
 	return finding{Member: id, Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// The kinds of problems that no single process can see.
-const (
-	kindUnasked = "unasked"
-	kindMissing = "missing"
-)
-
 // evidence is what members must show to count as working. The zero value asks for none.
 type evidence struct {
 	applied map[raft.GroupID]raft.Index // by a member that answers
 	since   time.Time                   // the leader has heard any other member since then
 }
 
-// judge sets the problems and the state of each group.
+// judge sets the findings and the state of each group.
 func (v *view) judge(wanted evidence) {
 	for _, g := range v.groups {
-		g.Problems = v.faults(g)
-		if len(g.Problems) == 0 {
-			g.Problems = v.doubts(g, wanted)
-		}
-		g.State = g.state()
-	}
-}
-
-// faults returns what is known to be wrong with a group.
-func (v *view) faults(g *hostedGroup) (list []finding) {
-	if v.detailed && g.Leader == "" {
-		list = append(list, finding{Kind: health.NoLeader, Text: "nobody leads" + g.whyNoLeader()})
-	}
-	list = append(list, v.misfits(g)...)
-	for _, f := range g.reported() {
-		// To its leader, a process that has lost the replica looks like one that is down.
-		if missing := v.absence(g, f.Member); f.Kind == health.Silent && missing.Kind == kindMissing {
-			f = missing
-		}
-		if !slices.Contains(list, f) {
-			list = append(list, f)
-		}
-	}
-	for _, id := range g.members() {
-		told := slices.ContainsFunc(list, func(f finding) bool { return f.Member == id })
-		if f := v.absence(g, id); f.Kind != "" && !told {
-			list = append(list, f)
-		}
-	}
-	if v.detailed && len(g.status.CatchingUp) > 0 {
-		list = append(list, found("", health.Changing, "catching up before they become voters: %s",
-			join(g.status.CatchingUp, ", ")))
-	}
-	return list
-}
-
-// reported returns the problems in the members' verdicts. Several may see one problem, and word it
-// differently: what a member says about itself goes first, and then what the leader says.
-func (g *hostedGroup) reported() (list []finding) {
-	tell := func(problems []finding) {
-		earlier := list
-		for _, f := range problems {
-			same := func(e finding) bool { return e.Member == f.Member && e.Kind == f.Kind }
-			if f.Kind == "" || !slices.ContainsFunc(earlier, same) {
-				list = append(list, f)
+		said := func(r *replica) oversee.Replica {
+			return oversee.Replica{
+				On: r.host.ID, GroupRow: &r.GroupRow, Stranger: !slices.Contains(g.own, r),
+				Starting: r.status != nil && r.status.Starting,
 			}
 		}
-	}
-	for _, r := range g.replicas {
-		tell(slices.DeleteFunc(slices.Clone(r.Problems),
-			func(f finding) bool { return f.Member != r.host.ID }))
-	}
-	tell(g.best.Problems)
-	for _, r := range g.own {
-		if !r.leads() { // what a deposed leader says about others is out of date
-			tell(r.Problems)
+		all := oversee.Group{Best: said(g.best), Members: g.members(), Absent: v.absent,
+			Doubt: func(id raft.PeerID) finding { return v.doubt(g, id, wanted) }}
+		for _, r := range g.replicas {
+			all.Replicas = append(all.Replicas, said(r))
+		}
+		if v.detailed && g.Leader == "" {
+			all.First = []finding{{Kind: health.NoLeader, Text: "nobody leads" + g.whyNoLeader()}}
+		}
+		if all.First = append(all.First, v.misfits(g)...); v.detailed && len(g.status.CatchingUp) > 0 {
+			all.Last = []finding{found("", health.Changing, "catching up before they become voters: %s",
+				join(g.status.CatchingUp, ", "))}
+		}
+		g.State, g.Problems, g.Warnings = all.Judge()
+		if !v.detailed && !g.leads() && len(g.Problems) == 0 { // all members were asked
+			g.Problems = []finding{found("", health.Unconfirmed, "no leader has answered: ask again")}
+			g.State = health.Worse(g.State, health.Unconfirmed)
 		}
 	}
-	return list
 }
 
 // misfits returns the members whose answers don't fit those of the others. A list of groups has no
@@ -115,18 +75,17 @@ func (v *view) misfits(g *hostedGroup) (list []finding) {
 	return list
 }
 
-// absence returns why a member has said nothing about its group, or the zero finding. In a detailed
-// view that is no fault, because the leader says when it has last heard each member.
-func (v *view) absence(g *hostedGroup, id raft.PeerID) finding {
-	its := func(r *replica) bool { return r.host.ID == id }
+// absent returns why a member has said nothing about its group. In a detailed view that is no
+// fault, because the leader says when it has last heard each member.
+func (v *view) absent(id raft.PeerID) finding {
 	switch {
-	case v.detailed || slices.ContainsFunc(g.replicas, its):
+	case v.detailed:
 		return finding{}
 	case v.asked(id):
-		return found(id, kindMissing, "is a member, but does not have the group: check its directory. "+
-			"If the data is lost, raftctl rebalance copies it back")
+		return found(id, oversee.KindMissing, "is a member, but does not have the group: check its "+
+			"directory. If the data is lost, raftctl rebalance copies it back")
 	}
-	return found(id, kindUnasked, "has not answered: see that it runs, and name its address")
+	return found(id, oversee.KindUnasked, "has not answered: see that it runs, and name its address")
 }
 
 // whyNoLeader counts the voters that answer, in a detailed view.
@@ -159,45 +118,21 @@ func (g *hostedGroup) whyNoLeader() string {
 		"reach each other", count.Up, count.Voters)
 }
 
-// doubts returns why a group without a fault can't be counted on yet.
-func (v *view) doubts(g *hostedGroup, wanted evidence) (list []finding) {
-	doubt := func(id raft.PeerID, format string, args ...any) {
-		list = append(list, found(id, health.Unconfirmed, format, args...))
-	}
-	for _, id := range g.members() {
-		switch r := g.of(id); {
-		case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't tell the leader
-			doubt(id, "has applied %d of %d entries: wait until it has caught up", r.Applied,
-				g.committed())
-		case r != nil && (r.Term != g.Term || r.Leader != g.Leader):
-			doubt(id, "has leader %s in term %d, unlike %s: ask again", r.Leader, r.Term, g.host.ID)
-		case slices.Contains(g.Unconfirmed, id):
-			doubt(id, "the leader has not seen it work yet: ask again")
-		case r == nil && v.detailed:
-			// It may have stopped a moment ago, and silence takes seconds to become a fault.
-			ago, err := time.ParseDuration(g.status.memberWith(id).LastHeard)
-			if err == nil && v.at.Add(-ago).Before(wanted.since) {
-				doubt(id, "not heard by the leader for %v: see that it runs, and name its address, too", ago)
-			}
+// doubt returns which of the wanted evidence a member lacks, or the zero finding.
+func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
+	switch r := g.of(id); {
+	case r != nil && r.Applied < wanted.applied[g.Group]: // some members don't tell the leader
+		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
+			r.Applied, g.committed())
+	case r == nil && v.detailed && !slices.Contains(g.Unconfirmed, id):
+		// It may have stopped a moment ago, and silence takes seconds to become a fault.
+		ago, err := time.ParseDuration(g.status.memberWith(id).LastHeard)
+		if err == nil && v.at.Add(-ago).Before(wanted.since) {
+			return found(id, health.Unconfirmed, "not heard by the leader for %v: see that it runs, and "+
+				"name its address, too", ago)
 		}
 	}
-	if !v.detailed && !g.leads() && len(list) == 0 { // all members were asked
-		doubt("", "no leader has answered: ask again")
-	}
-	return list
-}
-
-// state is that of the whole group: it is degraded, not unavailable, if a follower has failed.
-func (g *hostedGroup) state() string {
-	state := g.best.State
-	for _, f := range g.Problems {
-		if f.Kind == health.Unconfirmed || f.Kind == kindUnasked {
-			state = health.Worse(state, health.Unconfirmed)
-		} else if state != health.Removed {
-			state = health.Worse(state, health.Degraded)
-		}
-	}
-	return state
+	return finding{}
 }
 
 // waitingMayHelp reports whether all addresses answer, and no group has anything worse than doubts.

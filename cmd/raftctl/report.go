@@ -106,10 +106,10 @@ func (r *groupReport) conclusion() (lines []string) {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
 			lines = append(lines, "the group commits, and "+spareText(h.Spare))
 		}
-		for _, f := range h.Warnings {
-			if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // else it was asked directly
-				lines = append(lines, "warning: "+f.String())
-			}
+	}
+	for _, f := range r.group.Warnings {
+		if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // else it was asked directly
+			lines = append(lines, "warning: "+f.String())
 		}
 	}
 	for _, s := range r.Answers {

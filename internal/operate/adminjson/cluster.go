@@ -46,6 +46,8 @@ type ClusterProcess struct {
 	Retired  bool        `json:"retired,omitempty"`
 	Replicas int         `json:"replicas"` // that it should have, or is getting
 	Leaders  int         `json:"leaders"`
+	// Missing is how many of the Replicas it does not store, if it answers.
+	Missing int `json:"missing,omitempty"`
 }
 
 // The states of a process.

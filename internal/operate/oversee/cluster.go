@@ -60,7 +60,7 @@ type Cluster interface {
 type Intent struct {
 	Replicas  int // of each group
 	Paused    bool
-	Processes []adminjson.ClusterProcess // without State, Replicas and Leaders
+	Processes []adminjson.ClusterProcess // without State and the counts
 	// Groups have Name, Group and Replicas, and a State while they are created or deleted.
 	Groups []adminjson.ClusterGroup
 }

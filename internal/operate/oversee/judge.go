@@ -18,7 +18,6 @@ const (
 	kindDirectory = "directory"
 	kindPaused    = "paused"
 	kindWaiting   = "repair-waiting"
-	kindMissing   = "missing"
 	kindFewVoters = "few-voters"
 	kindOneZone   = "one-zone"
 	kindSettings  = "settings"
@@ -149,10 +148,10 @@ func (j *judging) listProcesses() {
 func zoneOf(p *adminjson.ClusterProcess) string { return cmp.Or(p.Zone, "\x00"+string(p.ID)) }
 
 func (j *judging) judgeDirectory() {
-	var replicas []replica
+	var replicas []Replica
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Directory != nil {
-			replicas = append(replicas, replica{p.ID, r.Directory})
+			replicas = append(replicas, Replica{On: p.ID, GroupRow: r.Directory})
 		}
 	}
 	var g adminjson.ClusterGroup

@@ -9,32 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replica is what one process says about one group.
-type replica struct {
-	on raft.PeerID
-	*adminjson.GroupRow
-}
-
-func (r replica) leads() bool { return r.Spare != nil }
-
-// knowsMore sorts the newest leader first, or else the replica with the newest configuration.
-func knowsMore(a, b replica) int {
-	led := func(r replica) raft.Term {
-		if r.leads() {
-			return r.Term
-		}
-		return 0
-	}
-	return cmp.Or(cmp.Compare(led(b), led(a)), cmp.Compare(b.Index, a.Index),
-		cmp.Compare(b.Applied, a.Applied))
-}
-
 func (j *judging) judgeGroups() {
-	stored := map[raft.GroupID][]replica{}
+	stored := map[raft.GroupID][]Replica{}
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil {
 			for i, row := range r.Groups {
-				stored[row.Group] = append(stored[row.Group], replica{p.ID, &r.Groups[i]})
+				stored[row.Group] = append(stored[row.Group], Replica{On: p.ID, GroupRow: &r.Groups[i]})
 			}
 		}
 	}
@@ -54,7 +34,7 @@ func (j *judging) judgeGroups() {
 	})
 }
 
-func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []replica) {
+func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
 	if g.State == adminjson.Deleting {
 		return
 	}
@@ -62,7 +42,7 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []replica) {
 		if leader := j.judgeReplicas(g, replicas); leader == nil {
 			j.Health.Spare = 0
 		} else {
-			j.processes[leader.on].Leaders++
+			j.processes[leader.On].Leaders++
 			j.Health.Spare = min(j.Health.Spare, *leader.Spare)
 			j.judgePlaces(g)
 		}
@@ -73,18 +53,22 @@ func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []replica) {
 	for _, id := range slices.Compact(holders) {
 		if p := j.processes[id]; p != nil {
 			p.Replicas++
+			stores := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == id })
+			if !stores && j.reports[id] != nil {
+				p.Missing++
+			}
 		}
 	}
 }
 
-func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []replica) {
+func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica) {
 	leader := j.judgeReplicas(&g, replicas)
-	stranger := func(r replica) bool { return r.Life != "" && r.Life != leader.Life }
+	stranger := func(r Replica) bool { return r.Life != "" && r.Life != leader.Life }
 	if leader != nil && !slices.ContainsFunc(replicas, stranger) {
 		j.unlisted[g.Group] = *leader.GroupRow
 	}
 	for _, r := range replicas {
-		g.Replicas = append(g.Replicas, r.on)
+		g.Replicas = append(g.Replicas, r.On)
 	}
 	g.State, g.Problems = adminjson.Unlisted, nil
 	g.Warnings = []adminjson.Finding{found("", adminjson.Unlisted, "is not in the directory, so it "+
@@ -93,97 +77,63 @@ func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []replica) {
 }
 
 // judgeReplicas fills in a group from what its replicas say. It returns the leader, or nil.
-func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []replica) (leader *replica) {
-	best := replica{GroupRow: &adminjson.GroupRow{}}
+func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (leader *Replica) {
+	best := Replica{GroupRow: &adminjson.GroupRow{}}
 	if len(replicas) > 0 {
-		best = slices.MinFunc(replicas, knowsMore)
+		best = slices.MinFunc(replicas,
+			func(a, b Replica) int { return KnowsMore(a.GroupRow, b.GroupRow) })
 	}
 	g.Voters, g.Learners, g.Applied = best.Voters, best.Learners, best.Applied
-	members := slices.Concat(g.Voters, g.Learners)
-	if len(members) == 0 {
-		members = g.Replicas
+	all := Group{Members: slices.Concat(g.Voters, g.Learners), Absent: j.absent}
+	if len(all.Members) == 0 {
+		all.Members = g.Replicas
 	}
-	for _, id := range members {
-		at := slices.IndexFunc(replicas, func(r replica) bool { return r.on == id })
-		switch {
-		case at >= 0: // what a member says about itself goes before what its leader says
-			// The target of a move knows no leader until it is first reached. That is only unconfirmed.
-			arriving := slices.Contains(g.Learners, id) && len(replicas[at].Voters) == 0
-			own := func(f adminjson.Finding) bool {
-				return f.Member == id && !(arriving && f.Kind == health.NoLeader)
-			}
-			g.Problems = merged(g.Problems, replicas[at].Problems, own)
-			g.Warnings = merged(g.Warnings, replicas[at].Warnings, own)
-		case j.reports[id] == nil:
-			g.Problems = append(g.Problems, found(id, health.Silent, "does not answer"))
-		default:
-			g.Problems = append(g.Problems,
-				found(id, kindMissing, "is a member, but does not have the group at present"))
+	relevant := func(r Replica) Replica {
+		// The target of a move knows no leader until it is first reached. That is only unconfirmed.
+		arriving := slices.Contains(g.Learners, r.On) && len(r.Voters) == 0
+		r.GroupRow = new(*r.GroupRow)
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
+			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
+			// One line says what each replica would say in other words.
+			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
+				!stored && slices.Contains(all.Members, f.Member)
+		})
+		return r
+	}
+	for _, r := range replicas {
+		if slices.Contains(all.Members, r.On) { // any other is left over from a move
+			all.Replicas = append(all.Replicas, relevant(r))
 		}
 	}
-	if !best.leads() {
-		g.State = health.Unavailable
-		// One line says what each replica would say in other words.
-		g.Problems = slices.DeleteFunc(g.Problems,
-			func(f adminjson.Finding) bool { return f.Kind == health.NoLeader })
-		g.Problems = append(g.Problems, found("", health.NoLeader, "no process that answers leads it: "+
+	if all.Best = relevant(best); !best.leads() {
+		all.Last = append(all.Last, found("", health.NoLeader, "no process that answers leads it: "+
 			"if that lasts, see that a majority of its voters runs"))
+	}
+	if g.State, g.Problems, g.Warnings = all.Judge(); !best.leads() {
+		g.State = health.Unavailable
 		return nil
 	}
-	g.Leader, g.Sleeping = best.on, best.Sleeping
-	answered := func(f adminjson.Finding) bool { // of the others, all is said
-		return f.Member == "" || !slices.Contains(members, f.Member) ||
-			slices.ContainsFunc(replicas, func(r replica) bool { return r.on == f.Member })
-	}
-	g.Problems = merged(g.Problems, best.Problems, answered)
-	g.Warnings = merged(g.Warnings, best.Warnings, answered)
-	for _, r := range replicas { // a member that has just restarted is still confirmed to its leader
-		if slices.Contains(members, r.on) && (r.Leader != best.on || r.Term != best.Term) &&
-			!slices.Contains(best.Unconfirmed, r.on) {
-			best.Unconfirmed = append(best.Unconfirmed, r.on)
+	g.Leader, g.Sleeping = best.On, best.Sleeping
+	// A leader that sleeps has not noticed yet who is gone.
+	spare := (len(g.Voters) - 1) / 2
+	for _, id := range g.Voters {
+		if j.reports[id] == nil {
+			spare--
 		}
 	}
-	g.State = j.stateOf(g, best)
+	if *best.Spare = max(0, min(*best.Spare, spare)); spare < 0 {
+		g.State = health.Unavailable
+	} else if g.State == health.Removed {
+		g.State = health.Degraded
+	}
 	return &best
 }
 
-// stateOf returns the state of a group with a leader. It is degraded, not unavailable, if a
-// follower has failed.
-func (j *judging) stateOf(g *adminjson.ClusterGroup, leader replica) string {
-	answering := 0
-	for _, id := range g.Voters {
-		if j.reports[id] != nil {
-			answering++
-		}
+func (j *judging) absent(id raft.PeerID) adminjson.Finding {
+	if j.reports[id] == nil {
+		return found(id, health.Silent, "does not answer")
 	}
-	// A leader that sleeps has not noticed yet who is gone.
-	*leader.Spare = max(0, min(*leader.Spare, answering-len(g.Voters)/2-1))
-	switch {
-	case leader.State == health.Unavailable || answering <= len(g.Voters)/2:
-		return health.Unavailable
-	case len(g.Problems) > 0:
-		return health.Degraded
-	case len(leader.Unconfirmed) == 0:
-		return health.OK
-	}
-	for _, id := range leader.Unconfirmed {
-		g.Problems = append(g.Problems,
-			found(id, health.Unconfirmed, "the leader has not seen it work yet: ask again"))
-	}
-	return health.Unconfirmed
-}
-
-// merged adds the wanted findings to a list, unless it has one of that member and kind.
-func merged(
-	list, more []adminjson.Finding, wanted func(adminjson.Finding) bool,
-) []adminjson.Finding {
-	for _, f := range more {
-		same := func(e adminjson.Finding) bool { return e.Member == f.Member && e.Kind == f.Kind }
-		if wanted(f) && !slices.ContainsFunc(list, same) {
-			list = append(list, f)
-		}
-	}
-	return list
+	return found(id, KindMissing, "is a member, but does not have the group at present")
 }
 
 // judgePlaces finds what a group can't know: that it should have more voters, or other zones.
