@@ -33,7 +33,7 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 	mux.Handle("POST /placement/start", h.post(&operation{do: k.start,
 		parameters: []string{"group", "id", "life", "term", "index", "voter"}}))
 	mux.Handle("POST /placement/delete", h.post(&operation{do: k.delete,
-		parameters: []string{"group", "id", "life", "term", "index"}}))
+		parameters: []string{"group", "id", "life", "term", "index", "recovery"}}))
 	mux.Handle("POST /placement/notices",
 		h.post(&operation{do: k.post, parameters: []string{"id", "notices"}}))
 }
@@ -50,7 +50,7 @@ func (k *keeper) report(w http.ResponseWriter, r *http.Request) {
 		if only != nil && !slices.Contains(only, string(g)) {
 			continue
 		}
-		view := balance.Group{ID: g}
+		view := balance.Group{ID: g, Recovery: balance.RecoveryOf(&raft.Configuration{})}
 		if n, ok := k.host.Group(g); ok {
 			view = viewOf(n)
 		} else {
@@ -73,7 +73,8 @@ func viewOf(n *node.Node) balance.Group {
 	s := n.Status()
 	c := &s.Configuration
 	g := balance.Group{ID: s.Group, Leader: s.Leader.ID, Term: s.Term, Life: c.Life, Index: c.Index,
-		Changing: c.Joint() || c.Index > s.Commit || s.PendingChange != nil}
+		Changing: c.Joint() || c.Index > s.Commit || s.PendingChange != nil,
+		Recovery: balance.RecoveryOf(c)}
 	for _, p := range c.Members() {
 		g.Members = append(g.Members,
 			balance.Member{ID: p.ID, Addr: p.Addr, Priority: p.Priority, Learner: !c.IsVoter(p.ID)})

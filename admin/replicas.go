@@ -55,6 +55,8 @@ type basis struct {
 	life  uint64
 	term  raft.Term // of the leader that has confirmed it
 	index raft.Index
+	// recovery is balance.RecoveryOf the configuration. Earlier releases don't say.
+	recovery string
 }
 
 var errUnmanaged = forbidden(errors.New("the service does not use admin.WithReplicas"))
@@ -80,7 +82,7 @@ func (k *keeper) parseBasis(form url.Values) (basis, error) {
 		return n
 	}
 	b := basis{raft.GroupID(form.Get("group")), number("life", 0), raft.Term(number("term", 1)),
-		raft.Index(number("index", 1))}
+		raft.Index(number("index", 1)), form.Get("recovery")}
 	if err := errors.Join(append(errs, k.checkAddressee(form), b.group.Validate())...); err != nil {
 		return basis{}, badRequest(err)
 	}
@@ -226,9 +228,12 @@ func (k *keeper) checkObsolete(ctx context.Context, b basis) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// A log that ends in an earlier term has nothing newer than the basis, however long it is.
 	s := n.Status()
 	c := &s.Configuration
+	if b.recovery != "" && b.recovery != balance.RecoveryOf(c) && s.Last > 0 {
+		return badRequest(fmt.Errorf("this process keeps %w", balance.ErrOtherSide))
+	}
+	// On the same side, a log that ends in an earlier term has nothing newer than the basis.
 	_, member := c.Peer(s.ID)
 	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),

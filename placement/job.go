@@ -32,6 +32,7 @@ type job struct {
 
 	// These are about the present step.
 	added      bool            // it has asked for a learner
+	copying    bool            // the last action has found its new replica at work
 	reached    balance.CatchUp // by its new replica
 	progressed time.Time
 }
@@ -51,7 +52,17 @@ func (j *job) attempt(ctx context.Context, s Step) error {
 func (j *job) pursue(ctx context.Context, s Step) error {
 	j.progressed = time.Now()
 	for pause := firstPause; ; {
+		if j.repair != nil {
+			if err := j.repair.Proceed(j.group, time.Since(j.progressed)); err != nil {
+				return err
+			}
+		}
+		j.copying = false
 		done, err := j.advance(ctx, s)
+		patience := j.patience
+		if j.repair != nil && j.copying {
+			patience = max(patience, j.repair.CopyPatience)
+		}
 		switch {
 		case err == nil && done:
 			return nil
@@ -62,8 +73,8 @@ func (j *job) pursue(ctx context.Context, s Step) error {
 			continue
 		case !isTemporary(err):
 			return err
-		case time.Since(j.progressed) > j.patience:
-			return fmt.Errorf("no progress for %v: %w", j.patience, err)
+		case time.Since(j.progressed) > patience:
+			return fmt.Errorf("no progress for %v: %w", patience, err)
 		}
 		j.phase("waiting: " + err.Error())
 		select {

@@ -18,6 +18,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
@@ -37,7 +38,12 @@ type Cluster struct {
 	// applies, or a byte of a snapshot that it receives or restores. Raise it if your state machine
 	// pauses for longer, or the leader's needs longer to save a snapshot. Default 30 s.
 	Patience time.Duration
+
+	repairing
 }
+
+// repairing lets package cluster repair itself through a [Cluster].
+type repairing = bridge.Repairs
 
 // Plan is what [Cluster.Run] would do. It may be stored as JSON, and steps may be left out.
 type Plan struct {
@@ -96,6 +102,8 @@ func (s Step) String() string {
 		return fmt.Sprintf("%s: start the missing replica on %s", s.Group, s.To)
 	case balance.StepCancel:
 		return fmt.Sprintf("%s: cancel the unfinished move to %s", s.Group, s.To)
+	case balance.StepRemove:
+		return fmt.Sprintf("%s: remove the voter %s, which is down", s.Group, s.From)
 	case balance.StepDelete:
 		return fmt.Sprintf("%s: delete the leftover replica on %s", s.Group, s.From)
 	case balance.StepAddress:

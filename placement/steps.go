@@ -43,6 +43,8 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 			return false, j.change(ctx, g, url.Values{"priority": {string(s.To) + "=0"}})
 		}
 		return true, j.delete(ctx, g, s.To)
+	case balance.StepRemove:
+		return j.remove(ctx, g, s.From)
 	case balance.StepDelete:
 		return true, j.delete(ctx, g, s.From)
 	case balance.StepAddress:
@@ -91,6 +93,19 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 	j.phase("changing the members")
 	return false, j.change(ctx, g,
 		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
+}
+
+// remove takes out a voter that is down. Its data goes only after the others have committed that,
+// so that a majority of them has all that it had acknowledged.
+func (j *job) remove(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
+	if !g.Has(id) {
+		return true, j.delete(ctx, g, id)
+	}
+	if err := g.CheckRemove(id); err != nil {
+		return false, outOfDate(false, err)
+	}
+	j.phase("changing the members")
+	return false, j.change(ctx, g, url.Values{"remove": {string(id)}})
 }
 
 func outOfDate(ofTarget bool, objection error) error {
@@ -153,6 +168,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		return false, err
 	}
 	advanced := j.noteProgress(id, c)
+	j.copying = g.Incoming() == id && !g.Down(id) && !g.Broken(id)
 	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
 	if c.Total > 0 {
 		where = fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total)
@@ -194,7 +210,11 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 		return nil
 	}
 	j.phase("deleting the data on " + string(id))
-	return j.post(ctx, id, "placement/delete", basis(g, id), &struct{}{})
+	q := basis(g, id)
+	if recovery := j.processes.Recovery(g, id); recovery != "" {
+		q.Set("recovery", recovery)
+	}
+	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
 // purge deletes a replica of a deleted group. The notice has done that already, unless the process

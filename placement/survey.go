@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -34,14 +35,15 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board // of all processes
+	notices     notice.Board   // of all processes
+	repair      *bridge.Repair // nil outside a cluster
 }
 
 func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }
 
 func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, error) {
 	s := &survey{client: *cmp.Or(c.Client, http.DefaultClient), processes: balance.Cluster{},
-		urls: map[raft.PeerID]*url.URL{}}
+		urls: map[raft.PeerID]*url.URL{}, repair: bridge.RepairOf(&c)}
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}
@@ -79,6 +81,9 @@ func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, err
 	}
 	if first == nil {
 		return nil, fmt.Errorf("placement: no process answers: %w", errors.Join(s.unreachable...))
+	}
+	if s.repair != nil {
+		s.processes.KeepOwnNotices()
 	}
 	s.heed(s.processes.Notices())
 	return s, ctx.Err()

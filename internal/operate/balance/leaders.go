@@ -8,7 +8,7 @@ import (
 )
 
 // electable returns the voters that would keep the leadership: a leader hands over to any voter of
-// a higher priority. Drained processes are the last choice.
+// a higher priority. Drained and shunned processes are the last choice.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -20,11 +20,22 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 			ids = append(ids, m.ID)
 		}
 	}
-	open := filter(ids, func(id raft.PeerID) bool { return !p.Cluster[id].closed() })
+	open := filter(ids, func(id raft.PeerID) bool {
+		return !p.Cluster[id].closed() && !slices.Contains(p.shunned, id)
+	})
 	if len(open) > 0 {
 		return open
 	}
 	return ids
+}
+
+// yields reports whether the leader is shunned, and another voter would be better.
+func (p *planner) yields(g *group) bool {
+	if !slices.Contains(p.shunned, g.Leader) {
+		return false
+	}
+	ids := p.electable(g, "")
+	return len(ids) > 0 && !slices.Contains(ids, g.Leader)
 }
 
 func (p *planner) lead(g *group, id raft.PeerID) {
@@ -39,7 +50,7 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	h := handovers{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
 		switch ids := p.electable(g, except); {
-		case g.Leader != "" && g.Leader != except:
+		case g.Leader != "" && g.Leader != except && !p.yields(g):
 			h.assign(g, g.Leader)
 		case len(ids) > 0:
 			h.assign(g, slices.MinFunc(ids, func(a, b raft.PeerID) int {

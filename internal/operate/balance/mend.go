@@ -2,6 +2,7 @@ package balance
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -17,8 +18,18 @@ type Goal struct {
 	Retired []raft.PeerID // those of Drained that never take replicas again
 	// Dead processes lose their replicas too, but only in groups whose leader misses them as well.
 	Dead []raft.PeerID
+	// Unusable voters are replaced, see [Cluster.Unusable].
+	Unusable map[Voter]bool
+	// NoLeaders are the processes that lead only the groups which no other can.
+	NoLeaders []raft.PeerID
 	// Even allows the moves that can wait: those that even out zones, replicas and leaders.
 	Even bool
+}
+
+// Voter is a voter of a group.
+type Voter struct {
+	Group raft.GroupID
+	ID    raft.PeerID
 }
 
 // Mend plans the next round of work towards a goal. A group loses at most one replica in a round,
@@ -26,7 +37,7 @@ type Goal struct {
 // The groups that miss a voter come first.
 func (c Cluster) Mend(goal Goal) Plan {
 	p := c.newPlanner()
-	p.mending = true
+	p.mending, p.shunned = true, goal.NoLeaders
 	p.followDrains(goal)
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	p.trustAddresses()
@@ -35,13 +46,13 @@ func (c Cluster) Mend(goal Goal) Plan {
 	for _, g := range p.groups {
 		from := p.leaver(g, goal)
 		refill := g.certain() && len(p.missing(g)) > 0
-		if refill || from != "" && g.Down(from) {
+		if refill || from != "" && g.unusable(from) {
 			weakened[g] = 1
 		}
 		switch {
 		case len(p.admit([]*group{g}, from)) == 0:
 		case from != "":
-			p.evict(g, from)
+			p.replace(g, from, goal.Unusable[Voter{g.ID, from}])
 		case len(g.Voters()) < goal.Voters[g.ID]:
 			weakened[g] = 1
 			p.grow(g, goal.Voters[g.ID])
@@ -53,8 +64,10 @@ func (c Cluster) Mend(goal Goal) Plan {
 	if even {
 		p.spreadZones(whole)
 		p.spreadReplicas(whole)
-		p.spreadLeaders(whole, "")
+	} else {
+		whole = filter(whole, p.yields)
 	}
+	p.spreadLeaders(whole, "")
 	for _, g := range p.groups {
 		p.readdress(g)
 		p.tidy(g, "")
@@ -99,13 +112,70 @@ func (p *planner) leaver(g *group, goal Goal) (next raft.PeerID) {
 		closed := slices.Contains(goal.Drained, m.ID) || own != nil && own.closed()
 		switch {
 		case m.Incoming():
-		case g.Down(m.ID) && (closed || slices.Contains(goal.Dead, m.ID)):
+		case goal.Unusable[Voter{g.ID, m.ID}],
+			g.Down(m.ID) && (closed || slices.Contains(goal.Dead, m.ID)):
 			return m.ID
 		case closed:
 			next = cmp.Or(next, m.ID)
 		}
 	}
 	return next
+}
+
+// replace moves a replica. If it stands in the way of its only successor, it is removed first: it
+// has failed, and no other process can take it, or the successor has the address of its process.
+func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
+	source, _ := g.Member(from)
+	removable := !source.Learner && g.CheckRemove(from) == nil
+	to, ok := p.choose(g, from)
+	switch own := p.Cluster[from]; {
+	case ok && !(removable && source.Addr != "" && p.Cluster[to].Addr == source.Addr):
+		p.move(g, from, to)
+		return
+	case ok:
+	case removable && overdue && g.views[from] != nil && g.views[from].Broken(from) &&
+		own.Managed && !own.closed():
+		to, g.skipped = from, nil
+	default:
+		return
+	}
+	voters := len(g.Voters())
+	g.add(StepRemove, from, "")
+	g.drop(from)
+	p.replicas[from]--
+	p.join(g, Member{ID: to, Addr: p.Cluster[to].Addr})
+	g.steps = append(g.steps, Step{Kind: StepAdd, Group: g.ID, To: to, Voters: voters, AnyTo: true})
+}
+
+// Unusable returns the voters that a working leader can't use now, whatever the reason. One that
+// catches up is not among them, however long that takes.
+func (c Cluster) Unusable() (voters []Voter) {
+	for _, g := range c.newPlanner().groups {
+		for _, m := range g.Voters() {
+			if g.led && !g.Broken(g.Leader) && g.unusable(m.ID) {
+				voters = append(voters, Voter{g.ID, m.ID})
+			}
+		}
+	}
+	return voters
+}
+
+func (g *group) unusable(id raft.PeerID) bool {
+	return g.Down(id) || g.Broken(id) || g.views[id] != nil && g.views[id].Broken(id)
+}
+
+// failure says so if half of the voters or more are broken. Then the cause is hardly one machine's,
+// and their data is all that the group has.
+func (g *group) failure() error {
+	broken := filter(g.Voters(), func(m Member) bool {
+		return g.views[m.ID] != nil && g.views[m.ID].Broken(m.ID)
+	})
+	if len(broken) == 0 || 2*len(broken) < len(g.Voters()) {
+		return nil
+	}
+	return fmt.Errorf("it has no leader, because %d of its %d voters have failed, and so is left alone. "+
+		"Remove the cause, which raftctl groups --problems shows, and restart their processes",
+		len(broken), len(g.Voters()))
 }
 
 // Settled returns the leader's view of each group whose members are certain.

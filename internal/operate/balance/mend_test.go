@@ -2,7 +2,9 @@ package balance
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -95,4 +97,60 @@ func TestMendEndsOnlyTheDrainsThatAreOver(t *testing.T) {
 	}}))
 	require.Equal(t, []Step{{Kind: StepResume, To: "n2"}},
 		c.Mend(Goal{Drained: []raft.PeerID{"n1"}, Even: true}).Steps)
+}
+
+// Replicas fail at random, and some processes keep replicas from before a recovery.
+func TestMendKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
+	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
+		goal, kept := w.goal(3), map[replica]bool{}
+		for _, id := range slices.Sorted(maps.Keys(w.groups)) {
+			g, other := w.groups[id], w.processes[r.IntN(len(w.processes))].ID
+			if g.Recovery = "7-7"; !g.Has(other) {
+				w.data[replica{id, other}], kept[replica{id, other}] = true, true
+			}
+			if m := g.Members[r.IntN(3)]; m.ID != g.Leader && r.IntN(2) == 0 {
+				g.Problems = []Problem{{Kind: health.Silent, Member: m.ID}}
+			}
+		}
+		c := w.cluster()
+		for id, p := range c {
+			for i := range p.Groups {
+				if view := &p.Groups[i]; kept[replica{view.ID, id}] {
+					*view = Group{ID: view.ID, Recovery: noRecovery}
+				} else if view.Down(id) {
+					view.Problems = []Problem{{Kind: health.Failed, Member: id}}
+				}
+			}
+		}
+		goal.Unusable = map[Voter]bool{}
+		for _, v := range c.Unusable() {
+			goal.Unusable[v] = true
+		}
+		replaced := map[Voter]bool{}
+		for _, s := range c.Mend(goal).Steps {
+			require.False(t, kept[replica{s.Group, s.From}] || kept[replica{s.Group, s.To}], s)
+			if s.Kind == StepRemove || s.Kind == StepMove && len(goal.Unusable) > 0 {
+				require.True(t, w.groups[s.Group].Down(s.From), s)
+				replaced[Voter{s.Group, s.From}] = true
+			}
+		}
+		require.Equal(t, goal.Unusable, replaced)
+	})
+}
+
+func TestMendKeepsLeadersOffAProcess(t *testing.T) {
+	for _, even := range []bool{false, true} {
+		w := newWorld(rand.New(rand.NewPCG(1, 0)), 3, 3, 6) // n2 leads all
+		goal := w.goal(3)
+		goal.Even, goal.NoLeaders = even, []raft.PeerID{"n2"}
+		w.run(t, w.cluster().Mend(goal).Steps)
+		for _, g := range w.groups {
+			require.NotEqual(t, raft.PeerID("n2"), g.Leader)
+		}
+		require.Empty(t, w.cluster().Mend(goal).Steps)
+
+		goal.NoLeaders = []raft.PeerID{"n0", "n1", "n2"}
+		goal.Even = false
+		require.Empty(t, w.cluster().Mend(goal).Steps, "somebody has to lead")
+	}
 }

@@ -48,6 +48,8 @@ type Group struct {
 	Life    uint64       `json:"life,omitempty,string"`
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
+	// Recovery is the result of [RecoveryOf]. Earlier releases don't say.
+	Recovery string `json:"recovery,omitempty"`
 	// Changing: a membership change has begun, and is not committed yet.
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
@@ -194,6 +196,16 @@ func (c Cluster) Notices() (all notice.Board) {
 	return all
 }
 
+// KeepOwnNotices drops what each process has stored about the state of others.
+func (c Cluster) KeepOwnNotices() {
+	for id, p := range c { // order: each is changed by itself
+		if p.Notices != nil {
+			p.Notices.Processes = filter(p.Notices.Processes,
+				func(n notice.Process) bool { return n.ID == id })
+		}
+	}
+}
+
 // Heed makes notices count for plans and checks.
 func (c Cluster) Heed(b notice.Board) {
 	for id, p := range c { // order: each is changed by itself
@@ -267,6 +279,15 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	return nil
 }
 
+// CheckRemove returns why a voter can't be taken out before another has its place, or nil. Without
+// one that is down, a group tolerates as many failures as before.
+func (g *Group) CheckRemove(id raft.PeerID) error {
+	if !g.Down(id) {
+		return errors.New("the leader hears it")
+	}
+	return nil
+}
+
 // CheckAdd returns why a process can't get another voter of the group, or nil.
 func (c Cluster) CheckAdd(g *Group, to raft.PeerID) error {
 	err := c.checkTarget(g, to)
@@ -288,6 +309,8 @@ func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 		return errDrained
 	case c[to].State == notice.Retired:
 		return errRetired
+	case g.recovered() && to != g.Incoming() && g.otherSide(c[to].view(g.ID)):
+		return errOtherTarget
 	}
 	return nil
 }

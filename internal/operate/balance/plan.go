@@ -23,6 +23,7 @@ const (
 	// These need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
+	StepRemove      = "remove" // only in a cluster: takes out a voter that is down, and deletes its data
 	StepLocate      = "locate"
 
 	// These are about a process, and have no group.
@@ -168,8 +169,9 @@ type planner struct {
 	loads             []Load
 	first             []Step // before those of the groups
 	unheard           map[address]bool
-	deleted           []Step // purges of the replicas that have missed the deletion of their group
-	mending           bool   // for a cluster, whose operators have other commands than those of Hosts
+	deleted           []Step        // purges of the replicas that have missed the deletion of their group
+	shunned           []raft.PeerID // see Goal.NoLeaders
+	mending           bool          // for a cluster, whose operators have other commands than those of Hosts
 }
 
 func (c Cluster) newPlanner() *planner {
@@ -231,6 +233,8 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 		case !g.led && !p.mending && p.abandoned(g):
 			g.skipped = fmt.Errorf("it has no leader, and most of its voters have no replica. If it was "+
 				"meant to be deleted, run raftctl delete-group %s; otherwise it has lost its majority", g.ID)
+		case !g.led && g.failure() != nil:
+			g.skipped = g.failure()
 		case !g.led:
 			g.skipped = errors.New("it has no leader")
 		case g.Changing:
@@ -261,7 +265,11 @@ func (p *planner) tidy(g *group, only raft.PeerID) {
 		}
 	}
 	for _, id := range g.holders {
-		if _, member := g.Member(id); !member && p.Cluster[id].Managed && (only == "" || id == only) {
+		switch _, member := g.Member(id); {
+		case member || !p.Cluster[id].Managed || only != "" && id != only:
+		case g.otherSide(g.views[id]):
+			g.skipped = cmp.Or(g.skipped, fmt.Errorf("%s keeps %w", id, ErrOtherSide))
+		default:
 			g.add(StepDelete, id, "")
 		}
 	}

@@ -1,6 +1,8 @@
 package balance
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -39,4 +41,37 @@ func (v views) viable(id raft.PeerID) bool {
 		return other != nil && other.Index == own.Index && slices.Equal(other.Members, own.Members)
 	})
 	return own.Leader == id || own.Index > 0 && !own.Changing && len(agreeing) > len(voters)/2
+}
+
+// RecoveryOf names the last recovery of a configuration. The replicas that were given up in it have
+// another name, however long their logs are.
+func RecoveryOf(c *raft.Configuration) string {
+	return fmt.Sprintf("%d-%d", c.Recovery.Term, c.Recovery.Index)
+}
+
+const noRecovery = "0-0"
+
+// ErrOtherSide is why only an operator deletes or overwrites a replica.
+var ErrOtherSide = errors.New("a replica from the other side of a recovery, which may have " +
+	"acknowledged writes that the group lacks; see docs/RUNBOOK.md. To give those up, stop that " +
+	"process and empty its directory, or call Host.Remove there")
+
+var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
+
+func (g *Group) recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
+
+// otherSide reports whether a replica, which may be nil, has data, and does not say that it shares
+// the last recovery of the group.
+func (g *Group) otherSide(replica *Group) bool {
+	return replica != nil && !replica.Empty && g.Recovery != "" && replica.Recovery != g.Recovery &&
+		(g.recovered() || replica.recovered())
+}
+
+// Recovery returns the parameter that has the replica on a process check its side before it is
+// deleted. It is empty if the process does not know the parameter, or has reported no data.
+func (c Cluster) Recovery(g *Group, on raft.PeerID) string {
+	if view := c[on].view(g.ID); view != nil && view.Recovery != "" && !view.Empty {
+		return g.Recovery
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,7 +17,8 @@ import (
 type board struct {
 	mu sync.Mutex
 	Status
-	stuck int // how many groups were last logged as skipped
+	stuck   int    // how many groups were last logged as skipped
+	failure string // of the last round
 }
 
 // Status says what the Loop does. It asks nobody.
@@ -58,12 +60,10 @@ func (m *Loop) announce(d Decision, listed roster) {
 
 // conclude publishes what a round has left undone. It logs skipped groups once there is nothing
 // else to do or to wait for.
-func (r *round) conclude(plan balance.Plan, failure error) {
-	obstacle, skipped := "", plan.Skipped
-	if failure != nil {
-		obstacle = failure.Error()
-	} else if len(skipped) > 0 {
-		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
+func (r *round) conclude(plan balance.Plan, failure obstacle) {
+	first, skipped := failure, plan.Skipped
+	if failure.err == nil && len(skipped) > 0 && len(plan.Steps) == 0 { // or the reason is old
+		first = obstacle{skipped[0].Group, errors.New(skipped[0].Reason)}
 	}
 	stuck := 0
 	if len(plan.Steps) == 0 && r.decision.Waiting == "" {
@@ -71,14 +71,26 @@ func (r *round) conclude(plan balance.Plan, failure error) {
 	}
 	b := &r.board
 	b.mu.Lock()
-	before, stuckBefore := b.Obstacle, b.stuck
-	b.Moves, b.Pending, b.Skipped, b.Obstacle, b.stuck = nil, 0, len(skipped), obstacle, stuck
+	before, stuckBefore := b.failure, b.stuck
+	b.Moves, b.Pending, b.Skipped, b.stuck = nil, 0, len(skipped), stuck
+	b.failure = fmt.Sprint(failure.err)
 	b.mu.Unlock()
+	b.setObstacle(first)
 	switch {
-	case failure != nil && obstacle != before:
-		r.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
+	case failure.err != nil && failure.err.Error() != before:
+		r.Logger.Warn("cluster: mending has met an error, and tries again later",
+			"group", string(failure.group), "error", failure.err)
 	case stuck > 0 && stuck != stuckBefore:
-		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck, "first", obstacle)
+		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck,
+			"first", string(first.group), "why", first.err)
+	}
+}
+
+func (b *board) setObstacle(o obstacle) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.Obstacle, b.ObstacleGroup = "", o.group; o.err != nil {
+		b.Obstacle = o.err.Error()
 	}
 }
 
@@ -94,10 +106,11 @@ func (b *board) beginRound() {
 	b.Rounds++
 }
 
-func (b *board) setPending(steps int) {
+// beginSteps drops the obstacle of the round before, because this one may take hours.
+func (b *board) beginSteps(steps int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.Pending = steps
+	b.Pending, b.Obstacle, b.ObstacleGroup = steps, "", ""
 }
 
 func (b *board) find(g raft.GroupID) (int, bool) {

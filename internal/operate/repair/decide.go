@@ -11,7 +11,7 @@ import (
 
 // Policy says how patient the cluster is.
 type Policy struct {
-	DeadAfter time.Duration // of silence, after which a process loses its replicas
+	DeadAfter time.Duration // for which a process may be away, before it loses its replicas
 	// SteadyAfter is for how long all processes must have answered before anything is evened out. It
 	// keeps a rolling restart, or a process that crashes again and again, from causing moves.
 	SteadyAfter time.Duration
@@ -19,9 +19,10 @@ type Policy struct {
 
 // Decision is what may be done now.
 type Decision struct {
-	Heard   []raft.PeerID // only these are asked, and get replicas
-	Drained []raft.PeerID
-	Dead    []raft.PeerID
+	Heard     []raft.PeerID // only these are asked, and get replicas
+	Drained   []raft.PeerID
+	Dead      []raft.PeerID
+	NoLeaders []raft.PeerID
 
 	Repair bool // groups may be changed
 	Even   bool // also for the sake of balance
@@ -38,11 +39,14 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 		if q.Drained {
 			d.Drained = append(d.Drained, q.ID)
 		}
+		if q.NoLeaders {
+			d.NoLeaders = append(d.NoLeaders, q.ID)
+		}
 		if q.Heard {
 			d.Heard = append(d.Heard, q.ID)
 		}
 		switch {
-		case !q.Heard && q.For >= p.DeadAfter:
+		case !q.Heard && q.Away >= p.DeadAfter:
 			d.Dead = append(d.Dead, q.ID)
 		case q.Drained: // nothing waits for it
 		case !q.Heard:
@@ -75,7 +79,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 // Same reports whether a plan that was made under one decision is right under the other.
 func (d Decision) Same(other Decision) bool {
 	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
-		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead)
+		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead) &&
+		slices.Equal(d.NoLeaders, other.NoLeaders)
 }
 
 // blindness says what is silent, if that is too much for machines that fail one by one: several

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -29,7 +30,7 @@ func look(picture string) (processes []Process) {
 
 // after returns the decision after a picture was seen for some seconds.
 func after(w *Watch, seconds int, picture string) Decision {
-	w.Interval = time.Second
+	w.Interval, w.SteadyAfter = time.Second, policy.SteadyAfter
 	processes := look(picture)
 	for range seconds + 1 {
 		w.See(processes)
@@ -53,11 +54,20 @@ func TestDeadOnlyAfterWatchingForDeadAfter(t *testing.T) {
 	require.Empty(t, after(&Watch{}, 9, "ox oo o").Dead, "a fresh leader starts over")
 }
 
-func TestOneAnswerStartsTheSilenceOver(t *testing.T) {
+func TestOnlyASteadyReturnStartsTheAbsenceOver(t *testing.T) {
 	w := &Watch{}
 	after(w, 9, "ox oo o")
-	after(w, 0, "oo oo o")
-	require.Empty(t, after(w, 9, "ox oo o").Dead)
+	after(w, 3, "oo oo o")
+	require.Empty(t, after(w, 7, "ox oo o").Dead)
+	after(w, 1, "oo oo o") // it crashes again at once
+	require.Len(t, after(w, 0, "ox oo o").Dead, 1)
+}
+
+func TestAVoterIsOverdueAfterAnUnbrokenOutage(t *testing.T) {
+	o, a, b := Outages{}, balance.Voter{Group: "g", ID: "a"}, balance.Voter{Group: "g", ID: "b"}
+	require.Empty(t, o.See(100, 10, []balance.Voter{a, b}))
+	require.Empty(t, o.See(109, 10, []balance.Voter{a}))
+	require.Equal(t, map[balance.Voter]bool{a: true}, o.See(110, 10, []balance.Voter{a, b}))
 }
 
 func TestWaitsWhileMuchIsSilent(t *testing.T) {
@@ -101,7 +111,7 @@ func TestEvensOutOnlyWhenAllAreSteady(t *testing.T) {
 
 func TestPauseStopsEverything(t *testing.T) {
 	processes := look("ox oO o")
-	processes[1].For = time.Hour
+	processes[1].Away = time.Hour
 	d := policy.Decide(processes, true)
 	require.False(t, d.Repair || d.Even)
 	require.Contains(t, d.Waiting, "paused")
@@ -110,6 +120,7 @@ func TestPauseStopsEverything(t *testing.T) {
 // rounds returns at which of some looks a round begins.
 func rounds(p *Pace, looks int, settled bool, at func(look uint64) Situation) (begun []int) {
 	p.Interval, p.Longest = time.Second, 8*time.Second
+	p.Calm = 400 * time.Second
 	for i := range looks {
 		if p.Begin(at(uint64(i))) {
 			begun = append(begun, i)
@@ -128,7 +139,7 @@ func TestPace(t *testing.T) {
 	const settled = true
 	backoff := []int{0, 1, 3, 7, 15, 23}
 
-	require.Equal(t, []int{0}, rounds(&Pace{}, 1000, settled, calm))
+	require.Equal(t, []int{0, 400, 800}, rounds(&Pace{}, 1000, settled, calm))
 	require.Equal(t, backoff, rounds(&Pace{}, 30, !settled, calm))
 	require.Equal(t, backoff, rounds(&Pace{}, 30, settled, changing))
 	require.Equal(t, backoff, rounds(&Pace{}, 30, settled, creating))

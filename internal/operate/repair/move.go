@@ -2,12 +2,13 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/placement"
@@ -15,9 +16,11 @@ import (
 )
 
 // carryOut returns the first failure of a step.
-func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
-	mover := placement.Cluster{Client: &http.Client{Transport: r}, Parallel: parallelMoves,
-		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
+func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure obstacle) {
+	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
+		Patience: r.patience()}
+	// A state machine may take any time to save or restore, unless something else is to be done.
+	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, CopyPatience: r.DeadAfter})
 	if p.Repairs {
 		mover.Parallel = parallelRepairs
 	}
@@ -32,41 +35,47 @@ func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
 		plan.Loads = append(plan.Loads, placement.Load(l))
 	}
 	r.Logger.Info("cluster: mending begins", "steps", len(p.Steps), "first", plan.Steps[0].String())
-	r.board.setPending(len(p.Steps))
+	r.board.beginSteps(len(p.Steps))
 	defer r.followMoves(ctx)()
 	reported := false
 	err := mover.Run(ctx, plan, func(at placement.Progress) {
 		reported = true
-		if at.Err != nil && (ctx.Err() != nil || r.refuses(at.Step.Group)) {
+		if at.Err != nil && (ctx.Err() != nil || errors.Is(at.Err, errCalledOff) ||
+			r.deleted(at.Step.Group)) {
 			r.board.callOff(at.Step.Group)
 			return
 		}
 		switch r.board.note(at); {
-		case at.Err != nil && failure == nil:
-			failure = fmt.Errorf("%v: %w", at.Step, at.Err)
+		case at.Err != nil && failure.err == nil:
+			step := strings.TrimPrefix(at.Step.String(), string(at.Step.Group)+": ")
+			failure = obstacle{at.Step.Group, fmt.Errorf("%s: %w", step, at.Err)}
+			r.board.setObstacle(failure)
 		case at.Err == nil && at.Phase == "":
 			r.moved.note(at.Step)
 		}
 	})
 	if !reported {
-		failure = err // of the survey with which a run begins
+		failure.err = err // of the survey with which a run begins
 	}
 	return failure
 }
 
-// refuses reports whether a step is called off: its group was deleted, or it would begin although
-// the round is closing. A step reports a phase before it changes the group.
-func (r *round) refuses(g raft.GroupID) bool {
-	return g != "" &&
-		(r.record(g).Phase != directory.Ready || r.closing.Load() && !r.board.underWay(g))
+func (r *round) patience() time.Duration {
+	return max(30*time.Second, patienceTimeouts*r.ElectionTimeout)
 }
 
-// RoundTrip implements http.RoundTripper for the mover. By refusing new steps it ends a run early,
-// without interrupting a move as the end of its context would.
-func (r *round) RoundTrip(request *http.Request) (*http.Response, error) {
-	if r.refuses(raft.GroupID(request.URL.Query().Get("group"))) {
-		return &http.Response{StatusCode: http.StatusGone, Request: request,
-			Body: io.NopCloser(strings.NewReader(`{"error": "the plan is out of date"}`))}, nil
+func (r *round) deleted(g raft.GroupID) bool {
+	return g != "" && r.record(g).Phase != directory.Ready
+}
+
+var errCalledOff = errors.New("the plan is out of date")
+
+// proceed calls off the steps of a deleted group. While the round is closing it also calls off
+// those that have not begun, or make no progress. So a run ends early, without interrupting a move
+// as the end of its context would. A step reports a phase before it changes the group.
+func (r *round) proceed(g raft.GroupID, waited time.Duration) error {
+	if r.deleted(g) || r.closing.Load() && (!r.board.underWay(g) || waited > r.patience()) {
+		return errCalledOff
 	}
-	return r.wire.RoundTrip(request)
+	return nil
 }

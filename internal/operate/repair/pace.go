@@ -15,12 +15,14 @@ type Situation struct {
 	Pulses    map[raft.PeerID]Pulse
 }
 
-// Pace decides when a round begins. A round asks every process about every group, so there is none
-// while nothing changes, and they become rare while the changes don't end. That also bounds the
+// Pace decides when a round begins. A round asks every process about every group, so they are rare
+// while nothing changes, and become rare while the changes don't end. That also bounds the
 // harm of a step that something else undoes. Like a [Watch], it counts looks.
 type Pace struct {
 	Interval time.Duration // between looks
 	Longest  time.Duration // pause between rounds that are due
+	// Calm is the pause while nothing changes: a replica that hangs changes no pulse.
+	Calm time.Duration
 
 	basis   *Situation    // of the last round
 	settled bool          // that has found nothing to do
@@ -32,9 +34,9 @@ type Pace struct {
 func (p *Pace) Begin(s Situation) bool {
 	p.waited += p.Interval
 	switch {
-	case p.basis == nil || !s.Same(p.basis.Decision) || restarted(p.basis.Pulses, s.Pulses):
+	case p.basis == nil || p.Outdated(s):
 		p.pause = 0
-	case p.settled && s.Directory == p.basis.Directory &&
+	case p.settled && p.waited < p.Calm && s.Directory == p.basis.Directory &&
 		maps.Equal(s.Pulses, p.basis.Pulses):
 		p.pause = max(0, p.pause-p.Interval) // calm earns a quick answer to the next change
 		return false
@@ -50,6 +52,8 @@ func (p *Pace) End(settled bool) {
 	p.settled, p.waited, p.pause = settled, 0, min(max(2*p.pause, p.Interval), p.Longest)
 }
 
-func restarted(before, now map[raft.PeerID]Pulse) bool {
-	return !maps.EqualFunc(before, now, func(a, b Pulse) bool { return a.Run == b.Run })
+// Outdated reports whether the last round began under another decision, or before a restart.
+func (p *Pace) Outdated(s Situation) bool {
+	return !s.Same(p.basis.Decision) ||
+		!maps.EqualFunc(p.basis.Pulses, s.Pulses, func(a, b Pulse) bool { return a.Run == b.Run })
 }

@@ -55,8 +55,10 @@ const (
 	parallelRepairs = 128
 	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
 	steadyTimeouts = 30
-	// pauseTimeouts is Pace.Longest in election timeouts.
+	// pauseTimeouts is Pace.Longest in election timeouts, unless a quarter of DeadAfter is shorter.
 	pauseTimeouts = 60
+	// calmTimeouts is Pace.Calm in election timeouts.
+	calmTimeouts = 300
 	// patienceTimeouts is placement.Cluster.Patience in election timeouts, unless its default is more.
 	patienceTimeouts = 30
 )
@@ -84,12 +86,14 @@ func (m *Loop) Run(ctx context.Context) {
 	interval := m.ElectionTimeout
 	policy := Policy{DeadAfter: m.DeadAfter,
 		SteadyAfter: min(m.DeadAfter, steadyTimeouts*interval)}
-	watch := Watch{Interval: interval}
-	pace := Pace{Interval: interval, Longest: pauseTimeouts * interval}
+	watch := Watch{Interval: interval, SteadyAfter: policy.SteadyAfter}
+	pace := Pace{Interval: interval, Longest: min(pauseTimeouts*interval, m.DeadAfter/4),
+		Calm: calmTimeouts * interval}
+	outages := Outages{} // belongs to the round that runs
 	var r *round
 	var running sync.WaitGroup
 	defer running.Wait()
-	for {
+	for now := time.Duration(0); ; now += interval {
 		next := time.After(interval)
 		var listed roster
 		m.Read(func(s *directory.State) { listed = roster{s.Index, s.Paused, s.Processes()} })
@@ -107,13 +111,14 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				if !s.Same(r.decision) {
+				if pace.Outdated(s) {
 					r.closing.Store(true)
 				}
 			}
 		}
 		if r == nil && pace.Begin(s) {
 			begun := m.newRound(s.Decision, listed)
+			begun.now, begun.outages = now, outages
 			running.Go(func() { begun.ended <- begun.run(ctx) })
 			r = begun
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -13,11 +14,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// obstacle is a failure, which may concern one group.
+type obstacle struct {
+	group raft.GroupID
+	err   error
+}
+
 // round is one survey, one plan, and its run.
 type round struct {
 	*Loop
 	decision Decision
-	retired  []raft.PeerID
+	now      time.Duration // when it began, by the looks
+	outages  Outages
 	client               // of the processes that are heard
 	closing  atomic.Bool // the decision is out of date: steps under way end, and no other begins
 	ended    chan bool   // see run
@@ -28,9 +36,6 @@ func (m *Loop) newRound(d Decision, listed roster) *round {
 	r := &round{Loop: m, decision: d, ended: make(chan bool, 1)}
 	var heard []directory.Process
 	for _, p := range listed.processes {
-		if p.State == notice.Retired {
-			r.retired = append(r.retired, p.ID)
-		}
 		if slices.Contains(d.Heard, p.ID) {
 			heard = append(heard, p)
 		}
@@ -43,13 +48,15 @@ func (m *Loop) newRound(d Decision, listed roster) *round {
 func (r *round) run(ctx context.Context) (settled bool) {
 	r.board.beginRound()
 	plan, err := r.plan(ctx)
+	failure := obstacle{err: err}
 	if err == nil && len(plan.Steps) > 0 {
-		err = r.carryOut(ctx, plan)
+		failure = r.carryOut(ctx, plan)
 	}
 	if ctx.Err() == nil {
-		r.conclude(plan, err)
+		r.conclude(plan, failure)
 	}
-	return err == nil && len(plan.Steps)+len(plan.Skipped) == 0 && !r.closing.Load()
+	return failure.err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 &&
+		!r.closing.Load()
 }
 
 // plan surveys the processes, brings the directory up to date, and returns what is to be done.
@@ -59,15 +66,28 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	if err != nil {
 		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
 	}
+	processes.KeepOwnNotices()
 	processes.Heed(processes.Notices())
 	if err := r.reassign(ctx, processes.Settled()); err != nil {
 		return balance.Plan{}, err
+	}
+	overdue := r.outages.See(r.now, r.DeadAfter, processes.Unusable())
+	if r.decision.Blind {
+		clear(r.outages)
 	}
 	if !r.decision.Repair {
 		return balance.Plan{}, nil
 	}
 	goal := balance.Goal{Voters: map[raft.GroupID]int{}, Drained: r.decision.Drained,
-		Retired: r.retired, Dead: slices.Concat(r.decision.Dead, r.strangers()), Even: r.decision.Even}
+		Dead: slices.Concat(r.decision.Dead, r.strangers()), Unusable: overdue,
+		NoLeaders: r.decision.NoLeaders, Even: r.decision.Even}
+	r.Read(func(s *directory.State) { // only now: the notice is final, and the id may have a new disk
+		for _, p := range s.Processes() {
+			if p.State == notice.Retired {
+				goal.Retired = append(goal.Retired, p.ID)
+			}
+		}
+	})
 	for id := range groups {
 		goal.Voters[id] = r.Voters
 	}

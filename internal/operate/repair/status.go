@@ -21,8 +21,10 @@ type Status struct {
 	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended
 	// Skipped counts the groups that the last round had to leave as they were.
 	Skipped int `json:"skipped,omitempty"`
-	// Obstacle is the first failure of the last round, or else why it skipped a group.
-	Obstacle string `json:"obstacle,omitempty"`
+	// Obstacle is the first failure of the newest round, or else why that found nothing to do for a
+	// group. ObstacleGroup is the group that it concerns, if any.
+	Obstacle      string       `json:"obstacle,omitempty"`
+	ObstacleGroup raft.GroupID `json:"obstacle_group,omitempty"`
 
 	// These count since the process was started. Each round asks all processes about all groups.
 	Rounds uint64 `json:"rounds"`

@@ -169,6 +169,7 @@ var mayImport = map[string][]string{
 		"internal/operate/health", "internal/operate/relay",
 	},
 	"internal/operate/repair": {
+		"internal/bridge",
 		"raft", "node", "admin", "placement", "internal/net/rpc", "internal/operate/balance",
 		"internal/operate/directory", "internal/operate/health", "internal/operate/notice",
 	},
@@ -180,6 +181,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {
+		"internal/bridge",
 		"raft", "internal/operate/adminjson", "internal/operate/balance", "internal/operate/notice",
 		"internal/hosttest/fleet",           // only in tests
 		"admin", "node", "fsm", "transport", // only in tests

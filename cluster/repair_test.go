@@ -1,0 +1,124 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func (w *ward) awaitObstacle(text string) {
+	w.t.Helper()
+	w.eventually("the obstacle is: "+text,
+		func() bool { return strings.Contains(w.status().Obstacle, text) })
+}
+
+func TestAFailedReplicaIsRebuilt(t *testing.T) {
+	for _, processes := range []int{3, 4} {
+		bubble.Run(t, fmt.Sprint(processes), func(t *testing.T) {
+			var f faults
+			w := newWard(t, processes, 1, f.adjust)
+			w.write()
+			victim := w.holders(w.replica("g0").Status().Group)[0]
+			f.fail(w, "g0", victim)
+			w.awaitUnready(victim)
+			w.requireStill(deadAfter / 2)
+			w.awaitUnready()
+			w.awaitOrder(w.ids()...)
+			w.kill(w.others(victim, w.leader().hostOpts.ID)[0])
+			w.write()
+		})
+	}
+}
+
+func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		var f faults
+		w := newWard(t, 4, 1, f.adjust)
+		f.fail(w, "g0", w.ids()...)
+		w.requireStill(3 * deadAfter)
+		w.awaitObstacle("voters have failed, and so is left alone")
+		require.Equal(t, w.up["n1"].dir.group("g0").ID, w.status().ObstacleGroup)
+	})
+}
+
+func TestAProcessInACrashLoopIsReplaced(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 2)
+		w.kill("n3")
+		w.start("n6")
+		for range 4 {
+			time.Sleep(deadAfter / 2)
+			w.start("n3")
+			time.Sleep(2 * time.Second)
+			w.kill("n3")
+		}
+		require.Len(t, slices.Collect(w.up["n6"].host.Stored()), 2)
+		w.awaitOrder(w.ids()...)
+	})
+}
+
+func TestASuccessorMayHaveTheAddressOfADeadProcess(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 2)
+		w.write()
+		w.kill("n3")
+		w.adjust = append(w.adjust,
+			func(h *node.HostOptions, _ *Options) { h.Transport = w.net.Transport(rigAddr("n3")) })
+		w.start("n6")
+		w.awaitUnready()
+		w.kill("n1")
+		w.write()
+	})
+}
+
+func TestTheOtherSideOfARecoveryWaitsForAnOperator(t *testing.T) {
+	for _, returning := range []int{1, 2} {
+		bubble.Run(t, fmt.Sprint(returning), func(t *testing.T) {
+			w := newWard(t, 3, 0)
+			for _, id := range []raft.PeerID{"n4", "n5", "n6"} {
+				w.start(id)
+			}
+			require.NoError(t, w.up["n1"].Create(w.minute(), "g0"))
+			w.groups++
+			w.awaitOrder(w.ids()...)
+			g := w.up["n1"].dir.group("g0").ID
+			holders := w.holders(g)
+			survivor, _ := w.up[holders[0]].host.Group(g)
+			for _, id := range holders[1:] { // these replicas are taken for lost
+				n, _ := w.up[id].host.Group(g)
+				require.NoError(t, n.Stop(w.minute()))
+			}
+			time.Sleep(deadAfter / 2)
+			self := raft.Peer{ID: holders[0], Addr: rigAddr(holders[0])}
+			require.NoError(t, survivor.ResetPeers(w.minute(), []raft.Peer{self}))
+			w.eventually("it has three voters again",
+				func() bool { return len(survivor.Status().Configuration.Voters) == 3 })
+			for _, id := range holders[1:][:returning] {
+				w.stop(id)
+				w.start(id)
+			}
+			time.Sleep(2 * deadAfter)
+			require.Subset(t, w.holders(g), holders)
+			w.awaitObstacle("side")
+
+			for _, id := range holders[1:] { // as the obstacle says
+				w.awaitUnready()
+				w.stop(id)
+				w.wipe(id)
+				w.start(id)
+			}
+			w.awaitOrder(w.ids()...)
+		})
+	}
+}
