@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/placement"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // After a recovery, the majority that was taken for lost returns. To each side, the replicas of the
@@ -30,13 +31,17 @@ func TestNoSideOfASplitGroupIsDeleted(t *testing.T) {
 		_, err := f.DeleteGroup(ctx, "g0") // both sides have one life, so both would end
 		require.ErrorContains(t, err, "of the same name")
 
-		// An operator who does not see the other side's leader relies on the replica to refuse.
+		// An operator who does not see the other side's leader is told of it by the replica.
 		follower := "b"
 		if b, _ := f.Process("b").Group("g0"); b.Status().Leader.ID == "b" {
 			follower = "c"
 		}
 		f.Cluster.Addrs = []string{"http://a", "http://" + follower}
-		require.ErrorContains(t, f.Run(ctx, f.must(f.Rebalance(ctx)), nil), "is kept")
+		require.ErrorContains(t, f.Run(ctx, f.must(f.Rebalance(ctx)), nil), "other side of a recovery")
+		stale := placement.Plan{Steps: []placement.Step{
+			{Kind: "delete", Group: "g0", From: raft.PeerID(follower)},
+		}}
+		require.ErrorContains(t, f.Run(ctx, stale, nil), "is kept")
 		require.Equal(t, "abc", f.holders("g0"))
 	})
 }

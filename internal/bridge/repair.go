@@ -7,7 +7,7 @@ import (
 )
 
 // Repair is how a run of package placement differs if a cluster repairs itself by it. Its directory
-// records the drains, so each process stores only the notice about itself, which ends with its disk.
+// records the drains, so a process stores only the notice about itself, which ends with its disk.
 type Repair struct {
 	// Proceed is called before each action of a step, with the time since its last progress. An error
 	// calls the step off.

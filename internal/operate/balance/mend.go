@@ -173,8 +173,8 @@ func (g *group) failure() error {
 	if len(broken) == 0 || 2*len(broken) < len(g.Voters()) {
 		return nil
 	}
-	return fmt.Errorf("it has no leader, because %d of its %d voters have failed, and so is left alone. "+
-		"Remove the cause, which raftctl groups --problems shows, and restart their processes",
+	return fmt.Errorf("it has no leader, because %d of its %d voters have failed, and so is left "+
+		"alone. Remove the cause, which raftctl groups --problems shows, and restart their processes",
 		len(broken), len(g.Voters()))
 }
 

@@ -23,7 +23,7 @@ const (
 	// These need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
-	StepRemove      = "remove" // only in a cluster: takes out a voter that is down, and deletes its data
+	StepRemove      = "remove" // only in a cluster, see planner.replace
 	StepLocate      = "locate"
 
 	// These are about a process, and have no group.
@@ -169,9 +169,10 @@ type planner struct {
 	loads             []Load
 	first             []Step // before those of the groups
 	unheard           map[address]bool
-	deleted           []Step        // purges of the replicas that have missed the deletion of their group
-	shunned           []raft.PeerID // see Goal.NoLeaders
-	mending           bool          // for a cluster, whose operators have other commands than those of Hosts
+	deleted           []Step // purges of the replicas that have missed the deletion of their group
+	mending           bool   // for a cluster, whose operators have other commands than those of Hosts
+
+	shunned []raft.PeerID // see Goal.NoLeaders
 }
 
 func (c Cluster) newPlanner() *planner {

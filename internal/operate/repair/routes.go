@@ -43,7 +43,8 @@ func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {
 		g := m.record(view.ID)
-		a := directory.Assignment{ID: view.ID, Voters: len(view.Voters()), Conf: view.Index}
+		a := directory.Assignment{ID: view.ID, Voters: len(view.Voters()), Conf: view.Index,
+			Term: view.Term}
 		same := a.Voters == g.Voters
 		for _, member := range view.Members {
 			if !member.Incoming() {
@@ -51,7 +52,7 @@ func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 			}
 		}
 		same = same && len(a.Replicas) == len(g.Replicas)
-		if g.Phase == directory.Ready && a.Conf > g.Conf && !same {
+		if g.Phase == directory.Ready && a.Follows(g) && !same {
 			all = append(all, a)
 		}
 	}
@@ -117,6 +118,7 @@ func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID
 		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
 			url.Values{"group": {string(id)}}, &view)
 		if err == nil && view.Has(member) && !view.Changing {
+			view.Term = r.record(id).Term // a follower's own may be newer than its configuration
 			views = append(views, view)
 		}
 	}
