@@ -38,6 +38,7 @@ type Cluster struct {
 	launched chan struct{}    // closed when pilot.Wait no longer blocks
 	dir      *localCopy
 	rpc      *rpc.Endpoint
+	fetcher  fetcher
 	replicas replicas
 
 	router router
@@ -71,6 +72,7 @@ func Start[S any](
 		log:        cmp.Or(host.Logger, logs.Default()).With("peer", string(host.ID)),
 		newMachine: app.NewMachine, version: app.Version(),
 		launched: make(chan struct{}), done: make(chan struct{}),
+		fetcher: fetcher{turn: make(chan struct{}, 1)},
 	}
 	if c.host, err = node.NewHost(host); err != nil {
 		return nil, err
@@ -99,13 +101,14 @@ func (c *Cluster) start() error {
 		return err
 	}
 	c.atStop(c.rpc.Close)
-	for _, start := range []func() error{c.startMender, c.startRouter, c.startOperator} {
+	for _, start := range []func() error{c.startSync, c.startMender, c.startRouter, c.startOperator} {
 		if err := start(); err != nil {
 			return err
 		}
 	}
 	c.spawn(c.keepRegistered)
 	c.whileLeading(c.placeGroups)
+	c.whileLeading(c.collect)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -19,9 +21,10 @@ import (
 //
 // After a restart, a member applies its log only when a leader says what is committed. So that the
 // process can serve without that leader, it keeps a journal of what it has applied. Readers see the
-// state from the journal until the member has caught up with it.
+// state from the journal until the member has caught up with it. The same goes for a state that
+// another process has sent, because the member does not hear its leader.
 type localCopy struct {
-	writing sync.Mutex // held for a whole change, with the journal and the watchers
+	writing chan struct{} // full for a whole change, with the journal and the watchers
 	journal journal
 	watches []func(directory.Changes)
 
@@ -33,15 +36,24 @@ type localCopy struct {
 	saved   *directory.State                  // nil once applied has taken its place
 	next    chan struct{}                     // closed at the next change
 	waiters map[string]map[chan struct{}]bool // see follow
+	fetched int                               // how many states have come from other processes
+	// The copy has all that was committed before the last of these times.
+	firstSync, lastSync time.Time
 }
 
 func openCopy(dir string, log *slog.Logger) *localCopy {
 	d := &localCopy{
 		journal: journal{dir: dir, log: log}, applied: directory.New(), next: make(chan struct{}),
-		waiters: map[string]map[chan struct{}]bool{},
+		waiters: map[string]map[chan struct{}]bool{}, writing: make(chan struct{}, 1),
 	}
 	d.saved = d.journal.load()
 	return d
+}
+
+// write waits until no other change is under way. That may take as long as the disk does.
+func (d *localCopy) write() (done func()) {
+	d.writing <- struct{}{}
+	return func() { <-d.writing }
 }
 
 // read calls f with the state, which may be stale. f must not block, or keep the state. It may keep
@@ -90,35 +102,79 @@ func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
 
 // watch has f called after each change. f may read, and must not block.
 func (d *localCopy) watch(f func(directory.Changes)) {
-	d.writing.Lock()
-	defer d.writing.Unlock()
+	defer d.write()()
 	d.watches = append(d.watches, f)
 }
 
-// confirm notes that the member has applied all that was committed when the process started.
-func (d *localCopy) confirm() {
-	if d.current.Load() {
-		return
+// syncMark is the beginning of an attempt to bring the copy up to date.
+type syncMark struct {
+	at      time.Time
+	fetched int
+	byPeer  bool
+}
+
+func (d *localCopy) beginSync() syncMark {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return syncMark{at: time.Now(), fetched: d.fetched}
+}
+
+// confirm notes that such an attempt has succeeded. A peer's state, unless it is nil, replaces the
+// copy. The saved state goes even if its index is higher: the directory may have gone back in time.
+func (d *localCopy) confirm(m syncMark, peers *directory.State) {
+	defer d.write()()
+	d.mu.Lock()
+	before := d.saved
+	switch {
+	case peers != nil && peers.Index > d.applied.Index:
+		d.saved = peers
+		d.fetched++
+	case peers != nil, !m.byPeer && m.fetched == d.fetched:
+		d.saved = nil
 	}
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	if !d.current.Swap(true) {
-		d.publish(directory.Changes{All: true}, nil)
+	if m.at.After(d.lastSync) {
+		d.lastSync = m.at
+	}
+	if d.firstSync.IsZero() {
+		d.firstSync = time.Now()
+	}
+	d.mu.Unlock()
+	if !d.current.Swap(true) || d.saved != before {
+		d.announce(directory.Changes{All: true}, nil)
 	}
 }
 
-// publish stores a change of the applied state and announces it, unless readers see the saved one.
+// currentWithin reports whether the copy has all that was committed until a short time ago.
+func (d *localCopy) currentWithin(limit time.Duration) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return time.Since(d.lastSync) < limit
+}
+
+// age returns how long ago the copy was first up to date.
+func (d *localCopy) age() time.Duration {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return time.Since(d.firstSync)
+}
+
+// publish announces a change of the applied state, unless readers see the saved one.
 func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	if d.saved != nil {
-		if !d.current.Load() && d.applied.Index < d.saved.Index {
+		if d.applied.Index < d.saved.Index {
 			return
 		}
 		d.mu.Lock()
 		d.saved, ch.All = nil, true
 		d.mu.Unlock()
 	}
+	d.announce(ch, steps)
+}
+
+// announce stores a change of what readers see, and tells them.
+func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	if ch.All {
-		d.journal.rewrite(d.applied)
+		d.journal.rewrite(cmp.Or(d.saved, d.applied))
 	} else {
 		d.journal.append(steps, d.applied)
 	}
@@ -148,8 +204,7 @@ func nudge(c chan<- struct{}) {
 }
 
 func (d *localCopy) close() {
-	d.writing.Lock()
-	defer d.writing.Unlock()
+	defer d.write()()
 	d.journal.close()
 }
 
@@ -166,8 +221,7 @@ func (d *localCopy) Apply(e raft.Entry) any {
 // ApplyBatch implements [fsm.BatchApplier]. A command that can't be read fails the member: a later
 // release may understand it, so a refusal would let the states diverge.
 func (d *localCopy) ApplyBatch(b *fsm.Batch) error {
-	d.writing.Lock()
-	defer d.writing.Unlock()
+	defer d.write()()
 	var ch directory.Changes
 	var steps []byte
 	for i := range b.Entries {
@@ -215,8 +269,7 @@ func (d *localCopy) Restore(r fsm.SnapshotReader) error {
 	if err != nil {
 		return err
 	}
-	d.writing.Lock()
-	defer d.writing.Unlock()
+	defer d.write()()
 	d.mu.Lock()
 	d.applied = s
 	d.mu.Unlock()

@@ -121,17 +121,6 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 	}
 }
 
-// sync returns when this process's copy has all that the directory had committed before the call.
-func (c *Cluster) sync(ctx context.Context) error {
-	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
-		_, err := n.Read(ctx)
-		if err == nil {
-			c.dir.confirm()
-		}
-		return err
-	})
-}
-
 // propose has the directory apply a command, perhaps more than once, and returns when this
 // process's copy has it. The error is a refusal from package directory, or leaves the outcome open.
 // It wraps [raft.ErrVersion] if the command has to wait until all processes are upgraded.
@@ -140,19 +129,27 @@ func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 		return err
 	}
 	var refusal error
-	err := c.ask(ctx, func(ctx context.Context, n *node.Node) error {
-		cmd := cmd.For(c.dir.version.Load())
-		var needs uint32 // to the Raft group, version 1 of the format is no version
-		if cmd.Version() > 1 {
-			needs = cmd.Version()
-		}
-		result, err := n.Apply(ctx, cmd.Encode(), node.NeedsVersion(needs))
-		if refusal, _ = result.Value.(error); err == nil {
-			c.dir.confirm()
-		}
+	err := c.ask(ctx, func(ctx context.Context, n *node.Node) (err error) {
+		refusal, err = c.proposeOnce(ctx, n, cmd)
 		return err
 	})
 	return cmp.Or(err, refusal)
+}
+
+func (c *Cluster) proposeOnce(
+	ctx context.Context, n *node.Node, cmd directory.Command,
+) (refusal, err error) {
+	cmd = cmd.For(c.dir.version.Load())
+	var needs uint32 // to the Raft group, version 1 of the format is no version
+	if cmd.Version() > 1 {
+		needs = cmd.Version()
+	}
+	begun := c.dir.beginSync()
+	result, err := n.Apply(ctx, cmd.Encode(), node.NeedsVersion(needs))
+	if refusal, _ = result.Value.(error); err == nil {
+		c.dir.confirm(begun, nil)
+	}
+	return refusal, err
 }
 
 // upgraded reports whether all processes run this release, and can no longer go back. It asks
@@ -237,6 +234,10 @@ func (c *Cluster) keepRegistered() {
 		p, _ := s.Process(self.ID)
 		return p.Run != c.run
 	}
+	if c.sync(c.life) != nil {
+		return
+	}
+	c.awaitClaims()
 	for warned := false; c.await(c.life, missing) == nil; {
 		self.State = keeper.Board().State(self.ID) // a drain outlasts the directory's record
 		err := c.propose(c.life,

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -75,13 +76,14 @@ func TestARestartedFounderDoesNotFound(t *testing.T) {
 
 		r.kill("n1", "n2", "n3")
 		f.refuse.Store(false)
+		before := f.of(first.ID)
 		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
 			r.start(id)
 		}
 		r.eventually("the cluster has completed the creation by itself", func() bool {
 			return r.up["n1"].dir.group("acme").Phase == directory.Ready
 		})
-		require.Equal(t, 3, f.of(first.ID))
+		require.Equal(t, before, f.of(first.ID))
 		r.eventually("one attempt is left", func() bool { return len(r.storedIDs()) == 1 })
 		require.Zero(t, r.sum("acme"))
 	})
@@ -124,14 +126,12 @@ func TestARestoredDirectoryHarmsNoGroup(t *testing.T) {
 		after := r.createWith("after", 2)
 
 		require.NoError(t, member.Restore(r.minute(), &backup))
-		again := r.createWith("after", 3)
-		r.createWith("another", 4)
+		another := r.createWith("another", 4)
 		time.Sleep(30 * time.Second)
 
-		require.NotEqual(t, after, again, "no id is used twice")
-		require.Len(t, r.holders(after), 3, "a group that the directory has never heard of is kept")
+		require.NotEqual(t, path.Ext(string(after)), path.Ext(string(another)), "no number is used twice")
 		require.Equal(t, []int{3, 3}, []int{f.of(before), f.of(after)})
-		require.Equal(t, []int{1, 3}, []int{r.sum("before"), r.sum("after")})
+		require.Equal(t, []int{1, 2}, []int{r.routedSum("n1", "before"), r.routedSum("n1", "after")})
 	})
 }
 

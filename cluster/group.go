@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -17,7 +18,8 @@ import (
 // Commands and linearizable queries go to the group's leader. A query with [node.Stale] or
 // [node.MaxStale] goes to any voter, and to this process first. Calls wait for a leader until their
 // context ends, and follow it when it moves. They need no quorum of the directory, unless this
-// process does not know the name.
+// process does not know the name. A Stale query waits, too, once the replica has heard neither from
+// the directory nor from its group's leader for ten election timeouts.
 //
 // A command is sent again only if it is known not to be in the log, or if it has a [typed.Key].
 // Without a key, it fails with the outcome [raft.Unknown] when the leader's process falls silent.
@@ -68,9 +70,8 @@ type route struct {
 	c    *Cluster
 	name string
 
-	mu      sync.Mutex
-	id      raft.GroupID
-	lookups int // of id
+	mu sync.Mutex
+	id raft.GroupID
 }
 
 // StateMachine implements bridge.Router.
@@ -90,32 +91,41 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// groupID returns the Raft group that calls go to.
-func (r *route) groupID(ctx context.Context) (raft.GroupID, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.id == "" {
-		r.mu.Unlock()
-		id, err := r.c.findGroup(ctx, r.name)
-		if r.mu.Lock(); err != nil {
-			return "", err
+// record returns the record of the group that calls go to, which is Ready or Deleting. A name from a
+// copy that is not trusted is only a place to try: it may belong to a later group by now.
+func (r *route) record(ctx context.Context) (g directory.Group, err error) {
+	if r.pinned() == "" {
+		trusted := r.c.upgraded() && r.c.trusted() // version 1 does not reserve names
+		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
+			return g, err
 		}
-		if r.id == "" {
-			r.id = id
-		}
+		r.pin(g.ID)
 	}
-	r.lookups++
-	return r.id, nil
+	id := r.pinned()
+	r.c.dir.read(func(s *directory.State) { g, _ = s.GroupByID(id) })
+	if g.Phase != directory.Ready && g.Phase != directory.Deleting {
+		return g, errDeleted
+	}
+	return g, nil
 }
 
-// forget undoes the route's first use, and reports whether there has been no other.
-func (r *route) forget() bool {
+// noGroup is the id of a route whose concurrent calls have met two groups of its name.
+const noGroup raft.GroupID = "/"
+
+// pin makes all later calls go to a group.
+func (r *route) pin(id raft.GroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lookups == 1 {
-		r.id = ""
+	if r.id != "" && r.id != id {
+		id = noGroup
 	}
-	return r.lookups == 1
+	r.id = id
+}
+
+func (r *route) pinned() raft.GroupID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.id
 }
 
 func (r *route) fail(call *groupCall, outcome raft.Outcome, cause error) error {

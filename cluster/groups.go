@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,16 +36,20 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
 		return raft.NotAppended, err // unless the group was adopted
 	}
-	if err := c.sync(ctx); err != nil {
+	g, err := c.lookUp(ctx, name)
+	if err != nil {
 		return raft.NotAppended, err
 	}
-	g := c.dir.group(name)
 	for g.Phase == "" || g.Phase == directory.Deleting {
+		if name == "." || name == ".." { // earlier releases have allowed them
+			return raft.NotAppended, fmt.Errorf("%w: %q can't be a part of a URL or a path",
+				directory.ErrName, name)
+		}
 		limit, err := c.awaitRoom(ctx, name)
 		if err != nil {
 			return raft.NotAppended, err
 		}
-		err = c.propose(ctx, directory.Command{Create: &directory.Create{Name: name, Limit: limit}})
+		err = c.record(ctx, directory.Create{Name: name, Limit: limit})
 		switch {
 		case errors.Is(err, directory.ErrDeleting):
 			continue
@@ -59,14 +64,43 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 		break
 	}
 	// A group that is deleted meanwhile counts as created before that.
-	g, err := c.awaitGroup(ctx, name, func(now directory.Group) bool {
-		return now.Created != g.Created ||
-			now.Phase != directory.Placing && now.Phase != directory.Founding
+	g, err = c.awaitGroup(ctx, name, func(now directory.Group) bool {
+		return now.Created != g.Created || now.Phase == "" || now.Phase == directory.Ready ||
+			now.Phase == directory.Deleting
 	})
 	if err != nil {
 		return raft.Unknown, fmt.Errorf("%w: %s; the cluster keeps trying", err, c.whyUnfinished(g))
 	}
 	return raft.Committed, nil
+}
+
+var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
+	"created and deleted meanwhile")
+
+// record proposes a creation. It repeats that only while the name has stayed as it was, so that it
+// does not undo a deletion of the group that its first attempt has made.
+func (c *Cluster) record(ctx context.Context, create directory.Create) error {
+	touched, stop := c.dir.follow(create.Name)
+	defer stop()
+	var refusal error
+	open := false
+	err := c.ask(ctx, func(ctx context.Context, n *node.Node) (err error) {
+		if open {
+			if err := c.readOwn(ctx, n); err != nil {
+				return err
+			}
+			if len(touched) > 0 {
+				if c.dir.group(create.Name).Phase == "" {
+					refusal = errCreationOpen
+				}
+				return nil
+			}
+		}
+		refusal, err = c.proposeOnce(ctx, n, directory.Command{Create: &create})
+		open = open || raft.OutcomeOf(err) != raft.NotAppended
+		return err
+	})
+	return cmp.Or(err, refusal)
 }
 
 // awaitRoom waits until a name could be recorded, and returns how many groups the cluster may have.
@@ -90,23 +124,39 @@ func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err er
 func notDeleting(g directory.Group) bool { return g.Phase != directory.Deleting }
 
 func (c *Cluster) whyUnfinished(g directory.Group) string {
-	if g.Phase == directory.Founding {
+	var reserved bool
+	c.dir.read(func(s *directory.State) { reserved = s.Reserved(g.Name) })
+	switch {
+	case g.Phase == directory.Founding:
 		return fmt.Sprintf("the group has not reported a leader among %v", g.Replicas)
+	case g.Phase == directory.Found:
+		return whyNotAdopted(g)
+	case reserved:
+		return fmt.Sprintf("a process has missed the deletion of an earlier group of that name, which "+
+			"keeps the name reserved for about %v", trustTimeouts*c.timeout)
 	}
 	return fmt.Sprintf("the group is not placed yet, which needs the directory's leader, and %d "+
 		"processes with room of which most are up", c.opts.Replicas)
 }
 
-func whyNotDeleted(g directory.Group) string {
-	return fmt.Sprintf("the processes %v may still have a majority of its replicas; it waits "+
-		"until they return, or count as dead", g.Replicas)
+func whyNotAdopted(g directory.Group) string {
+	return fmt.Sprintf("the group is older than the directory, and has not reported a leader among "+
+		"%v; start those processes, recover the group, or delete it", g.Replicas)
 }
 
-// Delete deletes a group for good, with all its data. It returns when too few replicas are left to
-// serve a request. The others are deleted soon, or when their processes return. The name can then
-// be used for a new, empty group. If there is no such group, that is no error.
+func whyNotDeleted(g directory.Group) string {
+	return fmt.Sprintf("the group has not ended, and its replicas on %v may still serve; it waits "+
+		"until the silent processes return or count as dead, so drain those that are gone for good",
+		g.Replicas)
+}
+
+// Delete deletes a group for good, with all its data. It returns when the group has ended: no
+// command and no linearizable query succeeds any more. The replicas are deleted soon, or when their
+// processes return. The name can then be used for a new, empty group. If there is no such group,
+// that is no error.
 //
-// Delete waits until ctx ends for the directory, and for a majority of the group's processes. If
+// Delete waits until ctx ends for the directory, and for a majority of the group. A group that
+// has none, or hangs, ends when every process has learned of the deletion or counts as dead. If
 // [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by
 // itself. It is safe to call again, unless the name has been created again since.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
@@ -117,15 +167,16 @@ func (c *Cluster) Delete(ctx context.Context, name string) error {
 }
 
 func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error) {
-	if err := c.sync(ctx); err != nil {
+	g, err := c.lookUp(ctx, name)
+	if err != nil {
 		return raft.NotAppended, err
 	}
-	g := c.dir.group(name)
 	if g.Phase == "" {
 		return raft.Committed, nil
 	}
 	created := g.Created
-	err := c.propose(ctx, directory.Command{Delete: &directory.Delete{Name: name, Created: created}})
+	err = c.propose(ctx,
+		directory.Command{Delete: &directory.Delete{Name: name, Created: created, ByLog: true}})
 	if err != nil {
 		return raft.Unknown, err
 	}
@@ -146,7 +197,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	var names []string
 	c.dir.read(func(s *directory.State) {
 		for g := range s.Groups() {
-			if g.Phase == directory.Ready || g.Phase == directory.Deleting {
+			if g.Phase != directory.Placing && g.Phase != directory.Founding {
 				names = append(names, g.Name)
 			}
 		}
@@ -162,13 +213,17 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil
 	}
-	if err := c.sync(ctx); err != nil {
-		return directory.Group{}, err
-	}
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	g, err := c.awaitGroup(ctx, name, notDeleting)
+	if _, err := c.lookUp(ctx, name); err != nil {
+		return directory.Group{}, err
+	}
+	g, err := c.awaitGroup(ctx, name, func(g directory.Group) bool {
+		return g.Phase != directory.Deleting && g.Phase != directory.Found
+	})
 	switch {
+	case err != nil && g.Phase == directory.Found:
+		return directory.Group{}, fmt.Errorf("%w: %s", err, whyNotAdopted(g))
 	case err != nil:
 		return directory.Group{}, fmt.Errorf("%w: the group is being deleted: %s", err, whyNotDeleted(g))
 	case g.Phase != directory.Ready:

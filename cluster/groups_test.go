@@ -38,7 +38,6 @@ func TestCreateAndDeleteOnAnyProcess(t *testing.T) {
 		require.Len(t, r.holders(id), 3)
 
 		require.NoError(t, r.up["n4"].Delete(r.minute(), "acme"))
-		require.Less(t, len(r.holders(id)), 2, "no majority is left")
 		require.NoError(t, r.up["n2"].Delete(r.minute(), "acme"))
 		_, err = r.up["n3"].resolve(r.minute(), "acme")
 		require.ErrorIs(t, err, ErrNoGroup)
@@ -124,7 +123,7 @@ func TestANameIsNotFreeWhileItsGroupHasAMajority(t *testing.T) {
 		c := r.leader()
 
 		err := c.Delete(r.within(20*time.Second), "acme")
-		require.ErrorContains(t, err, fmt.Sprint(away))
+		require.ErrorContains(t, err, "has not ended")
 		require.Equal(t, raft.Committed, raft.OutcomeOf(err))
 		_, err = tallyAdd.Do(r.minute(), r.member(away[0], id), 1)
 		require.NoError(t, err, "the two that know of no deletion still serve")
@@ -188,7 +187,8 @@ func TestNames(t *testing.T) {
 			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 			require.NoError(t, c.Delete(r.minute(), name))
 		}
-		for _, name := range []string{"..", "jraft.directory", "a.abcdef-1", strings.Repeat("x", 48)} {
+		require.ErrorIs(t, c.Create(r.minute(), ".."), directory.ErrName)
+		for _, name := range []string{"...", "jraft.directory", "a.abcdef-1", strings.Repeat("x", 48)} {
 			require.NoError(t, c.Create(r.minute(), name))
 			_, ok := configured.Load(name)
 			require.True(t, ok, name)

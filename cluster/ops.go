@@ -94,7 +94,7 @@ func intended(g directory.Group) adminjson.ClusterGroup {
 	out := adminjson.ClusterGroup{Name: g.Name, Group: g.ID, Replicas: slices.Clone(g.Replicas)}
 	if g.Phase == directory.Deleting {
 		out.State = adminjson.Deleting
-	} else if g.Phase != directory.Ready {
+	} else if g.Phase == directory.Placing || g.Phase == directory.Founding {
 		out.State = adminjson.Creating
 	}
 	return out

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -12,8 +11,8 @@ import (
 )
 
 const (
-	// foundingTimeouts is for how many election timeouts founders may try, before the group gets
-	// another id and other founders. With one of them down, the first election waits for four.
+	// foundingTimeouts is for how many election timeouts the first founders may try, before the group
+	// gets another id and other founders. With one of them down, the first election waits for four.
 	foundingTimeouts = 12
 	// maxFoundings is how many groups are founded at once, so that a burst does not time out.
 	maxFoundings = 128
@@ -23,8 +22,15 @@ const (
 type placer struct {
 	*Cluster
 	member *node.Node
-	series directory.Series           // the ids that this leader has proposed
-	since  map[raft.GroupID]time.Time // when it first saw each founding
+	series directory.Series   // the ids that this leader has proposed
+	tries  map[string]attempt // by name
+}
+
+// attempt is a founding. Each has twice the time of the last one that was too slow.
+type attempt struct {
+	id       raft.GroupID
+	since    time.Time // when this leader first saw it
+	patience time.Duration
 }
 
 // placeGroups runs on the directory's leader.
@@ -36,7 +42,7 @@ func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 		var again <-chan time.Time
 		works := p.working()
 		c.dir.read(func(s *directory.State) {
-			due, unfinished := p.due(s)
+			due, unfinished := p.due(s, works)
 			if place = p.plan(s, due, works); unfinished {
 				again = time.After(c.timeout)
 			}
@@ -65,22 +71,46 @@ func (p *placer) working() map[raft.PeerID]bool {
 
 // due returns the groups that get founders next, and whether any group is unfinished. It looks at
 // no more groups than may be founded at once.
-func (p *placer) due(s *directory.State) (due []directory.Group, unfinished bool) {
-	since, now := map[raft.GroupID]time.Time{}, time.Now()
+func (p *placer) due(
+	s *directory.State, works map[raft.PeerID]bool,
+) (due []directory.Group, unfinished bool) {
+	tries, now, least := map[string]attempt{}, time.Now(), foundingTimeouts*p.timeout
 	for g := range s.In(directory.Founding) {
-		if since[g.ID] = cmp.Or(p.since[g.ID], now); now.Sub(since[g.ID]) >= foundingTimeouts*p.timeout {
+		a := p.tries[g.Name]
+		if a.id != g.ID {
+			if now.Sub(a.since) >= a.patience {
+				a.patience *= 2
+			}
+			a = attempt{g.ID, now, max(least, a.patience)}
+		}
+		tries[g.Name] = a
+		if age := now.Sub(a.since); age >= a.patience || age >= least && !mayFound(s, g, works) {
 			due = append(due, g)
 		}
 	}
-	p.since = since
-	room := maxFoundings - len(since)
+	p.tries = tries
+	room := maxFoundings - len(tries)
 	for g := range s.In(directory.Placing) {
+		if s.Reserved(g.Name) {
+			continue
+		}
 		if room--; room < 0 {
 			break
 		}
 		due = append(due, g)
 	}
-	return due[:min(len(due), maxFoundings)], len(since)+len(due) > 0
+	return due[:min(len(due), maxFoundings)], len(tries)+len(due) > 0
+}
+
+// mayFound reports whether most founders of a group work, and have not restarted.
+func mayFound(s *directory.State, g directory.Group, works map[raft.PeerID]bool) bool {
+	able := 0
+	for _, f := range g.Founders {
+		if p, _ := s.Process(f.ID); works[f.ID] && p.Run == f.Run {
+			able++
+		}
+	}
+	return 2*able > len(g.Founders)
 }
 
 func (p *placer) plan(

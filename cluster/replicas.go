@@ -32,11 +32,10 @@ type replicas struct {
 	busy      map[raft.GroupID]bool
 	failed    map[raft.GroupID]bool // to be tried again, and logged already
 	// tickets are the groups that this process may bootstrap. It gets one by applying the entry that
-	// names this very run as a founder, which happens once, and uses it up. So neither a replay, nor a
-	// restored directory, nor a lost disk can make it found a group again.
+	// names this very run as a founder, which happens once, and uses it up when the replica starts. So
+	// neither a replay, nor a restored directory, nor a lost disk can make it found a group again.
 	tickets map[raft.GroupID][]directory.Founder
-	// heralds wait for the first leader of groups that are Founding.
-	heralds map[raft.GroupID]context.CancelFunc
+	heralds map[raft.GroupID]herald
 }
 
 // startReplicas starts the stored replicas, and then follows the directory.
@@ -45,7 +44,7 @@ func (c *Cluster) startReplicas() {
 		wake: make(chan struct{}, 1), all: true, addresses: true,
 		due: map[raft.GroupID]bool{}, busy: map[raft.GroupID]bool{}, failed: map[raft.GroupID]bool{},
 		tickets: map[raft.GroupID][]directory.Founder{},
-		heralds: map[raft.GroupID]context.CancelFunc{},
+		heralds: map[raft.GroupID]herald{},
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
@@ -56,15 +55,18 @@ func (c *Cluster) startReplicas() {
 	c.spawn(c.dispatch)
 }
 
-// startReplica is admin.Replicas.Start. It tells the directory first, so that a deletion of the
-// group waits for this replica, too.
+// startReplica is admin.Replicas.Start. It refuses if the group is deleted, or the process drained.
 func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
 	defer cancel()
-	enlist := directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}}
 	// A drained process still starts what it has stored: the mover does that before it deletes.
 	_, stored := c.replicas.unstarted.Load(o.Group)
-	err := c.propose(ctx, enlist)
+	var err error
+	if !c.upgraded() { // a deletion may count the replicas, and has to know of this one
+		err = c.propose(ctx, directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
+	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
+		err = directory.ErrDrained
+	}
 	if err != nil && (!stored || !errors.Is(err, directory.ErrDrained)) {
 		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
 	}

@@ -76,11 +76,11 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 	}
 }
 
-// findGroup returns the Raft group that has a name. Only the directory's leader can say that there
+// findGroup returns the record of a name. Only the directory's leader can say that there
 // is none, because the group may just have been created.
-func (c *Cluster) findGroup(ctx context.Context, name string) (raft.GroupID, error) {
+func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
 	if g := c.dir.group(name); g.Phase == directory.Ready {
-		return g.ID, nil
+		return g, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (raft.GroupID, err
 		err = fmt.Errorf("%w: this process knows no such group, and can't check that: %v",
 			raft.ErrNoLeader, err)
 	}
-	return g.ID, err
+	return g, err
 }
 
 // search is the state of one call that looks for a replica to serve it.
@@ -111,7 +111,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		}
 		answer, err := c.send(ctx, to, call)
 		if err == nil {
-			if !call.anyVoter() {
+			if r.pin(call.group); !call.anyVoter() {
 				c.router.remember(call.group, to.ID)
 			}
 			return answer, nil
@@ -119,10 +119,10 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		outcome, cause := call.judge(err)
 		switch {
 		case outcome != raft.NotAppended:
+			r.pin(call.group)
 			return groupAnswer{}, r.fail(call, outcome, cause)
-		case errors.Is(err, ErrNoGroup) && r.forget() && c.catchUp(ctx) == nil:
-			// The group was gone before the first attempt: the name came from a stale copy.
-			continue
+		case errors.Is(err, ErrNoGroup) && r.pinned() == "":
+			// The name came from a stale copy, which is being brought up to date.
 		case errors.Is(err, raft.ErrNotAllowed) && s.waited >= attemptTimeouts*c.timeout,
 			!mayMoveOn(err):
 			return groupAnswer{}, r.fail(call, outcome, cause)
@@ -136,18 +136,10 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	}
 }
 
-// catchUp is sync for a call, which must not wait long for the directory.
-func (c *Cluster) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeouts*c.timeout)
-	defer cancel()
-	return c.sync(ctx)
-}
-
 // next returns the process to ask, and sets the call's group. It pauses when all were asked.
 func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer, error) {
 	c := r.c
 	for {
-		var err error
 		switch {
 		case c.life.Err() != nil:
 			return raft.Peer{}, raft.ErrStopped
@@ -157,20 +149,14 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 		case ctx.Err() != nil:
 			return raft.Peer{}, ctx.Err()
 		}
-		if call.group, err = r.groupID(ctx); err != nil {
+		g, err := r.record(ctx)
+		if err != nil {
 			return raft.Peer{}, err
 		}
-		var g directory.Group
-		c.dir.read(func(s *directory.State) { g, _ = s.GroupByID(call.group) })
-		switch g.Phase {
-		case directory.Ready:
-			if to, ok := c.choose(call, g.Replicas, s); ok {
-				return to, nil
-			}
-		case directory.Deleting:
+		if call.group = g.ID; g.Phase == directory.Deleting {
 			s.refusal = errDeleting
-		default:
-			return raft.Peer{}, errDeleted
+		} else if to, ok := c.choose(call, g.Replicas, s); ok {
+			return to, nil
 		}
 		s.pause = min(max(2*s.pause, time.Millisecond), c.timeout/roundsPerTimeout)
 		s.asked, s.waited = s.asked[:0], s.waited+s.pause

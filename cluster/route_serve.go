@@ -106,6 +106,9 @@ func serveCommand(
 		}
 	}
 	result, err := n.Apply(ctx, call.body, opts...)
+	if ended, ok := result.Value.(error); ok {
+		return groupAnswer{}, call.refuse(ended)
+	}
 	reply, _ := result.Value.([]byte)
 	return groupAnswer{result.Index, result.Term, reply}, err
 }
@@ -113,23 +116,20 @@ func serveCommand(
 func (c *Cluster) serveQuery(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
 ) ([]byte, error) {
-	read := func(opts ...node.ReadOption) ([]byte, error) {
+	read := func(o bridge.Read) ([]byte, error) {
 		// A replica that is cut off from its group would wait for good, while others could answer.
 		ctx, cancel := context.WithTimeout(ctx, call.patience)
 		defer cancel()
+		o = c.bounded(o)
 		return node.Query(ctx, n, func() ([]byte, error) { return machine.Ask(call.name, call.body) },
-			opts...)
-	}
-	o := call.read
-	opts := []node.ReadOption{
-		node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale),
+			node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale))
 	}
 	if len(call.unless) == 0 {
-		return read(opts...)
+		return read(call.read)
 	}
-	for ; ; opts = []node.ReadOption{node.Mode(node.Stale)} {
+	for o := call.read; ; o = (bridge.Read{Mode: uint8(node.Stale)}) {
 		changed := machine.NextChange()
-		reply, err := read(opts...)
+		reply, err := read(o)
 		if sum := sha256.Sum256(reply); err != nil || !bytes.Equal(sum[:], call.unless) {
 			return reply, err
 		}

@@ -15,11 +15,13 @@ type standing struct {
 	// namesake: the directory speaks of an adopted group, and the replica here belongs to another one
 	// of that id.
 	namesake bool
+	// claimable: the directory has not seen the group work, or never heard of it, and its name is open.
+	claimable bool
 }
 
-// deleted reports whether a user has asked for the end of the replica's group.
+// deleted reports whether the replica is to be dropped.
 func (s *standing) deleted() bool {
-	return !s.namesake && (s.dead || s.Phase == directory.Deleting)
+	return !s.namesake && (s.dead || s.Counted())
 }
 
 func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
@@ -27,6 +29,9 @@ func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
 	c.dir.read(func(s *directory.State) {
 		st.Group, _ = s.GroupByID(id)
 		st.dead, st.givenUp, life = s.Dead(id), s.GivenUp(id), s.Life(id)
+		name, unknown := s.Claimable(id)
+		holder, taken := s.Group(name)
+		st.claimable = st.Phase == directory.Found || unknown && (!taken || holder.Phase == directory.Found)
 	})
 	if life != 0 {
 		own, _ := notice.Unwrap(c.host).Trace(id)

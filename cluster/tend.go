@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -9,17 +10,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// tend founds or deletes this process's replica of a group, if the copy of the directory says so.
-// The copy may be stale: a deletion is final, and a founding needs a ticket.
+// tend founds, ends or deletes this process's replica of a group, if the copy of the directory says
+// so. The copy may be stale: a deletion is final, and a founding needs a ticket.
 func (c *Cluster) tend(id raft.GroupID) error {
 	ticket, current := c.replicas.takeTicket(id), c.dir.current.Load()
 	st := c.standingOf(id)
 	g := st.Group
-	if g.Phase != directory.Founding {
-		c.replicas.dismissHerald(id)
-	}
 	switch {
 	case st.deleted():
+		c.appoint(id, noErrand, nil)
 		return c.dropDeleted(id, g)
 	case st.givenUp:
 		ticket = nil
@@ -31,7 +30,9 @@ func (c *Cluster) tend(id raft.GroupID) error {
 	// nothing by itself, unless the copy is only replaying that phase.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || ticket != nil)
 	n, runs := c.host.Group(id)
-	if _, stored := c.replicas.unstarted.Load(id); !runs && (stored || founder || ticket != nil) {
+	_, stored := c.replicas.unstarted.Load(id)
+	var err error
+	if !runs && (stored || founder || ticket != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
 		if ticket != nil {
 			// The other founders may have been quicker. They still count on this one.
@@ -39,21 +40,41 @@ func (c *Cluster) tend(id raft.GroupID) error {
 				o.Bootstrap = node.BootstrapIfEmpty
 			}
 		}
-		var err error
-		if n, err = c.runReplica(o); err != nil {
-			return err
-		}
+		n, err = c.runReplica(o)
+	}
+	task := noErrand
+	switch {
+	case st.claimable && current && (n != nil || stored):
+		task = claiming
+	case n == nil || st.namesake:
+	case g.Phase == directory.Founding:
+		task = founding
+	case g.Phase == directory.Deleting:
+		task = ending
+	}
+	if c.appoint(id, task, n); err != nil {
+		c.replicas.returnTicket(id, ticket)
+		return err
 	}
 	c.replicas.unstarted.Delete(id)
 	switch {
-	case g.Phase == directory.Deleting: // only a namesake is here
+	case g.Counted(): // only a namesake is here
 		return c.reportDropped(id, g)
 	case n != nil && st.givenUp:
 		return c.dropUnused(id, n)
-	case n != nil && g.Phase == directory.Founding:
-		c.appointHerald(id, n)
 	}
 	return nil
+}
+
+// remove deletes a replica. If its state machine hangs, that goes on in the background.
+func (c *Cluster) remove(id raft.GroupID) error {
+	ctx, cancel := context.WithTimeout(c.life, c.timeout)
+	defer cancel()
+	err := c.host.Remove(ctx, id)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return node.ErrGroupInUse
+	}
+	return err
 }
 
 // dropUnused deletes the replica of a founding that was given up, unless it has data.
@@ -63,7 +84,7 @@ func (c *Cluster) dropUnused(id raft.GroupID, n *node.Node) error {
 		return err
 	}
 	if !used {
-		return c.host.Remove(c.life, id)
+		return c.remove(id)
 	}
 	c.log.Error("cluster: the directory has gone back in time, and taken a group with data for a "+
 		"failed creation. Its name may now lead to an empty group. The replica is kept; see raftctl "+
@@ -80,7 +101,7 @@ func peersOf(founders []directory.Founder) (peers []raft.Peer) {
 
 // dropDeleted deletes the replica of a deleted group.
 func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
-	if err := c.host.Remove(c.life, id); err != nil {
+	if err := c.remove(id); err != nil {
 		return err
 	}
 	c.replicas.unstarted.Delete(id)
@@ -89,7 +110,7 @@ func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 
 // reportDropped tells the directory, if that waits for it, that this process has no replica.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
-	if !g.Lists(c.hostOpts.ID) {
+	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
@@ -104,40 +125,71 @@ func (r *replicas) takeTicket(id raft.GroupID) []directory.Founder {
 	return r.tickets[id]
 }
 
-// appointHerald has the directory told when a founder leads its group, and has committed an entry.
-// A replica with data tells it at once: that directory has gone back in time.
-func (c *Cluster) appointHerald(id raft.GroupID, n *node.Node) {
+// returnTicket keeps a ticket for the next attempt to start the replica.
+func (r *replicas) returnTicket(id raft.GroupID, ticket []directory.Founder) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ticket != nil {
+		r.tickets[id] = ticket
+	}
+}
+
+// errand is what the directory waits to hear from a group.
+type errand int
+
+const (
+	noErrand errand = iota
+	founding        // it has committed an entry
+	claiming        // it exists, and then that it works
+	ending          // it has committed its last entry
+)
+
+// herald is a goroutine that waits for a group, and tells the directory.
+type herald struct {
+	errand  errand
+	replica *node.Node
+	dismiss context.CancelFunc
+}
+
+// appoint gives a replica the herald for an errand, and dismisses any other.
+func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
 	r := &c.replicas
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.heralds[id] != nil {
+	if h, has := r.heralds[id]; has && h.errand == e && h.replica == n {
+		return
+	} else if has {
+		h.dismiss()
+		delete(r.heralds, id)
+	}
+	if e == noErrand {
 		return
 	}
+	report := [...]func(context.Context, raft.GroupID, *node.Node) error{
+		founding: c.reportFounded, claiming: c.claim, ending: c.endGroup,
+	}[e]
 	ctx, cancel := context.WithCancel(c.life)
-	r.heralds[id] = cancel
+	r.heralds[id] = herald{e, n, cancel}
 	c.spawn(func() {
-		ready := directory.Command{Ready: id}
-		if used, _ := c.hasData(n); used && c.propose(ctx, ready) == nil {
-			return
-		}
-		for e := range n.Events(ctx) {
-			if e.Status.Role != node.Leader {
-				continue
-			}
-			if _, err := n.Read(ctx); err == nil && c.propose(ctx, ready) == nil {
-				return
-			}
+		for pause := c.timeout / retriesPerTimeout; report(ctx, id, n) != nil && sleep(ctx, pause); {
+			pause = min(2*pause, attemptTimeouts*c.timeout)
 		}
 	})
 }
 
-func (r *replicas) dismissHerald(id raft.GroupID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if cancel := r.heralds[id]; cancel != nil {
-		cancel()
-		delete(r.heralds, id)
+// reportFounded tells the directory when a group has committed an entry. A replica with data does so
+// at once: that directory has gone back in time.
+func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
+	if used, _ := c.hasData(n); !used {
+		if _, err := n.Read(ctx); err != nil {
+			return err
+		}
+		// One report is enough, unless the group's leader can't reach the directory.
+		if n.Status().Role != node.Leader && !sleep(ctx, c.timeout) {
+			return ctx.Err()
+		}
 	}
+	return c.propose(ctx, directory.Command{Ready: id})
 }
 
 // locateAll tells the replicas where their peers are, if a process has another address than before.

@@ -214,6 +214,9 @@ func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 
 // Result returns what Do would, given the Value of the node.Result of a command from Encode.
 func (c *CommandOf[A, R]) Result(value any) (R, error) {
+	if value == errEnded {
+		return *new(R), applying.fail(c.method, raft.NotAppended, "%w", errEnded)
+	}
 	reply, _ := value.([]byte)
 	return decodeReply(applying, c.method, c.results, reply)
 }

@@ -90,8 +90,9 @@ func (all *schemas) find(data string) *schema {
 func (m *machine[S]) Gate(wrapped bool) (string, bridge.CheckCommand) {
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
-		if len(cmd) == 0 || wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
-			return nil // a barrier, or a command of the wrapper
+		if len(cmd) == 0 || string(cmd) == bridge.End ||
+			wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
+			return nil // a barrier, the end of the group, or a command of the wrapper
 		}
 		c, err := decodeEnvelope(cmd)
 		if err != nil {

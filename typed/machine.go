@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -23,6 +24,8 @@ type machine[S any] struct {
 	torn  bool // a command has panicked, and may have changed a part of the state
 
 	pressure keyPressure
+
+	ended atomic.Bool // see errEnded
 
 	watchers sync.Mutex
 	changed  chan struct{} // closed at the next change; nil: nobody waits
@@ -53,6 +56,10 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	m.torn = true
 	for i := range b.Entries {
 		e := &b.Entries[i]
+		if m.ends(e) {
+			b.SetResult(i, errEnded)
+			continue
+		}
 		if len(e.Data) == 0 {
 			continue // a barrier
 		}
@@ -137,6 +144,9 @@ var errTorn = errors.New("its state machine has stopped in the middle of a comma
 func (m *machine[S]) query(q *method, arg []byte) ([]byte, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	if m.Ended() {
+		return nil, errEnded
+	}
 	if m.torn {
 		return nil, fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
 	}

@@ -15,6 +15,9 @@ const snapshotMagic = "\xc1typed"
 
 // Snapshot implements [fsm.StateMachine].
 func (m *machine[S]) Snapshot() (fsm.Saver, error) {
+	if m.Ended() {
+		return nil, errEnded
+	}
 	if m.app.state.savesItself {
 		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
 	}

@@ -95,8 +95,7 @@ var historyMutants = []mutant{
 		{"outcome, err := c.create(ctx, name)",
 			"_, _ = c.delete(ctx, name); outcome, err := c.create(ctx, name)"}}},
 	{"a creation is done before it is founded", "cluster/groups.go", [][2]string{
-		{"now.Phase != directory.Placing && now.Phase != directory.Founding",
-			"now.Phase != directory.Placing"}}},
+		{"now.Phase == directory.Ready ||", "now.Phase != directory.Placing ||"}}},
 	{"a routed command never has an open outcome", "cluster/route.go", [][2]string{
 		{"case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):", "case true:"}}},
 	{"a cluster moves replicas without its zones", "cluster/mend.go", [][2]string{
@@ -106,7 +105,7 @@ var historyMutants = []mutant{
 	{"a new directory leader drops old creations", "cluster/placing.go", [][2]string{
 		{"p := placer{Cluster: c, member: member}",
 			"p, began := placer{Cluster: c, member: member}, member.Status().Applied"},
-		{"due, unfinished := p.due(s)", "due, unfinished := p.due(s); " +
+		{"due, unfinished := p.due(s, works)", "due, unfinished := p.due(s, works); " +
 			"if len(due) > 0 && due[0].Created <= began { due = due[1:] }"}}},
 }
 

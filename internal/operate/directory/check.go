@@ -63,13 +63,31 @@ func (c *Command) Check() error {
 	if c.Enlist != nil {
 		add(c.Enlist.ID.Validate(), c.Enlist.On.Validate())
 	}
-	if a := c.Adopt; a != nil {
-		add(raft.GroupID(a.Name).Validate(), a.ID.Validate(), checkReplicas(a.Replicas, a.Voters))
+	if len(c.Ended) > 0 {
+		var errs []error
+		for _, id := range c.Ended {
+			errs = append(errs, id.Validate())
+		}
+		add(errs...)
+	}
+	if c.Release != 0 {
+		add()
+	}
+	if c.Adopt != nil {
+		add(c.Adopt.check())
+	}
+	if c.Claim != nil {
+		add(c.Claim.check())
 	}
 	if len(checks) != 1 {
 		return fmt.Errorf("a command does one thing, and this does %d", len(checks))
 	}
 	return checks[0]
+}
+
+func (a *Adopt) check() error {
+	return errors.Join(raft.GroupID(a.Name).Validate(), a.ID.Validate(),
+		checkReplicas(a.Replicas, a.Voters))
 }
 
 func (p Process) check() error {
@@ -135,7 +153,7 @@ func (g *Group) check() error {
 	switch {
 	case g.Phase == Placing && g.ID == "" && len(g.Replicas) == 0:
 		return err
-	case g.Phase == Founding || g.Phase == Ready || g.Phase == Deleting:
+	case g.Phase == Founding || g.Phase == Found || g.Phase == Ready || g.Phase == Deleting:
 		return errors.Join(err, g.ID.Validate(), checkReplicas(g.Replicas, g.Voters))
 	}
 	return fmt.Errorf("the group %.80q can't be in the phase %.20q", g.Name, g.Phase)

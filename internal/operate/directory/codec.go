@@ -27,6 +27,9 @@ type Image struct {
 	Buried    []Grave    `json:"buried,omitempty"`
 	Departed  []SetState `json:"departed,omitempty"`
 
+	Reserved map[string]raft.Index `json:"reserved,omitempty"`
+	Inherits bool                  `json:"inherits,omitempty"`
+
 	version uint32
 }
 
@@ -86,7 +89,8 @@ func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
 		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Values(s.buried)),
-		Departed: slices.Clone(s.departed), version: s.version,
+		Departed: slices.Clone(s.departed), Reserved: maps.Clone(s.reserved),
+		Inherits: s.inherits, version: s.version,
 	}
 }
 
@@ -106,6 +110,8 @@ func DecodeState(data []byte) (*State, error) {
 	}
 	s := New()
 	s.Index, s.Paused, s.series, s.version = m.Index, m.Paused, m.Series, version
+	s.inherits = m.Inherits
+	maps.Copy(s.reserved, m.Reserved)
 	var errs []error
 	for _, p := range m.Processes {
 		errs, s.processes[p.ID] = append(errs, p.ID.Validate(), checkState(p.State)), p

@@ -19,10 +19,16 @@ type Command struct {
 	Place    *Place       `json:"place,omitempty"`
 	Ready    raft.GroupID `json:"ready,omitempty"` // the group has committed an entry
 	Assign   []Assignment `json:"assign,omitempty"`
-	Enlist   *Replica     `json:"enlist,omitempty"` // it is about to be started, if the group is Ready
 	Delete   *Delete      `json:"delete,omitempty"`
-	Dropped  *Replica     `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
 	Adopt    *Adopt       `json:"adopt,omitempty"`
+
+	Ended   []raft.GroupID `json:"ended,omitempty"`   // these groups serve no more
+	Release raft.Index     `json:"release,omitempty"` // the names that were reserved up to this index
+	Claim   *Claim         `json:"claim,omitempty"`
+
+	// Only version 1 needs these, see [Group.Counted].
+	Enlist  *Replica `json:"enlist,omitempty"`  // it is about to be started, if the group is Ready
+	Dropped *Replica `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
 }
 
 // Join records a process, or what has changed about it. It keeps its State.
@@ -79,6 +85,7 @@ func (a Assignment) Follows(g Group) bool {
 type Delete struct {
 	Name    string     `json:"name"`
 	Created raft.Index `json:"created"`
+	ByLog   bool       `json:"by_log,omitempty"` // see [Group]
 }
 
 // Replica names the replica of a group on a process.
@@ -96,6 +103,12 @@ type Adopt struct {
 	Conf     raft.Index    `json:"conf"`
 	Limit    int           `json:"limit"` // of groups
 	Life     uint64        `json:"life,string,omitempty"`
+}
+
+// Claim records the group of a replica that a process stores: as Found, or as Ready if it works.
+type Claim struct {
+	Adopt
+	Works bool `json:"works,omitempty"`
 }
 
 // The refusals of [State.Apply].
@@ -147,11 +160,16 @@ func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 	case c.Delete != nil:
 		s.delete(c.Delete, ch)
 	case c.Dropped != nil:
-		if g, _ := s.GroupByID(c.Dropped.ID); g.Phase == Deleting {
-			s.drop(g, c.Dropped.On, ch)
-		}
+		g, _ := s.GroupByID(c.Dropped.ID)
+		s.drop(g, c.Dropped.On, ch)
+	case len(c.Ended) > 0:
+		s.noteEnded(c.Ended, ch)
+	case c.Release != 0:
+		s.release(c.Release)
 	case c.Adopt != nil:
-		return s.adopt(c.Adopt, ch)
+		return s.adopt(c.Adopt, Ready, ch)
+	case c.Claim != nil:
+		return s.claim(c.Claim, ch)
 	default:
 		s.assign(c.Assign, ch)
 	}
@@ -268,75 +286,4 @@ func (s *State) assign(all []Assignment, ch *Changes) {
 			s.change(g, ch)
 		}
 	}
-}
-
-func (s *State) enlist(r *Replica, ch *Changes) error {
-	g, _ := s.GroupByID(r.ID)
-	if g.Phase == Deleting || s.Dead(r.ID) {
-		return ErrNoGroup
-	}
-	if p, known := s.processes[r.On]; known && p.State != notice.Active {
-		return ErrDrained
-	}
-	if g.Phase == Ready && !slices.Contains(g.Joining, r.On) {
-		g.Joining = append(s.known(g.Joining), r.On)
-		s.change(g, ch)
-	}
-	return nil
-}
-
-// known returns a new list of those processes that the directory has, each once.
-func (s *State) known(ids []raft.PeerID) (list []raft.PeerID) {
-	for _, id := range ids {
-		if _, ok := s.processes[id]; ok && !slices.Contains(list, id) {
-			list = append(list, id)
-		}
-	}
-	return list
-}
-
-func (s *State) delete(c *Delete, ch *Changes) {
-	switch g, exists := s.groups[c.Name]; {
-	case !exists || g.Created != c.Created || g.Phase == Deleting:
-	case g.Phase == Ready:
-		g.Phase, g.Replicas, g.Joining = Deleting, s.known(slices.Concat(g.Replicas, g.Joining)), nil
-		s.settle(g, ch)
-	default:
-		s.end(g, ch)
-	}
-}
-
-func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
-	if at := slices.Index(g.Replicas, by); at >= 0 {
-		g.Replicas = slices.Delete(slices.Clone(g.Replicas), at, at+1)
-		s.settle(g, ch)
-	}
-}
-
-// settle frees the name of a group that is Deleting, once its replicas are too few for a majority.
-// Until then a process with a stale copy could have it acknowledge a write.
-func (s *State) settle(g Group, ch *Changes) {
-	if len(g.Replicas) > g.Voters/2 {
-		s.change(g, ch)
-	} else {
-		s.end(g, ch)
-	}
-}
-
-func (s *State) adopt(c *Adopt, ch *Changes) error {
-	g, named := s.groups[c.Name]
-	_, recorded := s.names[c.ID]
-	switch {
-	case g.ID == c.ID && g.Phase == Ready:
-		return nil
-	case named || recorded || s.Dead(c.ID):
-		return ErrTaken
-	case len(s.groups) >= c.Limit:
-		return ErrFull
-	}
-	s.change(Group{
-		Name: c.Name, ID: c.ID, Phase: Ready, Created: s.Index,
-		Replicas: c.Replicas, Voters: c.Voters, Conf: c.Conf, Life: c.Life,
-	}, ch)
-	return nil
 }

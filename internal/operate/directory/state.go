@@ -49,11 +49,12 @@ func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 // Phase says how far a group has come.
 type Phase string
 
-// The phases, in their order. Only a group that is Ready gets requests, so one that has never been
-// Ready has no data, and can be given up at any time. But see [State.GivenUp].
+// The phases, in their order. Only a group that is Ready gets requests, so one that is Placing or
+// Founding has no data, and can be given up at any time. But see [State.GivenUp].
 const (
 	Placing  Phase = "placing"  // it has only a name
 	Founding Phase = "founding" // its founders elect their first leader
+	Found    Phase = "found"    // instead of those two: an earlier directory has made it
 	Ready    Phase = "ready"
 	Deleting Phase = "deleting" // it may still have a majority
 )
@@ -71,13 +72,16 @@ type Group struct {
 	Life uint64 `json:"life,string,omitempty"`
 
 	// Replicas is the route: the members of the group's configuration at Term and Conf, which has
-	// so many Voters. That may have changed since, but only to processes that are Joining. While the
-	// group is Deleting, Replicas are the processes that may still have a replica.
+	// so many Voters. The group may have moved since.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
 	Term     raft.Term     `json:"term,omitempty"`
-	Joining  []raft.PeerID `json:"joining,omitempty"`
+
+	// Joining are the targets of moves, which version 1 adds to the Replicas when it deletes the group.
+	Joining []raft.PeerID `json:"joining,omitempty"`
+	// ByLog: the group is Deleting, and ends by an entry of its own log. Otherwise see [Group.Counted].
+	ByLog bool `json:"by_log,omitempty"`
 }
 
 // Lists reports whether a process is one of the Replicas.
@@ -149,6 +153,8 @@ type State struct {
 	series    []Series               // the oldest first; no list in them is changed in place
 	departed  []SetState             // forgotten while they were drained or retired; the oldest first
 	buried    map[raft.GroupID]Grave // deleted groups that no series speaks for
+	reserved  map[string]raft.Index  // see [State.Reserved]; the entry that has ended the group
+	inherits  bool                   // see [State.Inherits]
 
 	// These follow from groups.
 	names  map[raft.GroupID]string
@@ -161,8 +167,10 @@ func New() *State {
 	return &State{
 		version: 1, processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
 		buried: map[raft.GroupID]Grave{}, names: map[raft.GroupID]string{},
-		load:   map[raft.PeerID]int{},
-		phases: map[Phase]map[string]bool{Placing: {}, Founding: {}, Ready: {}, Deleting: {}},
+		load: map[raft.PeerID]int{}, reserved: map[string]raft.Index{},
+		phases: map[Phase]map[string]bool{
+			Placing: {}, Founding: {}, Found: {}, Ready: {}, Deleting: {},
+		},
 	}
 }
 

@@ -61,7 +61,7 @@ func TestOnlyWhatTheDirectoryHasHadIsDead(t *testing.T) {
 	g := d.ready("acme")
 	require.EqualValues(t, "acme.abc123-1", g.ID)
 	require.False(t, d.Dead(g.ID))
-	d.do(Command{Delete: &Delete{"acme", g.Created}})
+	d.do(Command{Delete: &Delete{"acme", g.Created, false}})
 	d.dropped(g, "a", "b")
 
 	require.True(t, d.Dead(g.ID))
@@ -83,13 +83,13 @@ func TestLateCommandsMissALaterGroup(t *testing.T) {
 	d.do(Command{Create: &Create{"acme", 10}})
 	stale := d.placement("acme")
 	old := d.ready("acme")
-	d.do(Command{Delete: &Delete{"acme", old.Created}})
+	d.do(Command{Delete: &Delete{"acme", old.Created, false}})
 	d.dropped(old, "a", "b")
 	g := d.ready("acme")
 
 	require.ErrorIs(t, d.try(stale), ErrStale)
 	d.do(d.placement("acme"))
-	d.do(Command{Delete: &Delete{"acme", old.Created}})
+	d.do(Command{Delete: &Delete{"acme", old.Created, false}})
 	d.do(Command{Assign: []Assignment{{old.ID, ids{"d"}, 1, 9, 0}}})
 	d.dropped(old, "c")
 	require.ErrorIs(t, d.try(Command{Enlist: &Replica{old.ID, "d"}}), ErrNoGroup)
@@ -121,7 +121,7 @@ func TestFoundingsThatKeepFailingTakeNoRoom(t *testing.T) {
 	}
 	before := d.Image()
 	d.do(d.placement("b"))
-	d.do(Command{Delete: &Delete{"used", used.Created}})
+	d.do(Command{Delete: &Delete{"used", used.Created, false}})
 	d.dropped(used, "a", "b")
 
 	require.Equal(t, []Span{{2, 10}}, before.Series[0].GivenUp)
@@ -135,7 +135,7 @@ func TestADeletionWaitsForAReplicaThatWasJoining(t *testing.T) {
 	d := newTester(t)
 	g := d.ready("acme")
 	d.do(Command{Enlist: &Replica{g.ID, "d"}})
-	d.do(Command{Delete: &Delete{"acme", g.Created}})
+	d.do(Command{Delete: &Delete{"acme", g.Created, false}})
 	require.ErrorIs(t, d.try(Command{Enlist: &Replica{g.ID, "e"}}), ErrNoGroup)
 
 	d.dropped(g, "a", "c", "c", "e")
@@ -172,7 +172,7 @@ func TestAnAdoptedGroupIsDeletedForGood(t *testing.T) {
 	d.do(adopt)
 	d.do(adopt)
 	g := d.record("users")
-	d.do(Command{Delete: &Delete{"users", g.Created}})
+	d.do(Command{Delete: &Delete{"users", g.Created, false}})
 	d.dropped(g, "a")
 
 	require.True(t, d.Dead("users"))

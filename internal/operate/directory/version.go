@@ -10,7 +10,8 @@ const Version = 2
 // Version returns the version that a member needs to apply the command. A state has the highest
 // version among its commands, so new state must come from a command that is listed here.
 func (c *Command) Version() uint32 {
-	if slices.ContainsFunc(c.Assign, func(a Assignment) bool { return a.Term != 0 }) {
+	if len(c.Ended) > 0 || c.Release != 0 || c.Claim != nil || c.Delete != nil && c.Delete.ByLog ||
+		slices.ContainsFunc(c.Assign, func(a Assignment) bool { return a.Term != 0 }) {
 		return 2
 	}
 	return 1
@@ -22,6 +23,9 @@ func (c Command) For(version uint32) Command {
 		c.Assign = slices.Clone(c.Assign)
 		for i := range c.Assign {
 			c.Assign[i].Term = 0
+		}
+		if d := c.Delete; d != nil {
+			c.Delete = &Delete{Name: d.Name, Created: d.Created}
 		}
 	}
 	return c

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// appliedService answers when this process's copy of the directory has reached an index.
+const appliedService = "applied"
+
+// endGroup has a replica put the last entry into its group's log, and tells the directory. So the
+// majority that decides is the true one, wherever the group has moved.
+func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
+	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
+		return err
+	}
+	if !hasEnded(n) {
+		return nil // a wrapper of the state machine has kept the entry from it, so collect must do
+	}
+	return c.reportEnded(ctx, id)
+}
+
+func hasEnded(n *node.Node) bool {
+	m := bridge.Find[bridge.Ending](n.StateMachine())
+	return m != nil && m.Ended()
+}
+
+func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
+	return c.propose(ctx, directory.Command{Ended: []raft.GroupID{id}})
+}
+
+// collect runs on the directory's leader, see [directory.Collector].
+func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
+	// One more timeout allows for clocks that differ in speed.
+	collector := directory.Collector{
+		Patience: attemptTimeouts * c.timeout, Expiry: (trustTimeouts + 1) * c.timeout,
+	}
+	for begun := time.Now(); ctx.Err() == nil; {
+		changed := c.dir.changed()
+		var waits, due bool
+		c.dir.read(func(s *directory.State) { waits, due = collector.Observe(s, time.Since(begun)) })
+		if due {
+			poll := c.poll(ctx)
+			var commands []directory.Command
+			c.dir.read(func(s *directory.State) {
+				commands = collector.Decide(s, time.Since(begun), poll)
+			})
+			for _, cmd := range commands {
+				_ = c.propose(ctx, cmd) // the next round sees what is left
+			}
+		}
+		if waits {
+			sleep(ctx, c.timeout/retriesPerTimeout)
+			continue
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// poll asks all processes whether their copies have what this one has.
+func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	var processes []directory.Process
+	c.dir.read(func(s *directory.State) { poll.Index, processes = s.Index, s.Processes() })
+	request, errs := binary.AppendUvarint(nil, uint64(poll.Index)), make([]error, len(processes))
+	var calls sync.WaitGroup
+	for i, p := range processes {
+		calls.Go(func() { _, errs[i] = c.rpc.Call(ctx, p.Peer(), appliedService, request) })
+	}
+	calls.Wait()
+	repair := c.mender.Status()
+	for i, p := range processes {
+		if errs[i] != nil {
+			poll.Behind = append(poll.Behind, p.ID)
+		}
+		// Many that are silent may be behind a partition, and serve there.
+		if slices.Contains(repair.Dead, p.ID) && (!repair.Blind || c.drained(p.ID)) {
+			poll.Lost = append(poll.Lost, p.ID)
+		}
+	}
+	return poll
+}
+
+func (c *Cluster) serveApplied(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
+	r := rpc.Fields{Rest: body}
+	index := raft.Index(r.Number())
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	return nil, c.await(ctx, func(s *directory.State) bool { return s.Index >= index })
+}

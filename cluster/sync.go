@@ -1,0 +1,184 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A copy of the directory says where to try. Before a process says that something does not exist, it
+// brings its copy up to date: from the directory's leader, or else from any process that reaches it.
+
+const (
+	// trustTimeouts is for how many election timeouts a copy that was up to date can be trusted about
+	// which group has a name. It is part of the protocol: a deleted name is reserved for longer.
+	trustTimeouts = 10
+	// syncTimeouts is the pause between the syncs that keep it so.
+	syncTimeouts = 3
+
+	// copyService answers with the current state of the directory.
+	copyService = "copy"
+	// maxCopies bounds the requests for it that a process serves at once.
+	maxCopies = 16
+)
+
+// fetcher gets the directory from other processes, for one caller at a time.
+type fetcher struct {
+	turn      chan struct{}
+	begun     atomic.Uint64             // counts the attempts
+	succeeded uint64                    // the last that has; it needs the turn
+	answered  atomic.Pointer[time.Time] // when the directory or a process last did
+}
+
+func (c *Cluster) startSync() error {
+	c.rpc.Handle(copyService,
+		rpc.Service{Allow: c.allowProcess, Serve: c.serveCopy, MaxRequests: maxCopies})
+	c.rpc.Handle(appliedService, rpc.Service{Allow: c.allowProcess, Serve: c.serveApplied})
+	c.spawn(func() {
+		for {
+			_ = c.sync(c.life) // whoever needs the copy gets the error
+			if !sleep(c.life, syncTimeouts*c.timeout) {
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// sync returns when this process's copy has all that the directory had committed before the call.
+func (c *Cluster) sync(ctx context.Context) error {
+	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		fetched, before := make(chan error, 1), c.fetcher.begun.Load()
+		second := time.AfterFunc(c.timeout, func() {
+			err := c.fetch(ctx, n, before)
+			if fetched <- err; err == nil {
+				cancel()
+			}
+		})
+		err := c.readOwn(ctx, n)
+		if cancel(); !second.Stop() && <-fetched == nil {
+			return nil
+		}
+		return err
+	})
+}
+
+// readOwn is sync by this process's own member.
+func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
+	begun := c.dir.beginSync()
+	_, err := n.Read(ctx)
+	if err == nil {
+		c.fetcher.answered.Store(new(time.Now()))
+		c.dir.confirm(begun, nil)
+	}
+	return err
+}
+
+var errNoCopy = errors.New("no other process reaches the directory")
+
+// fetch is sync by another process. It shares an attempt that has begun after the given one.
+func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
+	f := &c.fetcher
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if f.succeeded > before {
+		return nil
+	}
+	attempt, begun, conf := f.begun.Add(1), c.dir.beginSync(), n.Status().Configuration
+	var index raft.Index
+	var processes []directory.Process
+	c.dir.read(func(s *directory.State) { index, processes = s.Index, s.Processes() })
+	var request []byte
+	for _, field := range []uint64{uint64(index), conf.Life, uint64(conf.Recovery.Term)} {
+		request = binary.AppendUvarint(request, field)
+	}
+	for _, i := range rand.Perm(len(processes)) {
+		p := processes[i].Peer()
+		if p.ID == c.hostOpts.ID || c.rpc.Silent(p) {
+			continue
+		}
+		image, err := c.rpc.Call(ctx, p, copyService, request)
+		if errors.Is(err, errors.ErrUnsupported) ||
+			!errors.Is(err, rpc.ErrNotServed) && !errors.Is(err, rpc.ErrNoAnswer) {
+			f.answered.Store(new(time.Now()))
+		}
+		var s *directory.State
+		if err == nil && len(image) > 0 {
+			s, err = directory.DecodeState(image)
+		}
+		if err == nil {
+			f.succeeded, begun.byPeer = attempt, true
+			c.dir.confirm(begun, s)
+			return nil
+		}
+	}
+	return errNoCopy
+}
+
+// serveCopy answers with a snapshot, or with nothing if the caller's copy is current.
+func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
+	r := rpc.Fields{Rest: body}
+	index, life, recovery := raft.Index(r.Number()), r.Number(), raft.Term(r.Number())
+	n := c.pilot.Node()
+	if err := r.Err(); err != nil || n == nil {
+		return nil, cmp.Or(err, raft.ErrNoLeader)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	if err := c.readOwn(ctx, n); err != nil {
+		return nil, err
+	}
+	if conf := n.Status().Configuration; conf.Life != life || conf.Recovery.Term < recovery {
+		return nil, errors.New("this process is a member of another directory")
+	}
+	var image *directory.Image
+	c.dir.read(func(s *directory.State) {
+		if s.Index != index {
+			image = s.Image()
+		}
+	})
+	if image == nil {
+		return nil, nil
+	}
+	return image.Encode(), nil
+}
+
+// trusted reports whether no name in the copy can belong to a later group by now.
+func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
+
+// bounded returns the options for a read. Unless the copy is trusted, the group may have been
+// deleted and its name given away. Then the replica needs recent word from its group.
+func (c *Cluster) bounded(o bridge.Read) bridge.Read {
+	limit := trustTimeouts * c.timeout
+	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0
+	if (unbounded || o.MaxStale > limit) && !c.trusted() {
+		o.MaxStale = limit
+	}
+	return o
+}
+
+// outOfTouch returns an error if neither the directory nor any other process has answered lately.
+// That is not so while only the directory's quorum is missing.
+func (c *Cluster) outOfTouch() error {
+	if at := c.fetcher.answered.Load(); at == nil || time.Since(*at) >= trustTimeouts*c.timeout {
+		return fmt.Errorf("%w: neither the directory nor any other process answers", raft.ErrNoLeader)
+	}
+	return nil
+}

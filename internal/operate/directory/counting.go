@@ -1,0 +1,60 @@
+package directory
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Version 1 ends a group by counting the replicas that are left. These rules apply the logs that it
+// has written, and serve while a process runs it.
+
+// Counted reports whether the group is being deleted by the rules of version 1.
+func (g Group) Counted() bool { return g.Phase == Deleting && !g.ByLog }
+
+func (s *State) enlist(r *Replica, ch *Changes) error {
+	g, _ := s.GroupByID(r.ID)
+	if g.Phase == Deleting || s.Dead(r.ID) {
+		return ErrNoGroup
+	}
+	if p, known := s.processes[r.On]; known && p.State != notice.Active {
+		return ErrDrained
+	}
+	if g.Phase == Ready && !slices.Contains(g.Joining, r.On) {
+		g.Joining = append(s.known(g.Joining), r.On)
+		s.change(g, ch)
+	}
+	return nil
+}
+
+// known returns a new list of those processes that the directory has, each once.
+func (s *State) known(ids []raft.PeerID) (list []raft.PeerID) {
+	for _, id := range ids {
+		if _, ok := s.processes[id]; ok && !slices.Contains(list, id) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+func (s *State) deleteByCount(g Group, ch *Changes) {
+	g.Phase, g.Replicas, g.Joining = Deleting, s.known(slices.Concat(g.Replicas, g.Joining)), nil
+	s.settle(g, ch)
+}
+
+func (s *State) drop(g Group, by raft.PeerID, ch *Changes) {
+	if at := slices.Index(g.Replicas, by); at >= 0 && g.Counted() {
+		g.Replicas = slices.Delete(slices.Clone(g.Replicas), at, at+1)
+		s.settle(g, ch)
+	}
+}
+
+// settle frees the name once the replicas are too few for a majority.
+func (s *State) settle(g Group, ch *Changes) {
+	if len(g.Replicas) > g.Voters/2 {
+		s.change(g, ch)
+	} else {
+		s.end(g, ch)
+	}
+}
