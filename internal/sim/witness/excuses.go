@@ -11,7 +11,7 @@ const (
 	LostMajority       Excuse = iota // I20, I25: reset.go. No majority of the disks is lost otherwise
 	EarlyLoss                        // no voter fails for good before all first ones know the group
 	SecondFounding                   // a majority of the first voters is never empty at once
-	SecondLife                       // the directories of removed members are emptied after a downgrade
+	SecondLife                       // removed members are emptied after a downgrade
 	UnnoticedRollback                // a rolled-back member meets only the leader that can notice it
 	DamagedState                     // I38: such a member is not healthy. Only a minority is damaged
 	NobodyMayLead                    // I33, I38, I92: one of the healthy voters must be electable

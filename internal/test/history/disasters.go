@@ -21,7 +21,7 @@ func (r *run) loseMajority(d dice) bool {
 		return false
 	}
 	g, behind := r.aim(d)
-	r.backUp(d)
+	r.backUp(r.someName(d), d)
 	total := d.oneIn(3)
 	if len(filter(r.machines, (*machine).serves)) <= r.Voters {
 		r.add(behind.Zone, d)

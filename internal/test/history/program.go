@@ -63,6 +63,9 @@ func (s *state) Apply(e raft.Entry) any {
 		panic(plannedPanic)
 	}
 	if item == r.poison {
+		for r.hangs && r.broken != nil && r.machine(s.id).up {
+			r.pause(time.Second)
+		}
 		panic(plannedPanic)
 	}
 	return nil

@@ -54,6 +54,7 @@ type run struct {
 	panicked  map[replica]bool
 	broken    *group // all its members panic at the item poison
 	poison    int
+	hangs     bool // they first hang, until they are stopped or the group is no longer broken
 
 	machines  []*machine
 	groups    []*group // also the deleted ones

@@ -41,7 +41,7 @@ func (r *run) awaitMending(quiet time.Duration) {
 			len(r.owed) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
 	}
 	silent := filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
-	if r.Excuse(witness.ManySilent, len(silent) > 1 && !r.await(DeadAfter+lateness, mended)) {
+	if r.Excuse(witness.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
 		for _, m := range silent {
 			r.retire(m)
 		}
@@ -52,6 +52,16 @@ func (r *run) awaitMending(quiet time.Duration) {
 		r.describe()
 	}
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
+}
+
+// likePartition reports whether several machines are a third of all, or a whole zone.
+func (r *run) likePartition(silent []*machine) bool {
+	serving := filter(r.machines, (*machine).serves)
+	wholeZone := func(zone string) bool {
+		inZone := func(m *machine) bool { return m.Zone == zone }
+		return len(filter(silent, inZone)) > 1 && !slices.ContainsFunc(serving, inZone)
+	}
+	return len(silent) > 1 && 2*len(silent) >= len(serving) || slices.ContainsFunc(zones, wholeZone)
 }
 
 // learnNames writes to the names whose groups are not known, unless they were said to have none.

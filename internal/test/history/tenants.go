@@ -64,12 +64,12 @@ func (r *run) reuse(name raft.GroupID, d dice) bool {
 		r.insist(Command{Verb: Create, Group: name}, 2, d)
 }
 
-func (r *run) backUp(d dice) bool {
+func (r *run) backUp(name raft.GroupID, d dice) bool {
 	via := r.anywhere(d)
 	if via == nil {
 		return false
 	}
-	c := r.open(backup, r.someName(d), via.ID)
+	c := r.open(backup, name, via.ID)
 	ctx, cancel := context.WithTimeout(context.Background(), lateness)
 	defer cancel()
 	var archive []byte
@@ -85,7 +85,7 @@ func (r *run) backUp(d dice) bool {
 // restoreBackup restores a group in place, after its deletion, or under another name.
 func (r *run) restoreBackup(d dice) bool {
 	if len(r.backups) == 0 || d.oneIn(2) {
-		r.backUp(d)
+		r.backUp(r.someName(d), d)
 		r.pause(d.upTo(3 * time.Second))
 	}
 	source := pick(d, r.backups)
@@ -147,8 +147,22 @@ func (r *run) repeatOwed(d dice) {
 	}
 }
 
-// breakTenant sends a command that panics on every replica. The operator goes on with other work,
-// and then deletes the tenant, or installs a corrected program.
+// tendSoundTenant backs up a group beside a broken one, and gives its name to another customer.
+func (r *run) tendSoundTenant(d dice) bool {
+	g := pick(d, filter(r.live(), func(g *group) bool { return g != r.broken }))
+	if g == nil {
+		return false
+	}
+	if !r.await(lateness, func() bool { return r.backUp(g.alias, d) }) || !r.reuse(g.alias, d) {
+		r.failf(everythingEnds, "%s can't be backed up, deleted or created while %s is broken", g.alias,
+			r.broken.alias)
+		r.describe()
+	}
+	return true
+}
+
+// breakTenant sends a command that panics or hangs on every replica. The operator goes on with
+// other work, and then deletes the tenant, or installs a corrected program.
 func (r *run) breakTenant(d dice) bool {
 	if !r.settle() {
 		return false
@@ -157,11 +171,11 @@ func (r *run) breakTenant(d dice) bool {
 	if g == nil {
 		return false
 	}
-	r.logf("a command breaks %s", g.name)
-	r.broken, r.poison = g, len(r.judge.writes)+1
+	r.broken, r.poison, r.hangs = g, len(r.judge.writes)+1, d.oneIn(2)
+	r.logf("a command breaks %s, and hangs: %t", g.name, r.hangs)
 	r.ask(write, g.alias, m)
 	r.pause(d.pause())
-	pick(d, []func(dice) bool{r.upgradeByProbe, r.restartMachine, r.backUp, r.addMachine})(d)
+	pick(d, []func(dice) bool{r.upgradeByProbe, r.restartMachine, r.tendSoundTenant, r.addMachine})(d)
 	r.checkServed(filter(r.machines, (*machine).serves))
 	if r.awaitProbes(); d.oneIn(2) {
 		if !r.insist(Command{Verb: Delete, Group: g.alias}, 4, d) {
