@@ -18,7 +18,7 @@ func (r *Replica) HasData() (bool, error) {
 	}
 	for next := begun; next <= s.Durable; {
 		entries, err := r.readStored(next, s.Durable)
-		if err != nil {
+		if err != nil || len(entries) == 0 { // a founder's first entry may not be written yet
 			return false, err
 		}
 		for i := range entries {
