@@ -16,7 +16,8 @@ import (
 // another process, the Host keeps its other groups from passing that one.
 //
 // Groups with different values of Options.Version have different state machines, and don't hold
-// each other back.
+// each other back. Nor does a broken group, whose notes may never say that a process was upgraded:
+// it is enough that another group says so.
 
 // startPatience is for how many election timeouts a Host expects the next of its stored groups to
 // be started. Until then it can't know whether one of them waits.
@@ -27,14 +28,25 @@ type upgrades struct {
 	limits atomic.Pointer[versionLimits] // nil: there are none
 
 	mu        sync.Mutex
-	waiting   map[versionGap]int // how many groups
+	gaps      map[versionGap]int // in how many groups
+	upgraded  map[program]bool   // outlasts the groups that have said so, which rise and have no gap
 	unstarted map[raft.GroupID]bool
 	giveUp    *time.Timer // on those
 }
 
-// versionGap is a group whose version is below the one that its member here runs, because another
-// member does not run that yet.
-type versionGap struct{ runs, has uint32 }
+// versionGap is what a group says about another process, while the group's version is below the one
+// that its member here runs.
+type versionGap struct {
+	program
+	upgraded bool   // the process runs the program; otherwise the group waits for that
+	has      uint32 // the group's version, if it waits
+}
+
+// program is a version on another process.
+type program struct {
+	peer raft.PeerID
+	runs uint32
+}
 
 // versionLimits is the part of upgrades that members read in their turns.
 type versionLimits struct {
@@ -45,7 +57,8 @@ type versionLimits struct {
 // expectGroups notes the groups that are stored.
 func (h *Host) expectGroups(stored []raft.GroupID) {
 	u := &h.upgrades
-	u.waiting, u.unstarted = map[versionGap]int{}, map[raft.GroupID]bool{}
+	u.gaps, u.unstarted = map[versionGap]int{}, map[raft.GroupID]bool{}
+	u.upgraded = map[program]bool{}
 	for _, g := range stored {
 		u.unstarted[g] = true
 	}
@@ -76,53 +89,63 @@ func (l *loop) withheldVersions() uint32 {
 	return 0
 }
 
-// gapIn returns the gap of this member's group; zero: it waits for nobody. A member that was
-// removed would wait for ever, because it hears of no upgrade.
-func (l *loop) gapIn(s *View) versionGap {
-	o, conf := &l.replica.opts, &s.Configuration
+// gapsIn returns the gaps of this member's group. A member that was removed would wait for ever,
+// because it hears of no upgrade. So would one that finds no leader although its peer's process
+// runs: the peer has failed there.
+func (l *loop) gapsIn(s *View) (gaps []versionGap) {
+	r := l.replica
+	o, conf := &r.opts, &s.Configuration
 	if s.Removed || conf.Version >= o.Version || conf.Version == 0 && l.beganEmpty {
-		return versionGap{}
+		return nil
 	}
-	lags := func(p raft.Peer) bool {
-		return p.ID != o.ID && conf.Description(p.ID).Version < o.Version
+	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
+	for _, p := range conf.Members() {
+		switch {
+		case p.ID == o.ID, broken && r.links != nil && r.links.To(p.ID).Up:
+		case conf.Description(p.ID).Version < o.Version:
+			gaps = append(gaps, versionGap{program: program{p.ID, o.Version}, has: conf.Version})
+		case s.leaderless == nil:
+			gaps = append(gaps, versionGap{program: program{p.ID, o.Version}, upgraded: true})
+		}
 	}
-	if !slices.ContainsFunc(conf.Members(), lags) {
-		return versionGap{}
-	}
-	return versionGap{o.Version, conf.Version}
+	return gaps
 }
 
-// noteGap tells the Host when the gap has changed, and once after the start.
-func (l *loop) noteGap(gap versionGap) {
-	h, was := l.replica.host, l.gap
-	if h.upgrades.limits.Load() == nil || was != nil && *was == gap {
+// noteGaps tells the Host when the gaps have changed, and once after the start.
+func (l *loop) noteGaps(gaps []versionGap) {
+	h, was := l.replica.host, l.gaps
+	if h.upgrades.limits.Load() == nil || l.gapsNoted && slices.Equal(was, gaps) {
 		return
 	}
-	l.gap = &gap
+	l.gaps, l.gapsNoted = gaps, true
 	h.changeUpgrades(func() {
 		u := &h.upgrades
 		if u.unstarted[l.replica.opts.Group] {
 			delete(u.unstarted, l.replica.opts.Group)
 			u.giveUp.Reset(startPatience * h.opts.ElectionTimeout)
 		}
-		if was != nil {
-			if u.waiting[*was]--; u.waiting[*was] == 0 {
-				delete(u.waiting, *was)
+		for _, gap := range was {
+			if u.gaps[gap]--; u.gaps[gap] == 0 {
+				delete(u.gaps, gap)
 			}
 		}
-		u.waiting[gap]++
+		for _, gap := range gaps {
+			if u.gaps[gap]++; !gap.upgraded && !slices.Contains(was, gap) {
+				delete(u.upgraded, gap.program) // it may have been rolled back
+			}
+		}
 	})
 }
 
-// forgetGap is for a member that has ended. If its whole Host ends, the others must not rise in
+// forgetGaps is for a member that has ended. If its whole Host ends, the others must not rise in
 // their last moments.
-func (l *loop) forgetGap() {
+func (l *loop) forgetGaps() {
 	h := l.replica.host
 	h.mu.RLock()
 	ends := h.refusal != nil
 	h.mu.RUnlock()
 	if !ends {
-		l.noteGap(versionGap{})
+		l.noteGaps(nil)
 	}
 }
 
@@ -132,8 +155,14 @@ func (h *Host) changeUpgrades(change func()) {
 	u.mu.Lock()
 	change()
 	next := &versionLimits{starting: len(u.unstarted) > 0, lowest: map[uint32]uint32{}}
-	for gap := range u.waiting {
-		if lowest, ok := next.lowest[gap.runs]; gap.runs > 0 && (!ok || gap.has < lowest) {
+	for gap := range u.gaps {
+		if gap.upgraded {
+			u.upgraded[gap.program] = true
+		}
+	}
+	for gap := range u.gaps {
+		lowest, ok := next.lowest[gap.runs]
+		if !u.upgraded[gap.program] && (!ok || gap.has < lowest) {
 			next.lowest[gap.runs] = gap.has
 		}
 	}

@@ -39,8 +39,9 @@ type loop struct {
 	booked       time.Duration // when the next one is published, if that is after published
 
 	// A calm turn uses none of these.
-	connected  []raft.Peer // what the transport was last asked to stay connected to
-	gap        *versionGap // as the Host knows it; nil: it does not
+	connected  []raft.Peer  // what the transport was last asked to stay connected to
+	gaps       []versionGap // as the Host knows them
+	gapsNoted  bool
 	logged     logged
 	hindrances []hindrance
 }

@@ -18,7 +18,7 @@ func (l *loop) publish(now time.Duration) {
 func (l *loop) updateStatus(now time.Duration) {
 	s := l.newView(now)
 	c := s.Status
-	l.noteGap(l.gapIn(s))
+	l.noteGaps(l.gapsIn(s))
 	l.reportIdentity(c)
 	l.reportGivenUp(c)
 	l.report(l.replica.view.Load(), s, c.Refused)

@@ -97,7 +97,7 @@ func (l *loop) Left(err error) {
 	l.drain(cause)
 	l.releaseCache()
 	l.publishEnd()
-	l.forgetGap()
+	l.forgetGaps()
 	r.opts.Transport.Unregister(r.opts.Group)
 	if r.fault != nil {
 		log := r.log.With("term", uint64(r.view.Load().Term), "error", r.fault)
