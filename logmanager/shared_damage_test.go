@@ -11,15 +11,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// damage flips a bit of a text in the first segment.
-func (l *sharedLife) damage(text string) {
+// damage flips a bit of a text in the first segment, and returns its offset.
+func (l *sharedLife) damage(text string) int64 {
 	const name = "log/log-00000001.seg"
 	f, err := l.files.Open(name)
 	require.NoError(l.t, err)
 	data := make([]byte, l.options.FirstSegmentBytes)
 	_, err = f.ReadAt(data, 0)
 	require.NoError(l.t, errors.Join(err, f.Close()))
-	require.NoError(l.t, l.files.FlipBit(name, int64(bytes.Index(data, []byte(text))), 0))
+	at := int64(bytes.Index(data, []byte(text)))
+	require.NoError(l.t, l.files.FlipBit(name, at, 0))
+	return at
 }
 
 func TestDamageCostsOneGroup(t *testing.T) {

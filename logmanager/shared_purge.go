@@ -1,5 +1,7 @@
 package logmanager
 
+import "slices"
+
 // The bytes of a removed group are in the segments up to the one with its tombstone, and in files
 // of retired segments that are used again. A purge begins a new segment in a clean file, and then
 // frees all segments up to that one, as [Shared.Reclaim] frees any other. It stores nothing of its
@@ -16,9 +18,13 @@ type purge struct {
 // hold entries of a group that was removed. That copies the live entries of all other groups in
 // those files, so it waits while the disk is nearly full. It reports whether a group was removed
 // since the last call. A purge that a restart has interrupted needs another call.
+//
+// It does nothing, and returns false, while the files have the damaged log of a group. The new
+// segment would make that loss final, although the next start may read them well.
 func (s *Shared) Purge() bool {
 	p := &s.purge
-	if p.removedIn == 0 {
+	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }
+	if p.removedIn == 0 || slices.ContainsFunc(s.groups, damaged) {
 		return false
 	}
 	p.asked, p.removedIn = p.removedIn, 0

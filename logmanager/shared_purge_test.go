@@ -103,3 +103,24 @@ func TestPurgeWaitsForRoom(t *testing.T) {
 	require.Empty(t, l.filesWith("secret"))
 	l.check()
 }
+
+// A disk that has returned wrong bytes once may return the right ones at the next start.
+func TestPurgeDoesNotMakeDamageFinal(t *testing.T) {
+	l := newSharedLife(t, options())
+	l.write(l.next("hit", 10), l.next("secret", 10))
+	l.write(l.next("hit", 10))
+	l.remove("secret", "")
+	at := l.damage("<hit 1>")
+	require.NoError(t, l.restart())
+	_, err := l.Load("hit")
+	require.ErrorIs(t, err, raft.ErrCorrupt)
+	l.Purge()
+	l.reclaim()
+
+	require.NoError(t, l.files.FlipBit("log/log-00000001.seg", at, 0))
+	require.NoError(t, l.restart())
+	require.True(t, l.Purge())
+	l.reclaim()
+	require.Empty(t, l.filesWith("secret"))
+	l.check()
+}
