@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -87,7 +88,8 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 			poll.Behind = append(poll.Behind, p.ID)
 		}
 		// Many that are silent may be behind a partition, and serve there.
-		if slices.Contains(repair.Dead, p.ID) && (!repair.Blind || c.drained(p.ID)) {
+		dead := slices.Contains(repair.Dead, p.ID) && (!repair.Blind || c.drained(p.ID))
+		if dead || p.State == notice.Retired && slices.Contains(repair.Silent, p.ID) {
 			poll.Lost = append(poll.Lost, p.ID)
 		}
 	}
