@@ -140,6 +140,8 @@ type handler struct {
 	ready     func() error    // nil: nothing else must be ready
 	replicas  Replicas
 	autopilot func() string // what it is doing; nil: there is none
+
+	restored func(context.Context, raft.GroupID) error // completes a restore; may be nil
 }
 
 func readOnly(r *http.Request) error {

@@ -165,5 +165,10 @@ func (h *handler) restore(
 	if err := h.node.Restore(ctx, backup); err != nil {
 		return nil, err
 	}
+	if h.restored != nil {
+		if err := h.restored(ctx, h.node.Status().Group); err != nil {
+			return nil, err
+		}
+	}
 	return map[string]bool{"restored": true}, nil
 }

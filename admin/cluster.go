@@ -30,6 +30,9 @@ type Cluster interface{ oversee.Holder }
 //	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
 //	POST /cluster/create   creates the group with name=NAME, unless it exists
 //	POST /cluster/delete   deletes the group with name=NAME, for good
+//	POST /cluster/stage    founds a new group for the backup of name=NAME that ends at index=N. It
+//	                       replaces the group of that name when its /restore succeeds
+//	POST /cluster/reserve  keeps name=NAME from being created until it is restored; may be repeated
 //	POST /cluster/adopt    enters the unlisted groups with group=ID in the directory; may be repeated
 //	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good
 //	POST /cluster/undrain  lets the process id=ID take replicas again
@@ -70,10 +73,9 @@ const directoryPath = "/directory"
 // processMux returns the routes about this process. They admit everybody.
 func (h *clusterHandler) processMux() *http.ServeMux {
 	everybody := WithAuthorize(func(*http.Request) error { return nil })
-	host := (&hostHandler{
-		handler: *newHandler(nil, []Option{everybody, WithReady(h.ready)}),
-		host:    h.cluster.Host(), clustered: true,
-	}).hostMux()
+	ofGroups := newHandler(nil, []Option{everybody, WithReady(h.ready)})
+	ofGroups.restored = h.cluster.Restored
+	host := (&hostHandler{handler: *ofGroups, host: h.cluster.Host(), clustered: true}).hostMux()
 
 	mux := http.NewServeMux()
 	mux.Handle("/", host)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -38,6 +39,8 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	}{
 		"create":  {h.create, []string{"name"}},
 		"delete":  {h.deleteGroup, []string{"name"}},
+		"stage":   {h.stage, []string{"name", "index"}},
+		"reserve": {h.reserve, []string{"name"}},
 		"adopt":   {h.adopt, []string{"group"}},
 		"drain":   {h.drain, []string{"id", "retire"}},
 		"undrain": {h.undrain, []string{"id"}},
@@ -97,7 +100,8 @@ func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	out := adminjson.ClusterGroups{Quorum: v.Directory.Quorum, Groups: []adminjson.ClusterGroup{}}
+	out := adminjson.ClusterGroups{Quorum: v.Directory.Quorum, Groups: []adminjson.ClusterGroup{},
+		Stages: h.cluster.Stages()}
 	for _, g := range v.Groups {
 		if !q.selects(&g) {
 			continue
@@ -177,6 +181,29 @@ func (h *clusterHandler) deleteGroup(ctx context.Context, r *http.Request) (any,
 		return nil, err
 	}
 	return adminjson.Done{Done: true}, h.cluster.Delete(ctx, name)
+}
+
+func (h *clusterHandler) stage(ctx context.Context, r *http.Request) (any, error) {
+	name, err := only(r.Form["name"], "name")
+	if err != nil {
+		return nil, err
+	}
+	if err := directory.CheckName(name); err != nil {
+		return nil, badRequest(err)
+	}
+	last, err := strconv.ParseUint(r.Form.Get("index"), 10, 64)
+	if err != nil || last >= directory.MaxFirst {
+		return nil, badRequest(errors.New("the parameter index needs the last index of the backup"))
+	}
+	return h.cluster.Stage(ctx, name, raft.Index(last))
+}
+
+func (h *clusterHandler) reserve(ctx context.Context, r *http.Request) (any, error) {
+	names := r.Form["name"]
+	if err := (&directory.Command{Stage: &directory.Stage{Names: names}}).Check(); err != nil {
+		return nil, badRequest(err)
+	}
+	return adminjson.Done{Done: true}, h.cluster.Reserve(ctx, names)
 }
 
 // adopt checks all groups before it enters the first.

@@ -48,6 +48,9 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	if hasEnded(n) {
 		return c.reportEnded(ctx, id)
 	}
+	if c.awaitsBackup(n) {
+		return errRestoring
+	}
 	describe()
 	// Otherwise this cluster would take the group away from the one that they belong to.
 	c.dir.read(func(s *directory.State) { claim.Works = 2*len(s.Peers(voters)) > len(voters) })

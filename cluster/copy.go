@@ -68,9 +68,9 @@ func (d *localCopy) read(f func(*directory.State)) {
 	}
 }
 
-// group returns the record of a name. Its Phase is empty if there is none.
+// group returns the record of a name, see [directory.State.Resolve].
 func (d *localCopy) group(name string) (g directory.Group) {
-	d.read(func(s *directory.State) { g, _ = s.Group(name) })
+	d.read(func(s *directory.State) { g = s.Resolve(name) })
 	return g
 }
 

@@ -20,7 +20,7 @@ var ErrNoGroup = directory.ErrNoGroup
 // is no error, and it keeps its state. A name has 1 to 48 letters, digits or any of "._-".
 //
 // Create waits until ctx ends for the directory, for Options.Replicas processes to have joined, and
-// for the deletion of an earlier group of that name. If [raft.OutcomeOf] the error is not
+// for the deletion or the restore of a group of that name. If [raft.OutcomeOf] the error is not
 // NotAppended, the cluster may complete the creation by itself. It is always safe to call again.
 //
 // The error wraps [node.ErrTooManyGroups] if the cluster has 100,000 groups, or as many as fit into
@@ -40,7 +40,7 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 	if err != nil {
 		return raft.NotAppended, err
 	}
-	for g.Phase == "" || g.Phase == directory.Deleting {
+	for g.Phase == "" || !settled(g) {
 		if name == "." || name == ".." { // earlier releases have allowed them
 			return raft.NotAppended, fmt.Errorf("%w: %q can't be a part of a URL or a path",
 				directory.ErrName, name)
@@ -54,9 +54,7 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 		case errors.Is(err, directory.ErrDeleting):
 			continue
 		case errors.Is(err, directory.ErrFull):
-			return raft.NotAppended, fmt.Errorf("%w: the cluster has room for %d; delete a group, or, up "+
-				"to %d, add processes or raise HostOptions.MaxGroups", node.ErrTooManyGroups, limit,
-				directory.MaxGroups)
+			return raft.NotAppended, tooManyGroups(limit)
 		case err != nil:
 			return raft.Unknown, err
 		}
@@ -66,12 +64,17 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 	// A group that is deleted meanwhile counts as created before that.
 	g, err = c.awaitGroup(ctx, name, func(now directory.Group) bool {
 		return now.Created != g.Created || now.Phase == "" || now.Phase == directory.Ready ||
-			now.Phase == directory.Deleting
+			!settled(now)
 	})
 	if err != nil {
 		return raft.Unknown, fmt.Errorf("%w: %s; the cluster keeps trying", err, c.whyUnfinished(g))
 	}
 	return raft.Committed, nil
+}
+
+func tooManyGroups(limit int) error {
+	return fmt.Errorf("%w: the cluster has room for %d; delete a group, or, up to %d, add processes "+
+		"or raise HostOptions.MaxGroups", node.ErrTooManyGroups, limit, directory.MaxGroups)
 }
 
 var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
@@ -105,10 +108,17 @@ func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 
 // awaitRoom waits until a name could be recorded, and returns how many groups the cluster may have.
 func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err error) {
-	if g, err := c.awaitGroup(ctx, name, notDeleting); err != nil {
+	if g, err := c.awaitGroup(ctx, name, settled); err != nil && g.Phase == directory.Restoring {
+		return 0, fmt.Errorf("%w: %w", err, errRestoring)
+	} else if err != nil {
 		return 0, fmt.Errorf("%w: an earlier group of that name is not deleted yet: %s", err,
 			whyNotDeleted(g))
 	}
+	return c.awaitProcesses(ctx)
+}
+
+// awaitProcesses waits until a group could be placed, and returns how many the cluster may have.
+func (c *Cluster) awaitProcesses(ctx context.Context) (limit int, err error) {
 	var processes int
 	err = c.await(ctx, func(s *directory.State) bool {
 		processes, limit = s.Room(c.opts.Replicas)
@@ -121,7 +131,10 @@ func (c *Cluster) awaitRoom(ctx context.Context, name string) (limit int, err er
 	return limit, nil
 }
 
-func notDeleting(g directory.Group) bool { return g.Phase != directory.Deleting }
+// settled reports whether a name waits neither for a deletion nor for a restore.
+func settled(g directory.Group) bool {
+	return g.Phase != directory.Deleting && g.Phase != directory.Restoring
+}
 
 func (c *Cluster) whyUnfinished(g directory.Group) string {
 	var reserved bool
@@ -146,7 +159,7 @@ func whyNotAdopted(g directory.Group) string {
 
 func whyNotDeleted(g directory.Group) string {
 	return fmt.Sprintf("the group has not ended, and its replicas on %v may still serve; it waits "+
-		"until the silent processes return or count as dead, so drain those that are gone for good",
+		"until the silent processes return or count as dead, so retire those that are gone for good",
 		g.Replicas)
 }
 
@@ -171,7 +184,10 @@ func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error)
 	if err != nil {
 		return raft.NotAppended, err
 	}
-	if g.Phase == "" {
+	if err := c.discardStaged(ctx, name); err != nil {
+		return raft.Unknown, err
+	}
+	if g = c.dir.group(name); g.Phase == "" || g.Phase == directory.Restoring {
 		return raft.Committed, nil
 	}
 	created := g.Created
@@ -197,7 +213,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	var names []string
 	c.dir.read(func(s *directory.State) {
 		for g := range s.Groups() {
-			if g.Phase != directory.Placing && g.Phase != directory.Founding {
+			if g.Phase != directory.Placing && g.Phase != directory.Founding && !g.Staged() {
 				names = append(names, g.Name)
 			}
 		}
@@ -219,11 +235,13 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 		return directory.Group{}, err
 	}
 	g, err := c.awaitGroup(ctx, name, func(g directory.Group) bool {
-		return g.Phase != directory.Deleting && g.Phase != directory.Found
+		return settled(g) && g.Phase != directory.Found
 	})
 	switch {
 	case err != nil && g.Phase == directory.Found:
 		return directory.Group{}, fmt.Errorf("%w: %s", err, whyNotAdopted(g))
+	case err != nil && g.Phase == directory.Restoring:
+		return directory.Group{}, fmt.Errorf("%w: %w", err, errRestoring)
 	case err != nil:
 		return directory.Group{}, fmt.Errorf("%w: the group is being deleted: %s", err, whyNotDeleted(g))
 	case g.Phase != directory.Ready:

@@ -92,7 +92,9 @@ func (c operated) Intent() oversee.Intent {
 
 func intended(g directory.Group) adminjson.ClusterGroup {
 	out := adminjson.ClusterGroup{Name: g.Name, Group: g.ID, Replicas: slices.Clone(g.Replicas)}
-	if g.Phase == directory.Deleting {
+	if g.Staged() {
+		out.State, out.Problems = adminjson.Creating, []adminjson.Finding{restoringProblem}
+	} else if g.Phase == directory.Deleting {
 		out.State = adminjson.Deleting
 	} else if g.Phase == directory.Placing || g.Phase == directory.Founding {
 		out.State = adminjson.Creating

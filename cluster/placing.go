@@ -91,7 +91,7 @@ func (p *placer) due(
 	p.tries = tries
 	room := maxFoundings - len(tries)
 	for g := range s.In(directory.Placing) {
-		if s.Reserved(g.Name) {
+		if s.Reserved(g.Name) || g.Staged() && g.First == 0 {
 			continue
 		}
 		if room--; room < 0 {

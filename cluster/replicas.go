@@ -77,8 +77,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	return n, err
 }
 
-// runReplica starts a replica with the application's state machine. In o, only Group, Peers and
-// Bootstrap count. It refuses a group that the copy knows to be deleted.
+// runReplica starts a replica with the application's state machine. In o, only Group, Peers,
+// Bootstrap and FirstIndex count. It refuses a group that the copy knows to be deleted.
 func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if st := c.standingOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
@@ -93,6 +93,7 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 		c.opts.Configure(name, &all)
 	}
 	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap
+	all.FirstIndex = o.FirstIndex
 	return c.host.Start(all)
 }
 

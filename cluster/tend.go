@@ -37,7 +37,7 @@ func (c *Cluster) tend(id raft.GroupID) error {
 		if ticket != nil {
 			// The other founders may have been quicker. They still count on this one.
 			if o.Peers = peersOf(ticket); founder {
-				o.Bootstrap = node.BootstrapIfEmpty
+				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
 		}
 		n, err = c.runReplica(o)

@@ -83,6 +83,8 @@ type ClusterGroups struct {
 	Total  int            `json:"total"`          // that pass the filters, on all pages
 	Next   string         `json:"next,omitempty"` // empty on the last page
 	Groups []ClusterGroup `json:"groups"`
+	// Stages: all processes know /cluster/reserve and /cluster/stage.
+	Stages bool `json:"stages,omitempty"`
 }
 
 // ClusterGroup is a group as all its processes see it. The answers of /cluster/group and
@@ -106,6 +108,9 @@ type ClusterGroup struct {
 type Done struct {
 	Done bool `json:"done"`
 }
+
+// Restoring is the kind of the problem of a group that is Creating until it has its backup.
+const Restoring = "restoring"
 
 // The states that only the groups of a cluster have.
 const (

@@ -55,7 +55,7 @@ func (c *Command) Check() error {
 		add(errs...)
 	}
 	if c.Delete != nil {
-		add(raft.GroupID(c.Delete.Name).Validate())
+		add(raft.GroupID(RealName(c.Delete.Name)).Validate())
 	}
 	if c.Dropped != nil {
 		add(c.Dropped.ID.Validate(), c.Dropped.On.Validate())
@@ -78,6 +78,12 @@ func (c *Command) Check() error {
 	}
 	if c.Claim != nil {
 		add(c.Claim.check())
+	}
+	if c.Stage != nil {
+		add(c.Stage.check())
+	}
+	if c.Activate != "" {
+		add(c.Activate.Validate())
 	}
 	if len(checks) != 1 {
 		return fmt.Errorf("a command does one thing, and this does %d", len(checks))
@@ -114,7 +120,7 @@ func (p *Place) check() error {
 		for _, f := range g.Founders {
 			ids = append(ids, f.ID)
 		}
-		errs = append(errs, CheckName(g.Name), checkReplicas(ids, len(ids)))
+		errs = append(errs, CheckName(RealName(g.Name)), checkReplicas(ids, len(ids)))
 	}
 	return errors.Join(errs...)
 }
@@ -149,7 +155,7 @@ func checkReplicas(ids []raft.PeerID, voters int) (err error) {
 }
 
 func (g *Group) check() error {
-	err := raft.GroupID(g.Name).Validate()
+	err := raft.GroupID(RealName(g.Name)).Validate()
 	switch {
 	case g.Phase == Placing && g.ID == "" && len(g.Replicas) == 0:
 		return err

@@ -26,6 +26,9 @@ type Command struct {
 	Release raft.Index     `json:"release,omitempty"` // the names that were reserved up to this index
 	Claim   *Claim         `json:"claim,omitempty"`
 
+	Stage    *Stage       `json:"stage,omitempty"`
+	Activate raft.GroupID `json:"activate,omitempty"` // this staged group has its backup
+
 	// Only version 1 needs these, see [Group.Counted].
 	Enlist  *Replica `json:"enlist,omitempty"`  // it is about to be started, if the group is Ready
 	Dropped *Replica `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
@@ -115,7 +118,7 @@ type Claim struct {
 var (
 	ErrFull      = errors.New("the directory is full")
 	ErrStale     = errors.New("the directory has changed meanwhile")
-	ErrDeleting  = errors.New("a group of that name is being deleted")
+	ErrDeleting  = errors.New("a group of that name is being deleted or restored")
 	ErrTaken     = errors.New("another group has that name or id, or it was deleted")
 	ErrNoProcess = errors.New("the cluster has no process of that id")
 	ErrDrained   = errors.New("the process is drained, and takes no replicas")
@@ -170,6 +173,10 @@ func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 		return s.adopt(c.Adopt, Ready, ch)
 	case c.Claim != nil:
 		return s.claim(c.Claim, ch)
+	case c.Stage != nil:
+		return s.stage(c.Stage, ch)
+	case c.Activate != "":
+		return s.activate(c.Activate, ch)
 	default:
 		s.assign(c.Assign, ch)
 	}
@@ -184,14 +191,14 @@ func (s *State) change(g Group, ch *Changes) {
 	if g.ID != "" {
 		ch.Groups = append(ch.Groups, g.ID)
 	}
-	g.Changed, ch.Names = s.Index, append(ch.Names, g.Name)
+	g.Changed, ch.Names = s.Index, append(ch.Names, RealName(g.Name))
 	s.put(g)
 }
 
 // end removes a record, and so makes its id dead.
 func (s *State) end(g Group, ch *Changes) {
 	s.remove(g.Name)
-	if ch.Names = append(ch.Names, g.Name); g.ID == "" {
+	if ch.Names = append(ch.Names, RealName(g.Name)); g.ID == "" {
 		return
 	}
 	if ch.Groups = append(ch.Groups, g.ID); !s.Dead(g.ID) {
@@ -240,10 +247,10 @@ func (s *State) forget(id raft.PeerID, ch *Changes) {
 }
 
 func (s *State) create(c *Create, ch *Changes) error {
-	switch g, exists := s.groups[c.Name]; {
-	case g.Phase == Deleting:
+	switch g := s.Resolve(c.Name); {
+	case g.Phase == Deleting || g.Phase == Restoring:
 		return ErrDeleting
-	case exists:
+	case g.Phase != "":
 		return nil
 	case len(s.groups) >= c.Limit:
 		return ErrFull
@@ -261,7 +268,7 @@ func (s *State) place(c *Place, ch *Changes) error {
 	}
 	s.series[s.seriesAt(c.Tag)].Last += uint64(len(c.Groups))
 	for i, p := range c.Groups {
-		g, id := s.groups[p.Name], NewID(p.Name, c.Tag, c.First+uint64(i))
+		g, id := s.groups[p.Name], NewID(RealName(p.Name), c.Tag, c.First+uint64(i))
 		_, taken := s.names[id]
 		if taken || g.Phase != Placing && g.Phase != Founding || g.Changed != p.Was {
 			continue

@@ -14,7 +14,7 @@ import (
 func (s *State) delete(c *Delete, ch *Changes) {
 	switch g, exists := s.groups[c.Name]; {
 	case !exists || g.Created != c.Created || g.Phase == Deleting:
-	case g.Phase == Placing || g.Phase == Founding:
+	case g.Phase == Placing || g.Phase == Founding || g.Staged():
 		s.end(g, ch)
 	case c.ByLog:
 		g.Phase, g.ByLog, g.Joining = Deleting, true, nil

@@ -68,6 +68,8 @@ type Group struct {
 	Changed raft.Index   `json:"changed"` // and the one that has changed it last
 
 	Founders []Founder `json:"founders,omitempty"` // while Founding
+	// First is where the log of a staged group begins. It is not placed while that is 0.
+	First raft.Index `json:"first,omitempty"`
 	// Life is that of the configuration of an adopted group. Other Hosts may have groups of its id.
 	Life uint64 `json:"life,string,omitempty"`
 
@@ -316,7 +318,7 @@ func MarkedTag(tag string) bool {
 // name under which another directory has created it, or else the id.
 func (s *State) NameOf(id raft.GroupID) string {
 	if name, ok := s.names[id]; ok {
-		return name
+		return RealName(name)
 	}
 	if name, tag, _, ok := splitID(id); ok && MarkedTag(tag) {
 		return name

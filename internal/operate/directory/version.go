@@ -11,6 +11,7 @@ const Version = 2
 // version among its commands, so new state must come from a command that is listed here.
 func (c *Command) Version() uint32 {
 	if len(c.Ended) > 0 || c.Release != 0 || c.Claim != nil || c.Delete != nil && c.Delete.ByLog ||
+		c.Stage != nil || c.Activate != "" ||
 		slices.ContainsFunc(c.Assign, func(a Assignment) bool { return a.Term != 0 }) {
 		return 2
 	}

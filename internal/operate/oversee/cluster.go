@@ -46,6 +46,14 @@ type Cluster interface {
 	Create(ctx context.Context, name string) error
 	// Delete is cluster.Cluster.Delete.
 	Delete(ctx context.Context, name string) error
+	// Stages reports whether all processes know staged groups, which the next three methods are for.
+	Stages() bool
+	// Reserve keeps names that have no group from getting an empty one, until they are restored.
+	Reserve(ctx context.Context, names []string) error
+	// Stage founds a group that serves nobody, for a backup that ends at an index.
+	Stage(ctx context.Context, name string, last raft.Index) (adminjson.ClusterGroup, error)
+	// Restored follows the restore of a group. If that is staged, it takes over its name.
+	Restored(ctx context.Context, id raft.GroupID) error
 	// Adopt enters a running group in the directory, as its leader describes it.
 	Adopt(ctx context.Context, leader adminjson.GroupRow) error
 	// Drain has all replicas moved off a process; with retire for good.

@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A group that is missing or does not work is restored in three steps: the cluster founds a staged
+// group, that gets the backup like any other group, and then it takes over the name.
+
+var errRestoring = errors.New("the group is being restored from a backup; if that was " +
+	"interrupted, repeat raftctl restore, or delete the group")
+
+// restoringProblem is what the verdict says about a staged group.
+var restoringProblem = adminjson.Finding{Kind: adminjson.Restoring,
+	Text: "a restore is unfinished: unless raftctl restore still runs, repeat it, or give it up with " +
+		"raftctl delete-group " + directory.StagedName("NAME")}
+
+// Stages implements [oversee.Cluster].
+func (c operated) Stages() bool { return c.upgraded() }
+
+// Reserve implements [oversee.Cluster].
+func (c operated) Reserve(ctx context.Context, names []string) error {
+	return c.proposeStage(ctx, directory.Stage{Names: names})
+}
+
+// Stage implements [oversee.Cluster].
+func (c operated) Stage(
+	ctx context.Context, name string, last raft.Index,
+) (adminjson.ClusterGroup, error) {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: last + 1})
+	if err != nil {
+		return adminjson.ClusterGroup{}, err
+	}
+	g := c.staged(name)
+	created := g.Created
+	err = c.await(ctx, func(s *directory.State) bool {
+		g, _ = s.Group(directory.StagedName(name))
+		return g.Phase == "" || g.Phase == directory.Ready || g.Created != created
+	})
+	if err != nil {
+		err = fmt.Errorf("%w: %s", err, c.whyUnfinished(g))
+	} else if g.Phase != directory.Ready || g.Created != created {
+		err = errOvertaken
+	}
+	out := adminjson.ClusterGroup{Name: name, Group: g.ID, Replicas: g.Replicas}
+	return out, callError("restore", name, raft.Unknown, err)
+}
+
+var errOvertaken = fmt.Errorf("%w: another restore or a deletion has discarded this one",
+	oversee.ErrRefused)
+
+func (c *Cluster) staged(name string) (g directory.Group) {
+	c.dir.read(func(s *directory.State) { g, _ = s.Group(directory.StagedName(name)) })
+	return g
+}
+
+func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err error) {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	// No client finds this name. So a new directory first takes in the groups that exist.
+	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
+		stage.Limit, err = c.awaitProcesses(ctx)
+	}
+	if err != nil {
+		return callError("restore", "", raft.NotAppended, err)
+	}
+	switch err = c.propose(ctx, directory.Command{Stage: &stage}); {
+	case errors.Is(err, directory.ErrFull):
+		return callError("restore", "", raft.NotAppended, tooManyGroups(stage.Limit))
+	case errors.Is(err, raft.ErrVersion):
+		return callError("restore", "", raft.NotAppended, err)
+	}
+	return callError("restore", "", raft.Unknown, err)
+}
+
+// Restored implements [oversee.Cluster].
+func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	st := c.standingOf(id)
+	name := directory.RealName(st.Name)
+	if !st.Staged() && !st.dead {
+		return nil
+	}
+	for {
+		err := c.propose(ctx, directory.Command{Activate: id})
+		if errors.Is(err, directory.ErrStale) {
+			err = errOvertaken
+		}
+		if !errors.Is(err, directory.ErrDeleting) {
+			return callError("restore", name, raft.Unknown, err)
+		}
+		err = c.await(ctx, func(s *directory.State) bool {
+			old, _ := s.Group(name)
+			return s.Free(name) || old.Phase != "" && old.Phase != directory.Deleting
+		})
+		if err != nil {
+			if old := c.dir.group(name); old.Phase == directory.Deleting {
+				err = fmt.Errorf("%w: %s", err, whyNotDeleted(old))
+			}
+			return callError("restore", name, raft.Unknown,
+				fmt.Errorf("the new group has the backup, but the old one still has the name: %w", err))
+		}
+	}
+}
+
+// discardStaged gives up the restore of a name, if the copy has one.
+func (c *Cluster) discardStaged(ctx context.Context, name string) error {
+	g := c.staged(name)
+	if g.Phase == "" {
+		return nil
+	}
+	return c.propose(ctx,
+		directory.Command{Delete: &directory.Delete{Name: g.Name, Created: g.Created, ByLog: true}})
+}
+
+// Create implements [oversee.Cluster]. Unlike a program, an operator does not wait for a restore.
+func (c operated) Create(ctx context.Context, name string) error {
+	if c.dir.group(name).Phase == directory.Restoring {
+		return callError("create", name, raft.NotAppended,
+			fmt.Errorf("%w: %w", oversee.ErrRefused, errRestoring))
+	}
+	return c.Cluster.Create(ctx, name)
+}
+
+// Delete implements [oversee.Cluster]. Unlike a program, an operator can name a staged group.
+func (c operated) Delete(ctx context.Context, name string) error {
+	if target := directory.RealName(name); target != name {
+		return callError("delete", name, raft.Unknown, c.discardStaged(ctx, target))
+	}
+	return c.Cluster.Delete(ctx, name)
+}
+
+// awaitsBackup reports whether a replica is of a group that was founded for a backup, and has got
+// none of it. It takes the place of the record when the directory is lost.
+func (c *Cluster) awaitsBackup(n *node.Node) bool {
+	used, err := c.hasData(n)
+	return n.Status().First > 1 && (!used || err != nil)
+}

@@ -1,0 +1,153 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// backupOfSeven creates a group with the sum 7, and returns its backup.
+func (r *rig) backupOfSeven(name string) []byte {
+	require.NoError(r.t, r.up["n1"].Create(r.minute(), name))
+	_, err := tallyAdd.Do(r.minute(), r.up["n1"].Group(name), 7)
+	require.NoError(r.t, err)
+	var backup bytes.Buffer
+	_, err = r.replica(name).Read(r.minute())
+	require.NoError(r.t, err)
+	_, err = r.replica(name).Backup(r.minute(), &backup)
+	require.NoError(r.t, err)
+	return backup.Bytes()
+}
+
+func (d desk) stage(name string, last raft.Index) adminjson.ClusterGroup {
+	return answerTo[adminjson.ClusterGroup](d,
+		fmt.Sprintf("POST /cluster/stage?name=%s&index=%d", name, last))
+}
+
+func (d desk) upload(code int, g adminjson.ClusterGroup, backup []byte) {
+	d.t.Helper()
+	body, err := snapshot.RenameExport(bytes.NewReader(backup), "", g.Group)
+	require.NoError(d.t, err)
+	w := httptest.NewRecorder()
+	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.minute(), http.MethodPost,
+		"/restore?group="+string(g.Group), body))
+	require.Equal(d.t, code, w.Code, w.Body)
+}
+
+func (r *rig) requireSum(name string, want int) {
+	r.t.Helper()
+	for _, id := range r.ids() {
+		sum, err := tallySum.Do(r.minute(), r.up[id].Group(name), struct{}{})
+		require.NoError(r.t, err)
+		require.Equal(r.t, want, sum)
+	}
+}
+
+func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) {
+			o.Configure = func(name string, _ *node.Options) {
+				if name != "a" {
+					t.Errorf("Configure has got the name %q", name)
+				}
+			}
+		})
+		backup, c, d := r.backupOfSeven("a"), r.up["n1"], r.deskAt("n1")
+		_, err := tallyAdd.Do(r.minute(), c.Group("a"), 1)
+		require.NoError(t, err)
+		old := c.dir.group("a").ID
+
+		// One founder misses the founding, and the first attempt brings a damaged backup.
+		r.kill("n3")
+		first := d.stage("a", 1000)
+		r.start("n3")
+		d.upload(http.StatusBadRequest, first, backup[:len(backup)-1])
+		r.requireSum("a", 8)
+		require.Contains(t, findingKinds(r.verdictAt("n2").Problems), ":restoring")
+
+		// Programs can't reach the staged group.
+		hidden := directory.StagedName("a")
+		_, err = tallySum.Do(r.minute(), c.Group(hidden), struct{}{})
+		require.ErrorIs(t, err, ErrNoGroup)
+		require.ErrorIs(t, c.Create(r.minute(), hidden), directory.ErrName)
+		require.NoError(t, c.Delete(r.minute(), hidden))
+		names, err := c.Groups(r.minute())
+		require.NoError(t, err)
+		require.Equal(t, []string{"a"}, names)
+
+		d.upload(http.StatusOK, first, backup)
+		r.requireSum("a", 7)
+		r.eventually("all is well, and the old group is gone", func() bool {
+			return len(r.holders(old)) == 0 && len(r.holders(first.Group)) == 3 && r.verdictAt("n1").OK()
+		})
+	})
+}
+
+func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		backup, c, d := r.backupOfSeven("a"), r.up["n2"], r.deskAt("n1")
+		d.send(http.StatusOK, "POST /cluster/reserve?name=b&name=c")
+		require.ErrorIs(t, c.Create(r.within(10*time.Second), "b"), errRestoring)
+		created := make(chan error, 1)
+		go func() { created <- c.Create(r.minute(), "b") }()
+
+		first, second := d.stage("b", 10), d.stage("b", 10)
+		r.eventually("the first attempt is gone", func() bool { return len(r.holders(first.Group)) == 0 })
+		require.Empty(t, created)
+		d.upload(http.StatusOK, second, backup)
+		require.NoError(t, <-created)
+		r.requireSum("b", 7)
+
+		staged := d.stage("a", 10)
+		for _, name := range []string{"a", "c"} {
+			require.NoError(t, c.Delete(r.minute(), name))
+		}
+		require.Equal(t, 1, r.state("n2").Len())
+		require.ErrorIs(t, operated{c}.Restored(r.minute(), staged.Group), errOvertaken)
+
+		for _, bad := range []string{"stage?name=a", "stage?name=a/b&index=1", "reserve",
+			"stage?name=a&index=4611686018427387904", "reserve?name=a~restore"} {
+			d.send(http.StatusBadRequest, "POST /cluster/"+bad)
+		}
+	})
+}
+
+func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		backup, d := r.backupOfSeven("a"), r.deskAt("n1")
+		d.upload(http.StatusOK, d.stage("b", 10), backup)
+		d.stage("c", 10)
+		time.Sleep(time.Second)
+		for _, id := range r.ids() {
+			c := r.up[id]
+			r.kill(id)
+			require.NoError(t, os.RemoveAll(c.directoryPath()))
+		}
+		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+			r.start(id)
+		}
+		time.Sleep(30 * time.Second)
+		r.requireSum("b", 7)
+		_, err := tallyAdd.Do(r.minute(), r.up["n1"].Group("c"), 1)
+		require.Error(t, err)
+
+		d = r.deskAt("n1")
+		d.upload(http.StatusOK, d.stage("c", 10), backup)
+		r.requireSum("c", 7)
+	})
+}
