@@ -27,7 +27,10 @@ func (t *tool) backupCommand() *cobra.Command {
 then only the exit code tells whether the backup is complete.
 
 For processes that run many groups, FILE is a tar archive with a backup of every group that any of
-them has. The groups are backed up one after the other: it is no consistent cut across groups.`,
+them has. The groups are backed up one after the other: it is no consistent cut across groups.
+
+If a group of a cluster can't be backed up, the command names it, leaves the backup of all others in
+FILE.incomplete, and exits with 4.`,
 		Args: cobra.ExactArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
 			return t.writeBackup(args[0], func(w io.Writer) error {

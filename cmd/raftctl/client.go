@@ -70,6 +70,9 @@ func (c *client) flags(cmd *cobra.Command) {
 	}
 }
 
+// dial is a variable so that tests can run in virtual time.
+var dial = (&net.Dialer{Timeout: dialTime}).DialContext
+
 var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
 
 // connect prepares the client after the flags are known.
@@ -88,7 +91,7 @@ func (c *client) connect() error {
 			`write it as "Name: value"`)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
+	transport.DialContext = dial
 	transport.MaxIdleConnsPerHost = idleConnections
 	transport.ExpectContinueTimeout = answerTime
 	if file := cmp.Or(c.ca, os.Getenv(caVariable)); file != "" {

@@ -132,7 +132,7 @@ func (c *clusterClient) replicasOf(g adminjson.ClusterGroup) *client {
 		}
 	}
 	one := c.below(c.addrs[0], paths...)
-	one.group, one.named = string(g.Group), &namedGroup{c.id, raft.GroupID(g.Name)}
+	one.group, one.named = string(g.Group), &namedGroup{c.id, raft.GroupID(g.Name), c.id}
 	return one
 }
 
@@ -165,6 +165,7 @@ func (c *clusterClient) groups(
 			return all, err
 		}
 		all.Quorum, all.Groups = all.Quorum && p.Quorum, append(all.Groups, p.Groups...)
+		all.Stages = p.Stages
 		if all.Total = len(all.Groups); p.Next == "" {
 			return all, nil
 		}

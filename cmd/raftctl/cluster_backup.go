@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
@@ -25,6 +28,7 @@ import (
 type namedGroup struct {
 	cluster string
 	name    raft.GroupID
+	home    string // the cluster that runs it, which is another one after --from
 }
 
 // outward gives the backup of the client's group its name in the cluster, if it has one.
@@ -37,11 +41,11 @@ func (c *client) outward(b *backupfile.Backup) (io.Reader, error) {
 
 // renaming undoes [client.outward]. It leaves the backup of another group for the member to refuse.
 func (c *client) renaming(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
-	if (namedGroup{b.Cluster, b.Group}) != *c.named {
+	if b.Cluster != c.named.cluster || b.Group != c.named.name {
 		return body
 	}
 	return &lazyBody{body, sync.OnceValues(func() (io.Reader, error) {
-		return store.RenameExport(body, b.Cluster, raft.GroupID(c.group))
+		return store.RenameExport(body, c.named.home, raft.GroupID(c.group))
 	})}
 }
 
@@ -76,22 +80,34 @@ func (t *tool) toBackUp(
 	var unlisted []raft.GroupID
 	for _, g := range list.Groups {
 		switch name := raft.GroupID(g.Name); g.State {
-		case adminjson.Creating, adminjson.Deleting:
+		case adminjson.Deleting:
+		case adminjson.Creating:
+			// A staged group is listed after the one that it is to replace.
+			name = raft.GroupID(clusterdir.RealName(g.Name))
+			if _, old := groups[name]; !old && hasProblem(g, adminjson.Restoring) {
+				groups[name] = g
+			}
 		case adminjson.Unlisted:
 			unlisted = append(unlisted, name)
 		default:
-			groups[name], names = g, append(names, name)
+			groups[name] = g
 		}
 	}
 	if len(unlisted) > 0 {
 		fmt.Fprintf(t.messages, "warning: the directory does not list, and the backup lacks, %s\n",
 			printable(health.Some(unlisted, len(unlisted))))
 	}
-	names, err = without(names, items(flags.except...))
-	return groups, names, err
+	return groups, slices.Sorted(maps.Keys(groups)), nil
 }
 
-// downloadCluster writes an archive of all groups that exist from its beginning to its end.
+func hasProblem(g adminjson.ClusterGroup, kind string) bool {
+	return slices.ContainsFunc(g.Problems, func(f adminjson.Finding) bool { return f.Kind == kind })
+}
+
+var errExcepted = errors.New("--except names it")
+
+// downloadCluster writes an archive of all groups that exist from its beginning to its end. It
+// goes on without those that fail, and then returns an [incomplete].
 func (t *tool) downloadCluster(
 	ctx context.Context, c *clusterClient, flags backupFlags, w io.Writer,
 ) error {
@@ -99,27 +115,61 @@ func (t *tool) downloadCluster(
 	if err != nil {
 		return err
 	}
+	wanted, err := without(names, items(flags.except...))
+	if err != nil {
+		return err
+	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(names)))()
 	source := func(ctx context.Context, name raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
-		return c.download(ctx, groups[name], flags.stale, io.MultiWriter(w, &m.bytes))
-	}
-	gone := func(name raft.GroupID) bool {
-		now, err := c.lookup(ctx, string(name))
-		if !isAbsent(err) && (err != nil || now.Group == groups[name].Group) {
-			return false
+		if _, found := slices.BinarySearch(wanted, name); !found {
+			return errExcepted
 		}
-		fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
-		return true
+		if err := c.download(ctx, groups[name], flags.stale, io.MultiWriter(w, &m.bytes)); err != nil {
+			return inContext(err)
+		}
+		return nil
+	}
+	var missing []raft.GroupID
+	judge := func(name raft.GroupID, cause error) backupfile.Gap {
+		if errors.Is(cause, errExcepted) {
+			return backupfile.Missing
+		}
+		switch now, err := c.lookup(ctx, string(name)); {
+		case ctx.Err() != nil:
+			return backupfile.Fatal
+		case groups[name].State == adminjson.Creating: // it has no data yet
+		case groups[name].State == health.Unavailable: // the directory may not count it as ready
+		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
+			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
+			return backupfile.Gone
+		case err != nil:
+			return backupfile.Fatal
+		}
+		if f, ok := errors.AsType[*failure](cause); ok {
+			cause = f // without the words of the archive
+		}
+		fmt.Fprintf(t.messages, "%s is not in the backup: %s\n", name, printable(cause.Error()))
+		missing = append(missing, name)
+		return backupfile.Missing
 	}
 	err = throughFile(w, func(f backupfile.File) error {
-		return backupfile.WriteArchiveFile(ctx, f, c.id, names, source, gone)
+		return backupfile.WriteArchiveFile(ctx, f, c.id, names, source, judge)
 	})
 	if err != nil {
 		return inContext(err)
 	}
-	return nil
+	if len(missing) == 0 {
+		return nil
+	}
+	return incomplete{&failure{
+		Text: fmt.Sprintf("the backup lacks %s. It has the other groups, and as a file its name ends "+
+			"with %s", health.Some(missing, len(missing)), incompleteSuffix),
+		Next: "keep the earlier backups of those groups, and see raftctl members. --stale backs up a " +
+			"group that only lacks a quorum, and --except leaves one out",
+		Changed: "no", code: exitDamage,
+	}}
 }
 
 // throughFile lets write fill a temporary file, unless w is a file itself.
@@ -145,9 +195,25 @@ const downloadTries = 3
 func (c *clusterClient) download(
 	ctx context.Context, g adminjson.ClusterGroup, stale bool, w io.Writer,
 ) error {
+	if g.State == adminjson.Creating {
+		return errors.New("it is being restored")
+	}
+	var written meter
+	ctx, giveUp := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer giveUp(nil)
+	name := g.Name
+	watcher.Go(func() {
+		if err := c.awaitBreakdown(ctx, name, stale, &written); err != nil {
+			giveUp(err)
+		}
+	})
 	for try := 1; ; try++ {
-		var written meter
 		err := c.replicasOf(g).download(ctx, stale, io.MultiWriter(&written, w))
+		if err != nil && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		if err == nil || written.Load() > 0 || try == downloadTries {
 			return err
 		}
@@ -159,71 +225,23 @@ func (c *clusterClient) download(
 	}
 }
 
-// restoreCluster creates the groups of an archive that don't exist, and restores all of them.
-func (t *tool) restoreCluster(
-	ctx context.Context, c *clusterClient, b *backupInput, names []raft.GroupID, yes bool,
-) (err error) {
-	if c.id != b.archive.Cluster {
-		return otherCluster(b, c.id)
-	}
-	isNew, err := t.directories().awaitsBootstrap(ctx)
-	if err != nil {
-		return err
-	}
-	chosen := map[raft.GroupID]*client{}
-	for _, name := range names {
-		chosen[name] = c.client
-	}
-	if err := t.verifyAll(ctx, b, chosen, yes); err != nil {
-		return err
-	}
-	if !yes {
-		return t.planCluster(ctx, c, b, chosen, isNew)
-	}
-	if isNew {
-		quiet := tool{out: io.Discard, messages: t.messages, client: *t.directories()}
-		if soon := time.Now().Add(bootstrapTime); soon.Before(quiet.deadline) {
-			quiet.deadline = soon
-		}
-		if err := quiet.bootstrap(ctx); err != nil {
-			return err
-		}
-	}
-	return t.uploadAll(ctx, b, chosen, func(name raft.GroupID) (to *client, changed bool, _ error) {
-		g, err := c.create(ctx, string(name))
-		if err != nil {
-			return nil, isNew || inContext(err).Changed != "no", err
-		}
-		return c.replicasOf(g), true, nil
-	})
-}
+// breakdownPause lies between two questions about a group whose backup does not begin.
+const breakdownPause = 5 * time.Second
 
-func (t *tool) planCluster(
-	ctx context.Context, c *clusterClient, b *backupInput, chosen map[raft.GroupID]*client, isNew bool,
+// awaitBreakdown returns an error if the cluster says twice in a row that a group does not work,
+// and nil once its backup has begun. A large snapshot takes long, so time alone can't tell.
+func (c *clusterClient) awaitBreakdown(
+	ctx context.Context, name string, stale bool, written *meter,
 ) error {
-	list, err := c.groups(ctx, url.Values{"brief": {"true"}})
-	if err != nil {
-		return err
-	}
-	var existing []raft.GroupID
-	for _, g := range list.Groups {
-		exists := g.State != adminjson.Deleting && g.State != adminjson.Unlisted
-		if name := raft.GroupID(g.Name); exists && chosen[name] != nil {
-			existing = append(existing, name)
+	for before := false; sleep(ctx, breakdownPause) && written.Load() == 0; {
+		list, _ := c.groups(ctx, url.Values{"prefix": {name}, "state": {health.Unavailable}})
+		broken := slices.ContainsFunc(list.Groups, func(g adminjson.ClusterGroup) bool {
+			return g.Name == name && (!stale || hasProblem(g, health.Stalled))
+		})
+		if broken && before && written.Load() == 0 {
+			return errors.New("it is unavailable, and does not answer")
 		}
+		before = broken
 	}
-	plan := fmt.Sprintf("restore %s from the backup %s, of %s, and create %d of them first",
-		countGroups(len(chosen)), b.name, b.archive.Time.Local().Format(time.DateTime),
-		len(chosen)-len(existing))
-	if isNew {
-		plan = "bootstrap a new cluster, " + plan
-	}
-	if len(existing) > 0 {
-		plan += ". The present state of " + health.Some(existing, len(existing)) +
-			" is lost, unless you back it up first"
-	}
-	if others := len(list.Groups) - len(existing); others > 0 {
-		plan += ". That leaves " + countGroups(others) + " unchanged"
-	}
-	return t.planned(plan)
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -79,7 +80,9 @@ func (t *tool) createGroup(ctx context.Context, c *clusterClient, args []string,
 }
 
 func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string, yes bool) error {
-	if !yes {
+	if name := clusterdir.RealName(args[0]); !yes && name != args[0] {
+		return t.planned("give up the unfinished restore of " + name + ", if there is one")
+	} else if !yes {
 		g, err := c.lookup(ctx, args[0])
 		if err != nil {
 			return err

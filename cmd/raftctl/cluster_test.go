@@ -48,6 +48,8 @@ type site struct {
 	top      string
 	ids      []raft.PeerID
 	replicas int
+	cluster  string
+	virtual  bool // it runs in a bubble
 	zones    map[raft.PeerID]string
 	up       map[raft.PeerID]*cluster.Cluster
 	stops    map[raft.PeerID]func()
@@ -57,11 +59,11 @@ type site struct {
 
 func newSite(t *testing.T, replicas int, ids ...raft.PeerID) *site {
 	return &site{t: t, net: transport.NewNetwork(1), top: t.TempDir(), ids: ids, replicas: replicas,
-		up: map[raft.PeerID]*cluster.Cluster{}, stops: map[raft.PeerID]func(){}}
+		cluster: "shop", up: map[raft.PeerID]*cluster.Cluster{}, stops: map[raft.PeerID]func(){}}
 }
 
 func (s *site) hostOptions(id raft.PeerID) node.HostOptions {
-	return node.HostOptions{ID: id, Cluster: "shop", Dir: filepath.Join(s.top, string(id)),
+	return node.HostOptions{ID: id, Cluster: s.cluster, Dir: filepath.Join(s.top, string(id)),
 		Transport: s.net.Transport(peerOf(id).Addr), ElectionTimeout: 500 * time.Millisecond,
 		Logger: slog.New(slog.DiscardHandler)}
 }
@@ -95,11 +97,17 @@ func (s *site) start(ids ...raft.PeerID) *site {
 }
 
 func (s *site) serve(h http.Handler) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	meddled := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if before := s.before.Load(); before == nil || !(*before)(w, r) {
 			h.ServeHTTP(w, r)
 		}
-	}))
+	})
+	if s.virtual {
+		serveInMemory(s.t, meddled)
+		s.t.Setenv(addrVariable, "http://ops:secret@memory.invalid/raft")
+		return
+	}
+	server := httptest.NewServer(meddled)
 	s.t.Cleanup(server.Close)
 	s.t.Setenv(addrVariable, strings.Replace(server.URL, "//", "//ops:secret@", 1)+"/raft")
 }
@@ -217,9 +225,6 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "acme.backup")
 	ctl(t, 0, "backup", file, "--group", "acme")
 	ctl(t, 0, "delete-group", "acme", "--yes")
-	require.Contains(t, ctl(t, exitFailed, "restore", file, "--group", "acme", "--yes"),
-		"run raftctl create-group acme")
-	ctl(t, 0, "create-group", "acme")
 	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
 
 	// The last process of a zone can't be emptied until the zone has another.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,14 @@ func newFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 	return replaceFile(name, write)
 }
 
+// incomplete is the error of a write whose output is worth keeping, under a name that says so.
+type incomplete struct{ error }
+
+// Unwrap is for [errors.As].
+func (i incomplete) Unwrap() error { return i.error }
+
+const incompleteSuffix = ".incomplete"
+
 // replaceFile is like newFile, but replaces an older file.
 func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
@@ -26,6 +35,10 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	}
 	defer os.Remove(f.Name()) // fails if the file has its name
 	err = write(f)
+	var gaps error
+	if i, ok := errors.AsType[incomplete](err); ok {
+		name, gaps, err = name+incompleteSuffix, i, nil
+	}
 	info, statErr := f.Stat()
 	if err = errors.Join(err, f.Sync(), statErr, f.Close()); err != nil {
 		return 0, err
@@ -33,7 +46,7 @@ func replaceFile(name string, write func(io.Writer) error) (bytes int64, err err
 	if err := os.Rename(f.Name(), name); err != nil {
 		return 0, err
 	}
-	return info.Size(), vfs.OS().SyncDir(filepath.Dir(name))
+	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
 }
 
 // writeFile writes a file that only its owner can read. It replaces an older one as a whole.

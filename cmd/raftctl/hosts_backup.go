@@ -156,12 +156,12 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	}
 	if f, isFile := w.(backupfile.File); isFile {
 		err = backupfile.WriteArchiveFile(ctx, f, v.hosts[0].Cluster, groups, source,
-			func(g raft.GroupID) bool {
+			func(g raft.GroupID, _ error) backupfile.Gap {
 				if !gone(g) {
-					return false
+					return backupfile.Fatal
 				}
 				fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", g)
-				return true
+				return backupfile.Gone
 			})
 	} else {
 		err = backupfile.WriteArchive(ctx, w, v.hosts[0].Cluster, groups, source)
@@ -175,24 +175,17 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 // restoreAll restores the groups of an archive. It verifies all of a file before it changes any
 // group. A pipe can be read only once, so there each member verifies its own part.
 func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
-	groups, err := without(b.archive.Groups, except)
+	groups, err := b.choose(raft.GroupID(t.group), except)
 	if err != nil {
 		return err
-	}
-	if only := raft.GroupID(t.group); slices.Contains(groups, only) {
-		groups = []raft.GroupID{only}
-	} else if only != "" {
-		return failed(fmt.Errorf("%s has no group %q", b.name, only), "tar -tf FILE lists its groups")
-	}
-	if cluster := t.findCluster(ctx); cluster != nil {
-		return t.restoreCluster(ctx, cluster, b, groups, yes)
 	}
 	v, err := t.lookAtHosts(ctx)
 	if err != nil {
 		return err
 	}
 	if own := v.hosts[0].Cluster; own != b.archive.Cluster {
-		return otherCluster(b, own)
+		return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
+			b.archive.Cluster, own), "use a backup of this cluster")
 	}
 	clients, err := t.clientsOf(v, groups)
 	if err != nil {
@@ -210,13 +203,27 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		}
 		return t.planned(plan)
 	}
-	return t.uploadAll(ctx, b, clients,
-		func(g raft.GroupID) (*client, bool, error) { return clients[g], false, nil })
+	return t.uploadAll(ctx, b, clients, false, func(one *backupfile.Backup) error {
+		_, err := clients[one.Group].sendBackup(ctx, uploadOnce(one))
+		return err
+	})
 }
 
-func otherCluster(b *backupInput, own string) error {
-	return failed(fmt.Errorf("%s is of cluster %q, and the processes of cluster %q", b.name,
-		b.archive.Cluster, own), "use a backup of this cluster")
+// choose returns the groups of an archive that are to be restored: only one, or all but some.
+func (b *backupInput) choose(only raft.GroupID, except []string) ([]raft.GroupID, error) {
+	groups, err := without(b.archive.Groups, except)
+	switch {
+	case err != nil || only == "":
+		return groups, err
+	case slices.Contains(groups, only):
+		return []raft.GroupID{only}, nil
+	}
+	return nil, failed(fmt.Errorf("%s has no group %q", b.name, only), "tar -tf FILE lists its "+
+		"groups; in a cluster, --from restores one of them under another name")
+}
+
+func uploadOnce(b *backupfile.Backup) *upload {
+	return &upload{backup: &backupInput{Backup: b}, size: -1}
 }
 
 // verifyAll reads an archive to its end, unless it is a pipe that is to be restored.
@@ -233,10 +240,10 @@ func (t *tool) verifyAll(
 	return nil
 }
 
-// uploadAll restores the chosen groups, each through the client that prepare returns for it.
+// uploadAll calls restore for the chosen groups. If prepared, the caller has changed something.
 func (t *tool) uploadAll(
-	ctx context.Context, b *backupInput, to map[raft.GroupID]*client,
-	prepare func(raft.GroupID) (_ *client, changed bool, _ error),
+	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
+	restore func(*backupfile.Backup) error,
 ) (err error) {
 	if b.file != nil {
 		if b, err = b.reopen(ctx); err != nil {
@@ -246,11 +253,8 @@ func (t *tool) uploadAll(
 	}
 	var changed atomic.Bool
 	done, err := t.eachBackup(ctx, b, to, "restored", func(one *backupfile.Backup) error {
-		c, prepared, err := prepare(one.Group)
-		if err == nil {
-			_, err = c.sendBackup(ctx, &upload{backup: &backupInput{Backup: one}, size: -1})
-		}
-		if prepared || err == nil || inContext(err).Changed != "no" {
+		err := restore(one)
+		if err == nil || inContext(err).Changed != "no" {
 			changed.Store(true)
 		}
 		return err
@@ -260,10 +264,11 @@ func (t *tool) uploadAll(
 			"done. Restored "+countGroups(done))
 	}
 	f := inContext(err)
-	if changed.Load() {
+	if prepared || changed.Load() {
 		f.Text += fmt.Sprintf(". Restored so far: %d of %s", done, countGroups(len(to)))
 		f.Changed, f.code = "maybe", exitUnknown
-		f.Next = "keep the writers stopped, remove the cause, and repeat the command"
+		f.Next = "keep the writers stopped, remove the cause, and repeat the command; " +
+			"--except leaves a group out"
 	}
 	return f
 }

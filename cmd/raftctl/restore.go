@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/internal/operate/health"
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
 func (t *tool) restoreCommand() *cobra.Command {
-	var yes bool
-	var except []string
+	var flags restoreFlags
 	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
 		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
 state. To be able to go back, take a backup before.
@@ -28,8 +28,10 @@ If FILE is the backup of many groups, each of them is restored, or only that of 
 run already: after the loss of all disks, let the program found them again. FILE may also be
 the directory into which that backup was unpacked.
 
-In a cluster, the groups that don't exist are created first, and empty machines that wait for their
-bootstrap get it. They may be other machines than before, and fewer or more.`,
+In a cluster, a group that does not exist or does not work is made anew, and serves once it has its
+data. Empty machines that wait for their bootstrap get it. They may be other machines than before,
+and fewer or more. With --from, the backup may be of another cluster, or of another group than
+--group.`,
 		Args: cobra.ExactArgs(1), Annotations: map[string]string{resolvesGroup: "true"},
 		RunE: action(func(ctx context.Context, args []string) error {
 			b, err := openBackup(ctx, args[0])
@@ -37,21 +39,38 @@ bootstrap get it. They may be other machines than before, and fewer or more.`,
 				return err
 			}
 			defer b.Close()
-			if b.archive != nil {
-				return t.restoreAll(ctx, b, items(except...), yes)
+			if b.archive != nil && len(b.archive.Missing) > 0 {
+				fmt.Fprintf(t.messages, "warning: the backup was taken without %s\n",
+					printable(health.Some(b.archive.Missing, len(b.archive.Missing))))
 			}
-			if err := t.resolveGroup(ctx); isAbsent(err) && string(b.Group) == t.group {
-				return failed(err, "run raftctl create-group "+t.group+", and repeat the command")
-			} else if err != nil {
-				return err
+			if b.archive != nil || t.group != "" {
+				if cluster := t.findCluster(ctx); cluster != nil {
+					return t.restoreCluster(ctx, cluster, b, flags)
+				}
 			}
-			if yes {
+			switch {
+			case flags.from != "":
+				return failed(errors.New("--from needs the address of a cluster, and --group for the "+
+					"backup of one group"), "add those; outside a cluster, raftctl dir import gives a backup "+
+					"other names")
+			case b.archive != nil:
+				return t.restoreAll(ctx, b, items(flags.except...), flags.yes)
+			case flags.yes:
 				return t.restore(ctx, b)
 			}
 			return t.planRestore(ctx, b)
 		})}
-	exceptFlag(c, &except)
-	return yesFlag(t.limited(c), &yes)
+	exceptFlag(c, &flags.except)
+	c.Flags().StringVar(&flags.from, "from", "",
+		"in a cluster, accept the backup of this `CLUSTER[/GROUP]`; that group is restored as --group")
+	return yesFlag(t.limited(c), &flags.yes)
+}
+
+// restoreFlags are those of the command restore.
+type restoreFlags struct {
+	yes    bool
+	except []string
+	from   string
 }
 
 // verify reads a backup to its end, and returns its uncompressed size.

@@ -37,6 +37,8 @@ type Contents struct {
 	Cluster string         `json:"cluster"`
 	Time    time.Time      `json:"time"`   // when the backup began
 	Groups  []raft.GroupID `json:"groups"` // sorted
+	// Missing are the groups that existed, and that the archive lacks; sorted.
+	Missing []raft.GroupID `json:"missing,omitempty"`
 }
 
 // fileName is the name of a group's backup. The number keeps "a" and "A" apart when the archive is
@@ -73,9 +75,10 @@ func writeArchive(
 
 	out := bufio.NewWriter(w) // it remembers an error, which a reader may drop with the last bytes
 	a := archiveWriter{tar.NewWriter(out), Contents{
-		archiveVersion, cluster, time.Now().UTC().Truncate(time.Second), groups,
+		Version: archiveVersion, Cluster: cluster, Time: time.Now().UTC().Truncate(time.Second),
+		Groups: groups,
 	}}
-	if err := a.writeContents(); err != nil {
+	if err := a.writeContents(e != nil); err != nil {
 		return err
 	}
 	var begun []*io.PipeReader
@@ -113,8 +116,11 @@ func (a *archiveWriter) create(name string, size int64) error {
 	return a.tar.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: a.Time})
 }
 
-func (a *archiveWriter) writeContents() error {
+func (a *archiveWriter) writeContents(editable bool) error {
 	text, err := json.MarshalIndent(a.Contents, "", "  ")
+	if editable {
+		text = append(text, roomForMissing...)
+	}
 	if err == nil {
 		err = a.create(contentsName, int64(len(text)))
 	}

@@ -22,7 +22,8 @@ type Backup struct {
 	io.Reader
 	Cluster string
 	Group   raft.GroupID
-	Size    int64 // as its head says
+	Size    int64      // as its head says
+	Last    raft.Index // the last entry in it
 }
 
 const (
@@ -121,8 +122,16 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	size, err := snapshot.SizeOfExport(bytes.NewReader(head.Bytes()))
-	return &Backup{io.MultiReader(&head, buffered), cluster, group, size}, err
+	b := &Backup{Reader: io.MultiReader(&head, buffered), Cluster: cluster, Group: group}
+	if b.Size, err = snapshot.SizeOfExport(bytes.NewReader(head.Bytes())); err != nil {
+		return nil, err
+	}
+	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
+		func(meta raft.SnapshotMeta) raft.Configuration { // only to see the description
+			b.Last = meta.Last.Index
+			return meta.Configuration
+		})
+	return b, err
 }
 
 func describe(head []byte) string {

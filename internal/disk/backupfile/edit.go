@@ -20,21 +20,31 @@ type File interface {
 	Truncate(size int64) error
 }
 
-// WriteArchiveFile is [WriteArchive] for groups that may be deleted meanwhile. If the backup of one
-// fails and gone says so, the archive goes on without it. That takes a file, because the table of
-// contents is written first.
+// Gap says what follows from the failure of one group's backup.
+type Gap int
+
+// The archive fails, or it goes on without the group.
+const (
+	Fatal   Gap = iota
+	Gone        // the group was deleted
+	Missing     // the table of contents names it as missing
+)
+
+// WriteArchiveFile is [WriteArchive] that can leave out a group whose backup fails, if judge says
+// so. That takes a file, because the table of contents is written first.
 func WriteArchiveFile(
 	ctx context.Context, f File, cluster string, groups []raft.GroupID, source Source,
-	gone func(raft.GroupID) bool,
+	judge func(raft.GroupID, error) Gap,
 ) error {
-	return writeArchive(ctx, f, cluster, groups, source, &editor{file: f, gone: gone})
+	return writeArchive(ctx, f, cluster, groups, source, &editor{file: f, judge: judge})
 }
 
 // editor takes groups out of an archive that is being written.
 type editor struct {
 	file    File
-	gone    func(raft.GroupID) bool
+	judge   func(raft.GroupID, error) Gap
 	leftOut []raft.GroupID // sorted
+	missing []raft.GroupID // some of those
 }
 
 func (e *editor) writeOrUndo(
@@ -48,8 +58,14 @@ func (e *editor) writeOrUndo(
 		return err
 	}
 	start += int64(out.Buffered())
-	if err := write(); err == nil || out.Flush() != nil || !e.gone(g) {
+	if err = write(); err == nil || out.Flush() != nil {
 		return err
+	}
+	switch e.judge(g, err) {
+	case Fatal:
+		return err
+	case Missing:
+		e.missing = append(e.missing, g)
 	}
 	a.tar, e.leftOut = tar.NewWriter(out), append(e.leftOut, g)
 	if _, err := e.file.Seek(start, io.SeekStart); err != nil {
@@ -61,12 +77,16 @@ func (e *editor) writeOrUndo(
 // tarHeaderBytes is where the table of contents begins: its name and time need no extended header.
 const tarHeaderBytes = 512
 
+// roomForMissing follows the table of contents. It is more than a second list adds to the names.
+const roomForMissing = "                                "
+
 // correctContents overwrites the table of contents with a shorter one, and spaces.
 func (e *editor) correctContents(c Contents) error {
 	if len(e.leftOut) == 0 {
 		return nil
 	}
 	before, _ := json.MarshalIndent(c, "", "  ") // it was written already
+	before, c.Missing = append(before, roomForMissing...), e.missing
 	c.Groups = slices.DeleteFunc(slices.Clone(c.Groups), func(g raft.GroupID) bool {
 		_, found := slices.BinarySearch(e.leftOut, g)
 		return found

@@ -28,22 +28,27 @@ func TestArchiveGoesOnWithoutAGroupThatIsGone(t *testing.T) {
 				_, _ = w.Write(b.Bytes()[:b.Len()*percent/100])
 				return errors.Join(err, raft.ErrStopped)
 			}
-			write := func(gone bool) ([]byte, error) {
+			write := func(gap Gap) ([]byte, error) {
 				f, err := os.Create(filepath.Join(t.TempDir(), "archive"))
 				require.NoError(t, err)
 				defer f.Close()
 				err = WriteArchiveFile(t.Context(), f, "shop", all, source,
-					func(raft.GroupID) bool { return gone })
+					func(raft.GroupID, error) Gap { return gap })
 				file, _ := os.ReadFile(f.Name())
 				return file, err
 			}
-			file, err := write(true)
-			require.NoError(t, err)
-			got, err := verified(file)
-			require.NoError(t, err)
-			require.Equal(t, all, slices.Sorted(slices.Values(append(got, failing...))))
+			for gap, missing := range map[Gap][]raft.GroupID{Gone: nil, Missing: failing} {
+				file, err := write(gap)
+				require.NoError(t, err)
+				got, err := verified(file)
+				require.NoError(t, err)
+				require.Equal(t, all, slices.Sorted(slices.Values(append(got, failing...))))
+				a, err := OpenArchive(bytes.NewReader(file))
+				require.NoError(t, err)
+				require.Equal(t, missing, a.Missing)
+			}
 
-			_, err = write(false)
+			_, err := write(Fatal)
 			require.Equal(t, failing != nil, errors.Is(err, raft.ErrStopped))
 		}
 	}

@@ -1,0 +1,253 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A group that works gets its backup in place. Any other is staged: the cluster founds a hidden
+// group, which takes over the name once it has the data.
+
+// maxPadding is by how many entries a backup may be ahead of a group that is restored in place.
+const maxPadding = 10_000
+
+// clusterRestore is one run of the command restore in a cluster.
+type clusterRestore struct {
+	*clusterClient
+	names    map[raft.GroupID]string           // in the cluster, by those in the backup
+	existing map[string]adminjson.ClusterGroup // by name
+	resumed  map[string]bool                   // the names whose restore is unfinished
+	stages   bool                              // see [adminjson.ClusterGroups]
+}
+
+func (t *tool) restoreCluster(
+	ctx context.Context, c *clusterClient, b *backupInput, flags restoreFlags,
+) error {
+	r := &clusterRestore{clusterClient: c}
+	if err := r.match(ctx, b, t.group, flags); err != nil {
+		return err
+	}
+	isNew, err := t.directories().awaitsBootstrap(ctx)
+	if err != nil {
+		return err
+	}
+	chosen := map[raft.GroupID]*client{}
+	for name := range r.names {
+		chosen[name] = c.client
+	}
+	if b.archive != nil {
+		err = t.verifyAll(ctx, b, chosen, flags.yes)
+	} else if b.file != nil || !flags.yes {
+		_, err = t.verify(ctx, b)
+	}
+	if err != nil {
+		return err
+	}
+	if isNew && flags.yes {
+		quiet := tool{out: io.Discard, messages: t.messages, client: *t.directories()}
+		if soon := time.Now().Add(bootstrapTime); soon.Before(quiet.deadline) {
+			quiet.deadline = soon
+		}
+		if err := quiet.bootstrap(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.look(ctx, isNew && flags.yes); err != nil {
+		return err
+	}
+	if !flags.yes {
+		return t.planned(r.plan(b, isNew))
+	}
+	absent := r.absent()
+	if len(absent) > 0 && !r.stages {
+		fmt.Fprintln(t.messages, "warning: not all processes are known to run this release, so a "+
+			"group is empty until it is restored: keep the clients away")
+	} else if err := r.reserve(ctx, absent); err != nil {
+		return err
+	}
+	if b.archive != nil {
+		return t.uploadAll(ctx, b, chosen, isNew || len(absent) > 0,
+			func(one *backupfile.Backup) error { return r.restore(ctx, uploadOnce(one)) })
+	}
+	return t.restoreOne(ctx, r, b)
+}
+
+func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput) error {
+	u := &upload{backup: b, size: -1}
+	if b.file != nil {
+		u.size = b.Size
+	}
+	stop := t.showProgress(ctx, u.progress)
+	err := r.restore(ctx, u)
+	if stop(); err != nil {
+		return err
+	}
+	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup")
+}
+
+// match finds out which groups of the backup get which names. A backup with other names than the
+// cluster's must be named with --from, so that the wrong file is refused.
+func (r *clusterRestore) match(
+	ctx context.Context, b *backupInput, group string, flags restoreFlags,
+) (err error) {
+	fromCluster, fromGroup, _ := strings.Cut(flags.from, "/")
+	if flags.from == "" {
+		fromCluster = r.id
+	}
+	source := raft.GroupID(cmp.Or(fromGroup, group))
+	sources := []raft.GroupID{source}
+	switch {
+	case b.archive == nil:
+		if b.Cluster == r.id && flags.from == "" && b.Group != source {
+			if g, err := r.lookup(ctx, group); err == nil && g.Group == b.Group {
+				sources[0] = g.Group // it was taken without raftctl, by the group's id
+			}
+		}
+		if b.Cluster != fromCluster || b.Group != sources[0] {
+			return failed(fmt.Errorf("%s is of group %s%s", b.name, b.Group, ofCluster(b.Cluster)),
+				fmt.Sprintf("to restore it as %s here, use --from %s/%s", group, b.Cluster, b.Group))
+		}
+	case b.archive.Cluster != fromCluster:
+		return failed(fmt.Errorf("%s is of cluster %q, not of %q", b.name, b.archive.Cluster,
+			fromCluster), "to restore it here, use --from "+cmp.Or(b.archive.Cluster, "/"))
+	default:
+		sources, err = b.choose(source, items(flags.except...))
+	}
+	r.names = map[raft.GroupID]string{}
+	for _, name := range sources {
+		r.names[name] = cmp.Or(group, string(name))
+	}
+	return err
+}
+
+// look lists the groups. A directory that has just been founded needs a moment to get its version.
+func (r *clusterRestore) look(ctx context.Context, founded bool) error {
+	list, err := r.groups(ctx, url.Values{})
+	for end := time.Now().Add(answerTime); founded && err == nil && !list.Stages &&
+		time.Now().Before(end) && sleep(ctx, confirmPause); {
+		list, err = r.groups(ctx, url.Values{})
+	}
+	r.stages, r.existing = list.Stages, map[string]adminjson.ClusterGroup{}
+	r.resumed = map[string]bool{}
+	for _, g := range list.Groups {
+		if hasProblem(g, adminjson.Restoring) {
+			r.resumed[clusterdir.RealName(g.Name)] = true
+		} else if !slices.Contains([]string{adminjson.Creating, adminjson.Deleting, adminjson.Unlisted},
+			g.State) {
+			r.existing[g.Name] = g
+		}
+	}
+	return err
+}
+
+// absent returns the sorted names of those groups to restore that don't exist.
+func (r *clusterRestore) absent() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Values(r.names)),
+		func(name string) bool { return r.existing[name].Name != "" })
+}
+
+// reserve keeps clients from creating empty groups, also if the command is interrupted.
+func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
+	for some := range slices.Chunk(names, clusterdir.MaxStaged) {
+		if err := r.order(ctx, "reserve", url.Values{"name": some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restore restores one group.
+func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
+	b := u.backup.Backup
+	g, staged, err := r.target(ctx, r.names[b.Group], b.Last)
+	if err != nil {
+		return err
+	}
+	to := r.replicasOf(g)
+	to.named.cluster, to.named.name = b.Cluster, b.Group
+	if _, err = to.sendBackup(ctx, u); err == nil && staged {
+		err = r.confirm(ctx, g)
+	}
+	if err == nil || !staged {
+		return err
+	}
+	f := inContext(err)
+	f.Changed, f.code = "maybe", exitUnknown
+	f.Next = "remove the cause, and repeat the command; or give the restore up with raftctl " +
+		"delete-group " + clusterdir.StagedName(g.Name)
+	return f
+}
+
+// confirm checks that a staged group has got its name.
+func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) error {
+	now, err := r.lookup(ctx, g.Name)
+	if err == nil && now.Group != g.Group {
+		err = fmt.Errorf("%s has the backup, but the name %s belongs to %s", g.Group, g.Name, now.Group)
+	}
+	return err
+}
+
+// target returns the group that gets a backup which ends at an index.
+func (r *clusterRestore) target(
+	ctx context.Context, name string, last raft.Index,
+) (g adminjson.ClusterGroup, staged bool, err error) {
+	if !r.stages {
+		g, err = r.create(ctx, name)
+		return g, false, err
+	}
+	old, exists := r.existing[name]
+	if exists && !r.resumed[name] && works(old) && last <= old.Applied+maxPadding {
+		if g, err = r.lookup(ctx, name); !isAbsent(err) { // it may have moved since
+			return g, false, err
+		}
+	}
+	// The new group's indexes follow those of the old one, as far as they are known.
+	index := fmt.Sprint(uint64(max(last, old.Applied)))
+	g, _, err = call(ctx, r.client, request{
+		path: "/cluster/stage", parameters: url.Values{"name": {name}, "index": {index}}, host: true,
+	}, func(g adminjson.ClusterGroup) bool { return g.Name == name && len(g.Replicas) > 0 })
+	return g, true, err
+}
+
+// works reports whether a group could carry out a restore.
+func works(g adminjson.ClusterGroup) bool {
+	return g.State != health.Unavailable && !hasProblem(g, health.Stalled)
+}
+
+func (r *clusterRestore) plan(b *backupInput, isNew bool) string {
+	var replaced []raft.GroupID
+	for _, name := range slices.Sorted(maps.Values(r.names)) {
+		if r.existing[name].Name != "" {
+			replaced = append(replaced, raft.GroupID(name))
+		}
+	}
+	plan := fmt.Sprintf("restore %s from the backup %s", countGroups(len(r.names)), b.name)
+	if b.archive != nil {
+		plan += ", of " + b.archive.Time.Local().Format(time.DateTime)
+	}
+	plan += fmt.Sprintf(", and create %d of them first", len(r.names)-len(replaced))
+	if isNew {
+		plan = "bootstrap a new cluster, " + plan
+	}
+	if len(replaced) > 0 {
+		plan += ". The present state of " + health.Some(replaced, len(replaced)) +
+			" is lost, unless you back it up first"
+	}
+	if others := len(r.existing) - len(replaced); others > 0 {
+		plan += ". That leaves " + countGroups(others) + " unchanged"
+	}
+	return plan
+}
