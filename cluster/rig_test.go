@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -39,6 +40,7 @@ type rig struct {
 	t      *testing.T
 	net    *transport.Network
 	adjust []func(*node.HostOptions, *Options)
+	app    *typed.App[tally] // of the processes that start from now on; nil: tallyApp
 	dirs   map[raft.PeerID]string
 	up     map[raft.PeerID]*Cluster
 }
@@ -87,7 +89,7 @@ func (r *rig) start(id raft.PeerID) *Cluster {
 	if h.Transport == nil {
 		h.Transport = r.net.Transport(rigAddr(id))
 	}
-	c, err := Start(r.t.Context(), h, tallyApp, o)
+	c, err := Start(r.t.Context(), h, cmp.Or(r.app, tallyApp), o)
 	require.NoError(r.t, err)
 	r.up[id] = c
 	return c

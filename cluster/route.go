@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,17 +16,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A call goes to one replica at a time. The replica serves it or refuses it, and never passes it
-// on. So only the caller's process decides about another attempt, and it knows all outcomes.
-
-const (
-	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
-	// query. It doubles each time that it was too short.
-	readTimeouts = 2
-	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has
-	// slowed down.
-	roundsPerTimeout = 20
-)
+// A call goes to one replica at a time. The replica serves it or refuses it, and a process that is
+// asked for a detour sends it once, to the replica that the caller has named. So only the caller's
+// process decides about another attempt, and it knows all outcomes.
 
 // router is what a process needs for the calls of [Group].
 type router struct {
@@ -42,9 +33,10 @@ func (c *Cluster) startRouter() error {
 	r := &c.router
 	r.host = bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host)
 	r.sample, r.leaders = c.newMachine(), map[raft.GroupID]raft.PeerID{}
-	c.rpc.Handle(groupService, rpc.Service{Allow: c.allowProcess, Serve: c.serveRemote})
-	c.rpc.Handle(watchService, rpc.Service{
-		Allow: c.allowProcess, Serve: c.serveRemote, MaxRequests: maxWatches,
+	c.offer(groupService, maxCalls)
+	c.offer(watchService, maxWatches)
+	c.rpc.Handle(detourService, rpc.Service{
+		Allow: c.allowProcess, Serve: c.serveDetour, MaxRequests: maxCalls + maxWatches,
 	})
 	c.dir.watch(r.forgetChanged)
 	return nil
@@ -92,74 +84,69 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, 
 	return g, err
 }
 
-// search is the state of one call that looks for a replica to serve it.
-type search struct {
-	hint    raft.Peer     // the leader that the last refusal has named
-	asked   []raft.PeerID // in this round
-	refusal error         // the last one
-	pause   time.Duration // after the last round
-	waited  time.Duration // all pauses
-}
-
 // do has a replica serve a call. Its errors are a *raft.Error.
 func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	c := r.c
-	for s := (search{}); ; {
-		to, err := r.next(ctx, call, &s)
+	s := search{self: c.hostOpts.ID, timeout: c.timeout}
+	for {
+		h, peer, err := r.next(ctx, call, &s)
 		if err != nil {
 			return groupAnswer{}, r.fail(call, raft.NotAppended, err)
 		}
-		answer, err := c.send(ctx, to, call)
+		attempt := s.attempt(call, h)
+		answer, err := c.send(ctx, h, peer, &attempt)
 		if err == nil {
-			if r.pin(call.group); !call.anyVoter() {
-				c.router.remember(call.group, to.ID)
+			if r.pin(call.group); !call.anyVoter() && !attempt.followers {
+				c.router.remember(call.group, h.to)
 			}
 			return answer, nil
 		}
-		outcome, cause := call.judge(err)
-		switch {
+		leader, _ := raft.LeaderOf(err)
+		s.follow(h, leader)
+		switch outcome, cause := call.judge(err); {
 		case outcome != raft.NotAppended:
 			r.pin(call.group)
 			return groupAnswer{}, r.fail(call, outcome, cause)
 		case errors.Is(err, ErrNoGroup) && r.pinned() == "":
-			// The name came from a stale copy, which is being brought up to date.
-		case errors.Is(err, raft.ErrNotAllowed) && s.waited >= attemptTimeouts*c.timeout,
-			!mayMoveOn(err):
-			return groupAnswer{}, r.fail(call, outcome, cause)
-		case errors.Is(err, context.DeadlineExceeded):
-			call.patience = min(2*call.patience, time.Hour)
-		}
-		s.hint, _ = raft.LeaderOf(err)
-		if s.refusal == nil || ctx.Err() == nil {
-			s.refusal = cause
+			s.refusal = cause // the name came from a stale copy, which is being brought up to date
+		case ctx.Err() != nil && mayMoveOn(err):
+			s.refusal = cmp.Or(s.refusal, cause)
+		default:
+			if err := s.failed(call, h, cause, time.Now()); err != nil {
+				return groupAnswer{}, r.fail(call, outcome, err)
+			}
 		}
 	}
 }
 
-// next returns the process to ask, and sets the call's group. It pauses when all were asked.
-func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer, error) {
+// next returns the hop to try and the process to send to, and sets the call's group. It pauses when
+// all were asked.
+func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft.Peer, error) {
 	c := r.c
 	for {
+		var g directory.Group
+		var err error
 		switch {
 		case c.life.Err() != nil:
-			return raft.Peer{}, raft.ErrStopped
+			err = raft.ErrStopped
 		case ctx.Err() != nil && s.refusal != nil:
-			return raft.Peer{}, fmt.Errorf("%w: %w; the last attempt: %v", ctx.Err(), raft.ErrNoLeader,
-				s.refusal)
+			err = fmt.Errorf("%w: %w; the last attempt: %v", ctx.Err(), raft.ErrNoLeader, s.refusal)
 		case ctx.Err() != nil:
-			return raft.Peer{}, ctx.Err()
+			err = ctx.Err()
+		default:
+			g, err = r.record(ctx)
 		}
-		g, err := r.record(ctx)
 		if err != nil {
-			return raft.Peer{}, err
+			return hop{}, raft.Peer{}, err
 		}
 		if call.group = g.ID; g.Phase == directory.Deleting {
 			s.refusal = errDeleting
-		} else if to, ok := c.choose(call, g.Replicas, s); ok {
-			return to, nil
+		} else if h, peer, ok := c.choose(call, g.Replicas, s); ok {
+			return h, peer, nil
 		}
-		s.pause = min(max(2*s.pause, time.Millisecond), c.timeout/roundsPerTimeout)
-		s.asked, s.waited = s.asked[:0], s.waited+s.pause
+		if err := s.endRound(c.anyOther); err != nil {
+			return hop{}, raft.Peer{}, err
+		}
 		sleep(ctx, s.pause)
 	}
 }
@@ -171,31 +158,37 @@ var (
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
 )
 
-// choose returns the most promising process that was not asked in this round, and is not silent.
-func (c *Cluster) choose(call *groupCall, replicas []raft.PeerID, s *search) (raft.Peer, bool) {
+// choose returns the most promising hop that was not tried in this round, and whose first process is
+// not silent.
+func (c *Cluster) choose(call *groupCall, replicas []raft.PeerID, s *search) (hop, raft.Peer, bool) {
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
-		if first = c.hostOpts.ID; !call.anyVoter() {
-			first = c.router.host.Leader(n).ID
+		// This process's replica runs the caller's program, and a query that ends it ends no other.
+		leader := c.router.host.Leader(n)
+		if first = leader.ID; call.op == opQuery && (call.local() || c.reaches(leader)) {
+			first = c.hostOpts.ID
 		}
 	}
-	for _, ids := range [][]raft.PeerID{{s.hint.ID, first, c.router.leader(call.group)}, replicas} {
-		for _, id := range ids {
-			if id == "" || slices.Contains(s.asked, id) {
-				continue
-			}
-			s.asked = append(s.asked, id)
-			to, err := c.reach(id, s.hint)
-			if err == nil {
-				return to, true
-			}
-			// That the leader is silent says more than that others have named it.
-			if s.refusal == nil || id == s.hint.ID {
-				s.refusal = err
-			}
+	for last := c.router.leader(call.group); ; {
+		h, ok := s.next(replicas, first, last)
+		if !ok {
+			return h, raft.Peer{}, false
 		}
+		peer, err := c.reach(cmp.Or(h.via, h.to), s.hint)
+		if err == nil {
+			return h, peer, true
+		}
+		s.unreachable(h, err)
 	}
-	return raft.Peer{}, false
+}
+
+// reaches reports whether a replica knows a leader, and nothing is known against the link to it.
+func (c *Cluster) reaches(leader raft.Peer) bool {
+	if leader.ID == "" {
+		return false
+	}
+	_, err := c.reach(leader.ID, leader)
+	return err == nil
 }
 
 var errMissed = errors.New("its heartbeats have stopped, or it is stalled")
@@ -220,46 +213,20 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	return to, c.rpc.Trouble(to, suspicion)
 }
 
-// send makes one attempt.
-func (c *Cluster) send(ctx context.Context, to raft.Peer, call *groupCall) (groupAnswer, error) {
-	if to.ID == c.hostOpts.ID {
+// send makes one attempt. The peer is the first process of the hop.
+func (c *Cluster) send(
+	ctx context.Context, h hop, peer raft.Peer, call *groupCall,
+) (groupAnswer, error) {
+	if h.to == c.hostOpts.ID {
 		return c.serveCall(ctx, call)
 	}
-	service := groupService
-	if len(call.unless) > 0 {
-		service = watchService
+	service, body := call.service(), call.encode()
+	if h.via != "" {
+		service, body = detourService, encodeDetour(h.to, body)
 	}
-	reply, err := c.rpc.Call(ctx, to, service, call.encode())
+	reply, err := c.rpc.Call(ctx, peer, service, body)
 	if err != nil {
 		return groupAnswer{}, err
 	}
 	return decodeAnswer(reply)
-}
-
-// judge returns what the error of an attempt means for the call, and its cause.
-func (call *groupCall) judge(err error) (raft.Outcome, error) {
-	outcome := raft.OutcomeOf(err)
-	if e, ok := err.(*raft.Error); ok {
-		err = e.Err
-	}
-	switch {
-	case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):
-		outcome = raft.NotAppended
-	case errors.Is(err, rpc.ErrReplyDropped):
-		outcome = raft.Committed
-	}
-	return outcome, err
-}
-
-// elsewhere are the causes for which a replica refuses what another one may serve.
-var elsewhere = []error{
-	raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring,
-	raft.ErrRemoved, raft.ErrStopped, raft.ErrFailed, raft.ErrDiverged, context.DeadlineExceeded,
-	rpc.ErrNotServed, rpc.ErrNoAnswer,
-}
-
-// mayMoveOn reports whether another attempt may succeed, after one that has had no effect.
-func mayMoveOn(err error) bool {
-	is := func(cause error) bool { return errors.Is(err, cause) }
-	return !is(raft.ErrBusy) && !is(raft.ErrTooLarge) && slices.ContainsFunc(elsewhere, is)
 }

@@ -9,16 +9,20 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Watches have a service of their own, so that they take no room from commands and queries.
+// Watches have a service of their own, so that they take no room from commands and queries. One group
+// gets half of each limit at most, see shares.
 const (
 	groupService = "group"
 	watchService = "watch"
-	maxWatches   = 1 << 16
+	maxCalls     = 1 << 13
+	maxWatches   = 1 << 17
+	maxCallBytes = 2 * rpc.MaxBytes
 )
 
 // allowProcess is the rpc.Service.Allow for the processes that this one's copy of the directory
@@ -35,16 +39,26 @@ func (c *Cluster) allowProcess(from raft.PeerID) error {
 	return nil
 }
 
-func (c *Cluster) serveRemote(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
-	call, err := decodeCall(body)
-	if err != nil {
-		return nil, call.refuse(err)
+// offer serves the calls of other processes under the name of a service.
+func (c *Cluster) offer(service string, limit int) {
+	room := newShares(load{limit, maxCallBytes})
+	serve := func(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
+		call, err := decodeCall(body)
+		if err == nil {
+			err = room.take(call.group, len(body))
+		}
+		if err != nil {
+			return nil, call.refuse(err)
+		}
+		defer room.release(call.group, len(body))
+		answer, err := c.serveCall(ctx, &call)
+		if err != nil {
+			return nil, err
+		}
+		return answer.encode(), nil
 	}
-	answer, err := c.serveCall(ctx, &call)
-	if err != nil {
-		return nil, err
-	}
-	return answer.encode(), nil
+	c.rpc.Handle(service,
+		rpc.Service{Allow: c.allowProcess, Serve: serve, MaxRequests: limit, MaxBytes: maxCallBytes})
 }
 
 // serveCall serves a call with this process's replica.
@@ -60,6 +74,9 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 			"machine by one that has no method Unwrap"))
 	case call.op == opApply:
 		return serveCommand(ctx, n, machine, call)
+	}
+	if err := machine.CheckQuery(call.name, call.shape); err != nil {
+		return groupAnswer{}, call.refuse(err)
 	}
 	reply, err := c.serveQuery(ctx, n, machine, call)
 	return groupAnswer{reply: reply}, err
@@ -79,7 +96,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 			c.hostOpts.ID))
 	}
 	leader := c.router.host.Leader(n)
-	if call.anyVoter() && c.router.host.Settled(n) || !call.anyVoter() && leader.ID == c.hostOpts.ID {
+	if !call.anyVoter() && leader.ID == c.hostOpts.ID ||
+		(call.anyVoter() || call.followers && c.reaches(leader)) && c.router.host.Settled(n) {
 		return n, nil
 	}
 	refusal := call.refuse(fmt.Errorf("process %s: %w", c.hostOpts.ID, raft.ErrNotLeader))

@@ -17,7 +17,12 @@ import (
 const (
 	opApply = 1
 	opQuery = 2
+	// opShaped is an opQuery with a shape. 8c3307c8 refuses it.
+	opShaped = 3
 )
+
+// flagFollowers is groupCall.followers. A reader ignores other flags.
+const flagFollowers = 1
 
 // groupCall is a command or a query for a replica.
 type groupCall struct {
@@ -31,6 +36,9 @@ type groupCall struct {
 	read     bridge.Read
 	patience time.Duration // for the replica to become fresh enough
 	unless   []byte        // see bridge.Query
+	shape    []byte        // see bridge.Query
+	// followers: a follower may serve the query, too. It is sent only with a shape.
+	followers bool
 }
 
 func (call *groupCall) opName() string {
@@ -40,18 +48,39 @@ func (call *groupCall) opName() string {
 	return "apply"
 }
 
+func (call *groupCall) service() string {
+	if len(call.unless) > 0 {
+		return watchService
+	}
+	return groupService
+}
+
+// local reports whether a replica serves the call without asking anybody.
+func (call *groupCall) local() bool {
+	return node.ReadMode(call.read.Mode) == node.Stale && call.read.MaxStale == 0
+}
+
 // anyVoter reports whether the call does without the leader.
 func (call *groupCall) anyVoter() bool {
 	return node.ReadMode(call.read.Mode) == node.Stale || call.read.MaxStale > 0
 }
 
 func (call *groupCall) encode() []byte {
-	b := make([]byte, 0, 32+len(call.group)+len(call.name)+len(call.unless)+len(call.body))
+	b := make([]byte, 0, 32+len(call.group)+len(call.name)+len(call.unless)+len(call.shape)+
+		len(call.body))
 	b = rpc.AppendBytes(append(b, call.op), string(call.group))
 	if call.op == opApply {
 		b = binary.AppendUvarint(b, uint64(call.command.ExpectTerm))
 		b = binary.AppendUvarint(b, uint64(call.command.Version))
 		return append(b, call.body...)
+	}
+	if len(call.shape) > 0 {
+		var flags byte
+		if call.followers {
+			flags = flagFollowers
+		}
+		b[0] = opShaped
+		b = append(rpc.AppendBytes(b, call.shape), flags)
 	}
 	b = append(rpc.AppendBytes(b, call.name), call.read.Mode)
 	b = binary.AppendUvarint(b, uint64(call.read.AtLeast))
@@ -69,6 +98,12 @@ func decodeCall(b []byte) (groupCall, error) {
 	case opApply:
 		call.command.ExpectTerm = raft.Term(r.Number())
 		call.command.Version = uint32(min(r.Number(), math.MaxUint32))
+	case opShaped:
+		call.op, call.shape, call.followers = opQuery, r.Bytes(), r.Byte()&flagFollowers != 0
+		if len(call.shape) == 0 {
+			return call, fmt.Errorf("%w: a query lacks its shape", raft.ErrCorrupt)
+		}
+		fallthrough
 	case opQuery:
 		call.name = string(r.Bytes())
 		call.read = bridge.Read{Mode: r.Byte(), AtLeast: raft.Index(r.Number()), MaxStale: duration()}
@@ -78,6 +113,18 @@ func decodeCall(b []byte) (groupCall, error) {
 	}
 	call.body = r.Rest
 	return call, r.Err()
+}
+
+// encodeDetour returns the request to send an encoded call to a process.
+func encodeDetour(to raft.PeerID, call []byte) []byte {
+	return append(rpc.AppendBytes(make([]byte, 0, 2+len(to)+len(call)), string(to)), call...)
+}
+
+// decodeDetour returns a call that refers to b.
+func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
+	r := rpc.Fields{Rest: b}
+	to = raft.PeerID(r.Bytes())
+	return to, r.Rest, r.Err()
 }
 
 // groupAnswer is what a replica has served.

@@ -17,6 +17,9 @@ var (
 		"routed-query": {op: opQuery, group: "acme.abcdef-1", body: []byte("argument"), name: "sum",
 			read:     bridge.Read{Mode: 1, AtLeast: 7, MaxStale: time.Second},
 			patience: time.Minute, unless: []byte("hash")},
+		"routed-shaped-query": {op: opQuery, group: "acme.abcdef-1", body: []byte("argument"),
+			name: "sum", patience: time.Minute, unless: []byte("hash"), shape: []byte("shape"),
+			followers: true},
 	}
 	goldenAnswer = groupAnswer{index: 1000, term: 3, reply: []byte("reply")}
 )
@@ -37,6 +40,7 @@ func TestGoldenRoutedCalls(t *testing.T) {
 	answer, err := decodeAnswer(read("routed-answer"))
 	require.NoError(t, err)
 	require.Equal(t, goldenAnswer, answer)
+	require.Equal(t, read("routed-detour"), encodeDetour("n2", read("routed-apply")))
 }
 
 func FuzzRoutedCall(f *testing.F) {
@@ -44,7 +48,14 @@ func FuzzRoutedCall(f *testing.F) {
 		f.Add(call.encode())
 	}
 	f.Add(goldenAnswer.encode())
+	f.Add(encodeDetour("n2", []byte("call")))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if to, call, err := decodeDetour(b); err == nil {
+			againTo, again, err := decodeDetour(encodeDetour(to, call))
+			require.NoError(t, err)
+			require.Equal(t, to, againTo)
+			require.Equal(t, call, again)
+		}
 		if call, err := decodeCall(b); err == nil {
 			again, err := decodeCall(call.encode())
 			require.NoError(t, err)

@@ -129,7 +129,7 @@ func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
 		return nil, err
 	}
 	reply, err := m.query(m.app.queries[name], arg)
-	if err != nil && !errors.Is(err, errTorn) {
+	if err != nil && !errors.Is(err, errTorn) && !errors.Is(err, bridge.ErrNoGroup) {
 		err = fmt.Errorf("%w: the program of the replica that was asked can't read the argument of "+
 			"%q: %w", raft.ErrVersion, name, err)
 	}

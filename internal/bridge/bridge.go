@@ -94,8 +94,7 @@ type Query[R any] struct {
 	Options []R
 	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
 	Unless []byte
-	// Shape says how the caller knows the query, see Machine.CheckQuery. Package cluster does not
-	// pass it on to the replica.
+	// Shape says how the caller knows the query, see Machine.CheckQuery.
 	Shape []byte
 }
 

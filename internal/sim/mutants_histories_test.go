@@ -96,7 +96,7 @@ var historyMutants = []mutant{
 			"_, _ = c.delete(ctx, name); outcome, err := c.create(ctx, name)"}}},
 	{"a creation is done before it is founded", "cluster/groups.go", [][2]string{
 		{"now.Phase == directory.Ready ||", "now.Phase != directory.Placing ||"}}},
-	{"a routed command never has an open outcome", "cluster/route.go", [][2]string{
+	{"a routed command never has an open outcome", "cluster/route_search.go", [][2]string{
 		{"case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):", "case true:"}}},
 	{"a cluster moves replicas without its zones", "cluster/mend.go", [][2]string{
 		{", Zone: c.opts.Zone}", "}"}}},

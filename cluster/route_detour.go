@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// detourService sends a call on to a process that its caller can't reach.
+const detourService = "detour"
+
+var errDoubted = errors.New("another process can't reach it, and it has not answered this one lately")
+
+// serveDetour makes one attempt, and returns its outcome as it is.
+func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
+	id, encoded, err := decodeDetour(body)
+	var call groupCall
+	var to raft.Peer
+	if err == nil {
+		call, err = decodeCall(encoded)
+	}
+	if err == nil {
+		to, err = c.reach(id, raft.Peer{})
+	}
+	if err == nil {
+		// More often the process is gone than the link. A command that was sent to it would end with
+		// an unknown outcome, instead of waiting for the next leader.
+		err = c.rpc.Trouble(to, errDoubted)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("through process %s: %w: %v", c.hostOpts.ID, rpc.ErrNotServed, err)
+	}
+	return c.rpc.Call(ctx, to, call.service(), encoded)
+}
+
+// anyOther returns a process at random, or nothing if the choice falls on this one.
+func (c *Cluster) anyOther() (id raft.PeerID) {
+	c.dir.read(func(s *directory.State) {
+		if all := s.Processes(); len(all) > 0 {
+			id = all[rand.IntN(len(all))].ID
+		}
+	})
+	if id == c.hostOpts.ID {
+		return ""
+	}
+	return id
+}

@@ -1,0 +1,217 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file decides whom a call asks next, and when it gives up. It sends nothing, and reads no clock.
+
+const (
+	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
+	// query. It doubles each time that it was too short.
+	readTimeouts = 2
+	// ownShare divides that time for the replica of the caller's own process.
+	ownShare = 8
+	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has
+	// slowed down.
+	roundsPerTimeout = 20
+	// helperRounds is for how many rounds a helper is kept. It needs one to check its own link.
+	helperRounds = 4
+	// suspectTimeouts is for how long a query is suspected of having ended a process.
+	suspectTimeouts = 60
+)
+
+// hop is the way to a replica: straight, or through another process.
+type hop struct{ to, via raft.PeerID }
+
+// search is the state of one call that looks for a replica to serve it. It asks them in rounds.
+type search struct {
+	self    raft.PeerID
+	timeout time.Duration // of elections
+
+	hint    raft.Peer   // the leader that the last refusal has named
+	namedBy raft.PeerID // whose refusal that was, unless it was this process's
+	helper  raft.PeerID // through which to ask all replicas, if none could be reached
+	refusal error       // the last one
+	rounds  int
+	pause   time.Duration
+	waited  time.Duration // all pauses
+
+	// In this round:
+	asked    []hop
+	answered []hop // by the replica's process itself
+	hopeful  bool  // a replica has refused for a reason that may pass
+	mismatch error // a replica's program does not know the query as this one does
+
+	earlier   []raft.PeerID // whose release can't check the shape of a query
+	unchecked bool          // those get the query without it
+
+	lost   raft.PeerID // has fallen silent while it had the query
+	lostAt time.Time
+}
+
+// next returns the most promising hop that was not tried in this round. It begins with the
+// likely processes, and asks this one's replica last unless it is among those.
+func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok bool) {
+	try := func(to, via raft.PeerID) bool {
+		heard := func(a hop) bool { return a.to == to }
+		if h = (hop{to, via}); to == "" || slices.Contains(s.asked, h) ||
+			via != "" && (to == via || to == s.self || slices.ContainsFunc(s.answered, heard)) {
+			return false
+		}
+		s.asked = append(s.asked, h)
+		return true
+	}
+	straight := func(to raft.PeerID) bool { return try(to, "") }
+	if straight(s.hint.ID) || slices.ContainsFunc(likely, straight) ||
+		s.namedBy != "" && try(s.hint.ID, s.namedBy) {
+		return h, true
+	}
+	for _, id := range replicas {
+		if id != s.self && (straight(id) || s.helper != "" && try(id, s.helper)) {
+			return h, true
+		}
+	}
+	ok = slices.Contains(replicas, s.self) && straight(s.self)
+	return h, ok
+}
+
+// unreachable notes why nothing was sent on a hop.
+func (s *search) unreachable(h hop, err error) {
+	// That the leader is silent says more than that others have named it.
+	if s.refusal == nil || h == (hop{to: s.hint.ID}) {
+		s.refusal = err
+	}
+}
+
+// attempt returns the call as it is sent on a hop.
+func (s *search) attempt(call *groupCall, h hop) groupCall {
+	attempt := *call
+	switch {
+	case !s.shaped(h.to):
+		attempt.shape, attempt.followers = nil, false
+	case h.to == s.self && call.op == opQuery && !call.anyVoter():
+		// This replica may lag, and then the leader is quicker.
+		attempt.followers, attempt.patience = true, call.patience/ownShare
+	}
+	return attempt
+}
+
+// shaped reports whether a query goes to a process with its shape.
+func (s *search) shaped(to raft.PeerID) bool {
+	return !s.unchecked || !slices.Contains(s.earlier, to)
+}
+
+// failed notes the cause of an attempt that has had no effect. It returns the error that ends the
+// call, or nil if there should be another attempt.
+func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) error {
+	is := func(err error) bool { return errors.Is(cause, err) }
+	answered := !is(rpc.ErrNotServed) && !is(rpc.ErrNoAnswer)
+	if answered {
+		s.answered = append(s.answered, h)
+	}
+	switch {
+	case is(rpc.ErrNoAnswer) && s.suspects(call, h.to, is(rpc.ErrInterrupted), now):
+		return fmt.Errorf("%w: the query is not passed on, because it may be what has ended the "+
+			"process that ran it: %w", raft.ErrNoLeader, cause)
+	case answered && call.op == opQuery && s.shaped(h.to) &&
+		(is(raft.ErrVersion) || is(errors.ErrUnsupported)):
+		if is(raft.ErrVersion) {
+			s.mismatch = cause
+		} else if !slices.Contains(s.earlier, h.to) {
+			s.earlier = append(s.earlier, h.to)
+		}
+		if !call.followers { // those that have refused for not leading may serve it now
+			call.followers, s.hopeful, s.asked = true, false, []hop{h}
+		}
+		s.refusal = cause
+		return nil
+	case is(raft.ErrNotAllowed) && s.waited >= attemptTimeouts*s.timeout, !mayMoveOn(cause):
+		return cause
+	case is(context.DeadlineExceeded):
+		call.patience = min(2*call.patience, time.Hour)
+	}
+	s.hopeful = s.hopeful || answered
+	if s.refusal == nil || answered || h.via == "" {
+		s.refusal = cause
+	}
+	return nil
+}
+
+// follow notes whom a refusal names as the leader.
+func (s *search) follow(h hop, leader raft.Peer) {
+	if s.hint, s.namedBy = leader, ""; h.via == "" && h.to != s.self {
+		s.namedBy = h.to
+	}
+}
+
+// suspects reports whether a query must end, now that a process has not answered it. No recover
+// catches an overflowed stack or exhausted memory, so the query could end one replica after another.
+//
+// A process that has not even acknowledged the query was probably gone before. And a watch mostly
+// waits, so it is there at every crash. Those two get another attempt.
+func (s *search) suspects(call *groupCall, id raft.PeerID, acknowledged bool, now time.Time) bool {
+	watch := len(call.unless) > 0
+	if call.op != opQuery || watch && !acknowledged {
+		return false
+	}
+	second := s.lost != "" && s.lost != id && now.Sub(s.lostAt) < suspectTimeouts*s.timeout
+	s.lost, s.lostAt = id, now
+	return second || acknowledged && !watch
+}
+
+// endRound prepares the next round, and sets the pause before it. It returns an error if no replica
+// knows the query.
+func (s *search) endRound(anyOther func() raft.PeerID) error {
+	if slices.ContainsFunc(s.answered, func(h hop) bool { return h.via == "" && h.to != s.self }) {
+		s.helper = ""
+	} else if s.helper == "" || s.rounds%helperRounds == 0 {
+		s.helper = anyOther()
+	}
+	s.rounds++
+	if !s.hopeful || s.waited >= readTimeouts*s.timeout {
+		if s.mismatch != nil {
+			return s.mismatch
+		}
+		s.unchecked = len(s.earlier) > 0
+	}
+	s.pause = min(max(2*s.pause, time.Millisecond), s.timeout/roundsPerTimeout)
+	s.waited += s.pause
+	s.asked, s.answered, s.hopeful, s.mismatch = s.asked[:0], s.answered[:0], false, nil
+	return nil
+}
+
+// judge returns what the error of an attempt means for the call, and its cause.
+func (call *groupCall) judge(err error) (raft.Outcome, error) {
+	outcome := raft.OutcomeOf(err)
+	if e, ok := err.(*raft.Error); ok {
+		err = e.Err
+	}
+	switch {
+	case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):
+		outcome = raft.NotAppended
+	case errors.Is(err, rpc.ErrReplyDropped):
+		outcome = raft.Committed
+	}
+	return outcome, err
+}
+
+// elsewhere are the causes for which a replica refuses what another one may serve.
+var elsewhere = []error{
+	raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring,
+	raft.ErrRemoved, raft.ErrStopped, raft.ErrFailed, raft.ErrDiverged, context.DeadlineExceeded,
+	rpc.ErrNotServed, rpc.ErrNoAnswer,
+}
+
+// mayMoveOn reports whether another attempt may succeed, after one that has had no effect.
+func mayMoveOn(err error) bool {
+	is := func(cause error) bool { return errors.Is(err, cause) }
+	return !is(raft.ErrBusy) && !is(raft.ErrTooLarge) && slices.ContainsFunc(elsewhere, is)
+}

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// load is a number of calls in progress, and their size.
+type load struct{ calls, bytes int }
+
+func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes + bytes} }
+
+// admits reports whether a group gets another call: its first, or while it holds less than is free. So
+// one group gets half of the room, and n groups that hang leave a part in n+1 once they have evened out.
+func admits(limit, all, own load, bytes int) bool {
+	return own.calls == 0 ||
+		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
+}
+
+// shares divides the room of a service among the groups.
+type shares struct {
+	limit load
+
+	mu     sync.Mutex
+	all    load
+	groups map[raft.GroupID]load // only those with calls
+}
+
+func newShares(limit load) *shares { return &shares{limit: limit, groups: map[raft.GroupID]load{}} }
+
+// take counts a call until release, or returns an error that wraps raft.ErrBusy.
+func (s *shares) take(g raft.GroupID, bytes int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.groups[g]
+	if !admits(s.limit, s.all, own, bytes) {
+		return fmt.Errorf("%w: the group has %d routed calls with %d bytes in progress on one process, "+
+			"which is its share", raft.ErrBusy, own.calls, own.bytes)
+	}
+	s.all, s.groups[g] = s.all.plus(1, bytes), own.plus(1, bytes)
+	return nil
+}
+
+func (s *shares) release(g raft.GroupID, bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = s.all.plus(-1, -bytes)
+	if s.groups[g] = s.groups[g].plus(-1, -bytes); s.groups[g].calls == 0 {
+		delete(s.groups, g)
+	}
+}
