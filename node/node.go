@@ -23,7 +23,7 @@ type Node struct {
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
 	o := &n.opts
-	schema, checkCommand := bridge.GateOf(o.StateMachine)
+	schema, checkCommand := bridge.GateOf(o.ID, o.StateMachine)
 	n.replica = create(replica.Options{
 		ID: o.ID, Group: o.Group, Cluster: o.Cluster, Dir: o.Dir,
 		First: o.firstConfiguration(), NeverFounds: o.Bootstrap == BootstrapNever, Origin: o.Origin,

@@ -58,7 +58,7 @@ type Configuration struct {
 	Version uint32
 	// Verification says whether the states of the members were equal when they were last compared.
 	Verification Verification
-	// Schemas say what the programs of the members can decode, the one that was noted first in front.
+	// Schemas say what the programs of the members can decode, the earliest program first.
 	Schemas []Schema
 }
 

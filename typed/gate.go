@@ -87,7 +87,8 @@ func (all *schemas) find(data string) *schema {
 }
 
 // Gate is called by the member that gets this machine, see [bridge.GateOf].
-func (m *machine[S]) Gate(wrapped bool) (string, bridge.CheckCommand) {
+func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
+	m.id = id
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
 		if len(cmd) == 0 || string(cmd) == bridge.End ||

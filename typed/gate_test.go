@@ -127,7 +127,7 @@ func TestANewCommandWaitsForTheLastMember(t *testing.T) {
 
 func TestTheGateRefusesOtherBytesAndIgnoresLaterSchemas(t *testing.T) {
 	s := newShops()
-	own, check := bridge.GateOf(s.app1.NewMachine())
+	own, check := bridge.GateOf("n1", s.app1.NewMachine())
 	golden(t, "schema", []byte(own))
 	require.NoError(t, check(nil, own, 0), "a barrier")
 	require.ErrorIs(t, check([]byte("no command"), own, 0), raft.ErrFormat)

@@ -15,8 +15,10 @@ import (
 // machine is the state machine of an [App].
 type machine[S any] struct {
 	app     *App[S]
-	version uint64 // of the group
-	encoded int    // the size of the state at the last snapshot
+	id      raft.PeerID   // of its member; empty: it has none
+	version uint64        // of the group
+	others  otherPrograms // in the group
+	encoded int           // the size of the state at the last snapshot
 
 	mu    sync.RWMutex
 	state *S
@@ -35,7 +37,9 @@ type machine[S any] struct {
 const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
-func (m *machine[S]) OnConfiguration(c raft.Configuration) { m.version = uint64(c.Version) }
+func (m *machine[S]) OnConfiguration(c raft.Configuration) {
+	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
+}
 
 // Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
 func (m *machine[S]) Apply(e raft.Entry) any {

@@ -65,7 +65,7 @@ func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
 
 func (m *machine[S]) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot)
-	return &saver{flags, m.keys.keyList, state}
+	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others}
 }
 
 // saver writes the keys, and then the state.
@@ -73,9 +73,15 @@ type saver struct {
 	flags byte
 	keys  keyList
 	state fsm.Saver
+
+	others otherPrograms
+	digest bool
 }
 
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
+	if err := s.others.checkSaved(s.state, s.digest); err != nil {
+		return err
+	}
 	head := bufio.NewWriter(w)
 	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush has the error
 	s.keys.write(head)
@@ -98,7 +104,7 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 		pinned, err = m.encode(nil)
 	}
 	if s, ok := pinned.(*saver); ok {
-		s.keys.replies = nil
+		s.keys.replies, s.digest = nil, true
 	}
 	return pinned, err
 }
@@ -129,10 +135,11 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
 	state := new(S)
+	var encoded []byte
 	switch {
 	case err != nil:
 	case flags&flagOwnSnapshot == 0:
-		err = m.decodeState(rest, flags, state)
+		encoded, err = m.decodeState(rest, flags, state)
 	case !m.app.state.savesItself:
 		err = errors.New("it was written by a state with its own method Snapshot")
 	default:
@@ -151,6 +158,8 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 	case err != nil:
 		return nil, keys, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; keep the "+
 			"data, and run a release that can", raft.ErrFormat, err)
+	case check:
+		return nil, keys, m.others.checkBackup(flags, encoded)
 	}
 	m.app.state.makeMaps(state)
 	return state, keys, nil
@@ -169,18 +178,18 @@ func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
 	return head[n+1], keys, err
 }
 
-func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) error {
+func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) ([]byte, error) {
 	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
-		return errOtherCodec
+		return nil, errOtherCodec
 	}
 	if err := m.app.state.unfit; err != nil {
-		return fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
+		return nil, fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
 	}
 	b, err := io.ReadAll(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return m.app.state.coder.decode(b, state)
+	return b, m.app.state.coder.decode(b, state)
 }
 
 // watchedReader keeps the error of a disk apart from those of the format.

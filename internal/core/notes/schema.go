@@ -6,7 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A configuration has each schema once, in the order in which they were first noted.
+// A configuration has each schema once, the earliest program first. That is the order in which they
+// were noted, except that members who report for the first time bring no newer program: among the
+// founders of a group, the majority comes before a canary that happens to lead.
 
 // SchemaOf returns the schema that is noted for a member; empty: none.
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
@@ -41,6 +43,10 @@ func SetSchema(next *raft.Configuration, id raft.PeerID, schema string, maxBytes
 	if len(raft.EncodeConfiguration(*next)) > maxBytes/6*5 {
 		dropSchema(next, id)
 		return old != ""
+	}
+	list := next.Schemas
+	for ; old == "" && i > 0 && len(list[i].Members) > len(list[i-1].Members); i-- {
+		list[i-1], list[i] = list[i], list[i-1]
 	}
 	return true
 }

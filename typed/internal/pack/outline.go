@@ -333,10 +333,33 @@ func (o *Outline) checkField(r *reader, p *part) {
 // LacksField reports whether the type with that name has a field in another outline, at any depth,
 // that it does not have in this one.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
+	return !o.matches(name, other, func(_, _ *part) bool { return true })
+}
+
+// Holds reports whether the type with that name has a place for every value that it may have in
+// another outline, as far as both say. So it may have gained fields, and numbers may be wider.
+func (o *Outline) Holds(name []byte, other *Outline) bool {
+	return o.matches(name, other, func(a, b *part) bool {
+		switch ours, theirs := a.code, b.code; {
+		case ours == partAny || theirs == partAny:
+			return true
+		case ours-partInt8 < 4 && theirs-partUint8 < 4:
+			return ours-partInt8 > theirs-partUint8
+		case ours-partInt8 < 4 && theirs-partInt8 < 4, ours-partUint8 < 4 && theirs-partUint8 < 4,
+			ours == partFloat64 && theirs == partFloat32:
+			return ours >= theirs
+		}
+		return a.code == b.code && a.length == b.length
+	})
+}
+
+// matches reports whether the type with that name has all fields that it has in another outline,
+// and all parts that correspond are alike.
+func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
 	if ours == nil || theirs == nil {
-		return theirs != nil
+		return theirs == nil
 	}
 	type pair struct{ ours, theirs int }
 	seen := map[pair]bool{}
@@ -347,15 +370,17 @@ func (o *Outline) LacksField(name []byte, other *Outline) bool {
 		}
 		seen[at] = true
 		switch a, b := &o.parts[at.ours], &other.parts[at.theirs]; {
-		case a.code == partPointer:
+		case !alike(a, b):
+			return false
+		case a.code == partPointer && b.code != partPointer:
 			left = append(left, pair{a.elem, at.theirs})
-		case b.code == partPointer:
+		case b.code == partPointer && a.code != partPointer:
 			left = append(left, pair{at.ours, b.elem})
 		case a.code == partStruct && b.code == partStruct:
 			for _, f := range b.fields {
 				same := a.field(f.name)
 				if same == nil {
-					return true
+					return false
 				}
 				left = append(left, pair{same.part, f.part})
 			}
@@ -363,5 +388,5 @@ func (o *Outline) LacksField(name []byte, other *Outline) bool {
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}
-	return false
+	return true
 }

@@ -152,6 +152,32 @@ func TestOutlineFindsAFieldThatItLacks(t *testing.T) {
 	require.False(t, after.LacksField(nil, after))
 }
 
+func TestAnOutlineThatHoldsAnotherDecodesItsValues(t *testing.T) {
+	held := 0
+	rapid.Check(t, func(t *rapid.T) {
+		for range 10 {
+			before, after := drawReleases(t, 3)
+			for _, types := range [][2]reflect.Type{{before, before}, {before, after}, {after, before}} {
+				writer, theirs := outlineOf(t, types[0])
+				reader, ours := outlineOf(t, types[1])
+				if !ours.Holds(nil, theirs) {
+					require.NotEqual(t, types[0], types[1])
+					continue
+				}
+				v := reflect.New(types[0])
+				fillOutlined(t, v.Elem())
+				b, err := writer.Append(nil, v.Interface())
+				require.NoError(t, err)
+				require.NoError(t, reader.Decode(b, reflect.New(types[1]).Interface()), types)
+				if types[0] != types[1] {
+					held++
+				}
+			}
+		}
+	})
+	require.Greater(t, held, 10)
+}
+
 func FuzzDecodeOutline(f *testing.F) {
 	_, tree := outlineOf(f, reflect.TypeFor[shapedTree]())
 	f.Add(tree.Append(nil), []byte("\x81\xa8Children\x91\x81\xa2ID\x01"))
@@ -167,5 +193,6 @@ func FuzzDecodeOutline(f *testing.F) {
 		require.Equal(t, o.Check(nil, value) == nil, again.Check(nil, value) == nil)
 		o.LacksField(nil, tree)
 		tree.LacksField(nil, o)
+		o.Holds(nil, o)
 	})
 }

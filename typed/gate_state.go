@@ -1,0 +1,106 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A canary whose state has other types applies the same commands as the other members, but its
+// state may lack something, or have what they can't read. So that state must stay in its memory. A
+// rollback then restores the last snapshot of the earlier program, and replays the log.
+
+// otherPrograms are the members of a group whose schemas differ from this member's. The value is
+// never changed.
+type otherPrograms struct {
+	list   []otherProgram
+	voters int // of the whole group
+	own    *schema
+}
+
+type otherProgram struct {
+	*schema
+	members []raft.PeerID
+	voters  int
+	earlier bool // it was in the group before this member's program
+}
+
+// otherPrograms returns those in a configuration. There are none for a machine without a member.
+func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
+	if self == "" {
+		return otherPrograms{}
+	}
+	others, earlier := otherPrograms{voters: len(conf.Voters), own: all.own}, true
+	for _, noted := range conf.Schemas {
+		s := all.find(noted.Data)
+		earlier = earlier && s != all.own
+		p := otherProgram{schema: s, earlier: earlier}
+		p.members = slices.DeleteFunc(slices.Clone(noted.Members),
+			func(id raft.PeerID) bool { return id == self })
+		for _, v := range conf.Voters {
+			if slices.Contains(p.members, v.ID) {
+				p.voters++
+			}
+		}
+		if s != nil && s != all.own && len(p.members) > 0 {
+			others.list = append(others.list, p)
+		}
+	}
+	return others
+}
+
+// checkSaved returns why a state may be neither saved nor compared: half of the voters run earlier
+// programs that could not go on with it. Fewer don't count, or a member that is gone would keep the
+// others from compacting their logs. Nor do later programs, so a canary holds nobody back.
+func (o otherPrograms) checkSaved(state fsm.Saver, digest bool) error {
+	encoded, _ := state.(encodedState)
+	against := 0
+	for _, p := range o.list {
+		if !p.earlier {
+			continue
+		}
+		err := p.checkState(o.own.flags, encoded.Bytes)
+		// Even one member that can't encode this state would seem to have diverged.
+		incomparable := digest && err != nil && encoded.Bytes != nil
+		if err == nil && o.own.flags&flagOwnSnapshot == 0 && !o.own.outline.Holds(nil, p.outline) {
+			err = errors.New("this program has removed a field of the state, or changed its type")
+		}
+		if err == nil {
+			continue
+		}
+		if against += p.voters; incomparable || 2*against >= o.voters {
+			return fmt.Errorf("typed: %w: the state does not suit the earlier program of %v: %w; go on "+
+				"with the upgrade if that is meant, or else roll this member back", raft.ErrVersion,
+				p.members, err)
+		}
+	}
+	return nil
+}
+
+// checkBackup returns an error unless every member could restore a state.
+func (o otherPrograms) checkBackup(flags byte, state []byte) error {
+	for _, p := range o.list {
+		if err := p.checkState(flags, state); err != nil {
+			return fmt.Errorf("typed: %w: the program of %v could not restore the backup: %w",
+				raft.ErrVersion, p.members, err)
+		}
+	}
+	return nil
+}
+
+// checkState returns why a program with this schema could not restore a snapshot with those flags.
+// The state is nil if it has saved itself.
+func (s *schema) checkState(flags byte, state []byte) error {
+	switch {
+	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
+		return errors.New("its state has no method Restore")
+	case flags&flagOwnSnapshot != 0:
+		return nil
+	case flags&flagOwnCodec != s.flags&flagOwnCodec:
+		return errOtherCodec
+	}
+	return s.outline.Check(nil, state)
+}
