@@ -57,6 +57,9 @@ func (n *Node) Health() Health {
 		limit, high, full := keeper.KeyPressure()
 		v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now())...)
 	}
+	if inspected := bridge.Find[bridge.Inspected](n.opts.StateMachine); inspected != nil {
+		v.Warnings = append(v.Warnings, health.OfLosses(n.opts.ID, inspected.Losses())...)
+	}
 	return Health{
 		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,
 		Problems: findings(v.Problems), Warnings: findings(v.Warnings),

@@ -54,7 +54,8 @@ type method struct {
 //
 // Commands wait while the state is encoded for a snapshot, for up to 100 ms at 10 MB. Beyond that,
 // give *S the methods Snapshot and Restore of [fsm.StateMachine], and for node.Node.Verify the
-// method Digest of [fsm.Digester]. S may then contain anything. Restore is called on a new S.
+// method Digest of [fsm.Digester]. S may then contain anything. Restore is called on a new S. If S
+// inherits these methods from an embedded field, they save nothing but that field.
 //
 // New panics if S would not survive a snapshot, or if an option is invalid.
 func New[S any](opts ...Option) *App[S] {
@@ -64,7 +65,7 @@ func New[S any](opts ...Option) *App[S] {
 	err := a.options.set(forNew, opts)
 	if err == nil {
 		a.version = a.since
-		a.state, err = newStateType[S](a.codec)
+		a.state, err = newStateType[S](&a.options)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("typed.New[%v]: %v", reflect.TypeFor[S](), err))

@@ -27,8 +27,12 @@ func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
 }
 
 func (c coder[T]) append(b []byte, v *T) ([]byte, error) {
+	return c.appendWith(b, v, pack.OmitZero)
+}
+
+func (c coder[T]) appendWith(b []byte, v *T, z pack.Zeros) ([]byte, error) {
 	if c.own == nil {
-		return c.packed.Append(b, v)
+		return c.packed.AppendWith(b, v, z)
 	}
 	encoded, err := c.own.marshal(v)
 	return append(b, encoded...), err
@@ -44,10 +48,13 @@ func (c coder[T]) decode(b []byte, v *T) error {
 
 // check returns why an encoded value can't be decoded.
 func (c coder[T]) check(b []byte) error {
-	if c.own == nil && c.packed.ReadsBack() {
+	switch {
+	case c.own != nil:
+		return c.decode(b, new(T))
+	case c.packed.ReadsBack():
 		return nil
 	}
-	return c.decode(b, new(T))
+	return c.packed.Check(b, new(T))
 }
 
 // decodeResult drops what a later release has added: no state depends on a result.

@@ -30,11 +30,12 @@
 // interface, and say what to do.
 //
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
-// not stored. Tags for JSON have no effect.
+// not stored, and [Rebuild] can derive it. Tags for JSON have no effect.
 //
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
-// unless the field is tagged `codec:",unshared"`.
+// unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
+// time in a zone, node.Node.Health has a warning that names the field.
 //
 // # Changing a released application
 //

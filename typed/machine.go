@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // machine is the state machine of an [App].
@@ -20,12 +21,15 @@ type machine[S any] struct {
 	others  otherPrograms // in the group
 	encoded int           // the size of the state at the last snapshot
 
+	zeros pack.Zeros // of its digests
+
 	mu    sync.RWMutex
 	state *S
 	keys  keyTable
 	torn  bool // a command has panicked, and may have changed a part of the state
 
 	pressure keyPressure
+	inspections
 
 	ended atomic.Bool // see errEnded
 
@@ -39,6 +43,7 @@ const unknownVersion = math.MaxUint64
 // OnConfiguration implements [fsm.ConfigurationWatcher].
 func (m *machine[S]) OnConfiguration(c raft.Configuration) {
 	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
+	m.zeros = digestZeros(&c)
 }
 
 // Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
@@ -77,6 +82,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	}
 	m.torn = false
 	m.pressure.note(&m.keys, m.app.limits)
+	m.inspectEarly(len(b.Entries))
 	return nil
 }
 

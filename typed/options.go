@@ -26,6 +26,7 @@ type options struct {
 	codec  *ownCodec // nil: the default
 
 	replaces []predecessor
+	rebuild  any // a func(*S), or nil
 }
 
 func (o *options) set(u usage, opts []Option) error {
@@ -99,6 +100,24 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 				resultBytes)
 		}
 		o.limits = limits{uint64(keep.Milliseconds()), uint64(keys), uint64(resultBytes)}.orDefault()
+		return nil
+	}}
+}
+
+// Rebuild is an option of [New] for fields that are not stored, such as an index with the tag
+// `codec:"-"`. F derives them from the others. It is called for each new state, and after each
+// restore, before any command or query:
+//
+//	typed.New[Users](typed.Rebuild((*Users).index))
+//
+// Commands must keep those fields as f would make them, and f must not change what is stored. Such
+// a field may point to what the stored ones hold.
+func Rebuild[S any](f func(*S)) Option {
+	return Option{"Rebuild", []usage{forNew}, func(o *options) error {
+		if f == nil || o.rebuild != nil {
+			return errors.New("it needs exactly one function")
+		}
+		o.rebuild = f
 		return nil
 	}}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // Replaces lets a [Command] inherit the keys of the one that it replaces. A request that old has
@@ -62,6 +64,12 @@ func (m *method) inheritedReply(t *keyTable, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
 	}
+	if released, ok := m.withZeros(arg); ok {
+		earlier := envelope{name: []byte(m.name), arg: released}
+		if reply := t.recall(key, earlier.fingerprint()); reply[0] != replyReused {
+			return reply
+		}
+	}
 	for _, p := range m.replaces {
 		converted, ok := p.convert(arg)
 		if !ok {
@@ -81,4 +89,18 @@ func (m *method) inheritedReply(t *keyTable, key hash, arg []byte) []byte {
 		}
 	}
 	return nil
+}
+
+// withZeros returns an argument as 8c3307c8 encoded it, see [pack.KeepZero]. So a retry that
+// crosses the upgrade is the same request.
+func (m *method) withZeros(arg []byte) ([]byte, bool) {
+	if m.app.codec != nil || m.arg.ReadsBack() {
+		return nil, false
+	}
+	v := reflect.New(m.argType).Interface()
+	if m.arg.Decode(arg, v) != nil {
+		return nil, false
+	}
+	released, err := m.arg.AppendWith(nil, v, pack.KeepZero)
+	return released, err == nil
 }

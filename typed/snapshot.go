@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 const snapshotMagic = "\xc1typed"
@@ -18,17 +19,22 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 	if m.Ended() {
 		return nil, errEnded
 	}
+	finish := m.inspectAll()
 	if m.app.state.savesItself {
+		finish()
 		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
 	}
-	return m.encode(m.app.state.coder.check)
+	return m.encode(pack.OmitZero, func(b []byte) error {
+		finish()
+		return m.app.state.coder.check(b)
+	})
 }
 
 // encode encodes the state now. Check, unless it is nil, is called when that is saved.
-func (m *machine[S]) encode(check func([]byte) error) (fsm.Saver, error) {
+func (m *machine[S]) encode(z pack.Zeros, check func([]byte) error) (fsm.Saver, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	b, err := m.app.state.append(make([]byte, 0, m.encoded+m.encoded/8), m.state)
+	b, err := m.app.state.append(make([]byte, 0, m.encoded+m.encoded/8), m.state, z)
 	if err != nil {
 		return nil, fmt.Errorf("typed: the state can't be encoded: %w", err)
 	}
@@ -65,7 +71,8 @@ func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
 
 func (m *machine[S]) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot)
-	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others}
+	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others,
+		inspections: &m.inspections}
 }
 
 // saver writes the keys, and then the state.
@@ -76,6 +83,7 @@ type saver struct {
 
 	others otherPrograms
 	digest bool
+	*inspections
 }
 
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -101,7 +109,7 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
 		pinned, err = m.pin(func(s *S) (fsm.Saver, error) { return any(s).(fsm.Digester).Digest() })
 	} else {
-		pinned, err = m.encode(nil)
+		pinned, err = m.encode(m.zeros, nil)
 	}
 	if s, ok := pinned.(*saver); ok {
 		s.keys.replies, s.digest = nil, true
@@ -115,6 +123,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 	if err != nil {
 		return err
 	}
+	m.app.state.derive(state)
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -4,15 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // stateType is what is known about the type of a state.
 type stateType[S any] struct {
-	coder       coder[S] // if savesItself, only for what was saved before
-	unfit       error    // why coder can't be used
-	maps        [][]int  // the fields that are never nil; an empty index is S itself
+	coder       coder[S]   // if savesItself, only for what was saved before
+	unfit       error      // why coder can't be used
+	maps        [][]int    // the fields that are never nil; an empty index is S itself
+	inspected   *pack.Type // says what its snapshots may lose
+	rebuild     func(*S)   // see Rebuild; nil: none
 	savesItself bool
 	digests     bool
 }
@@ -25,7 +30,10 @@ type (
 	}
 )
 
-func newStateType[S any](own *ownCodec) (t stateType[S], err error) {
+func newStateType[S any](o *options) (t stateType[S], err error) {
+	if t.rebuild, _ = o.rebuild.(func(*S)); t.rebuild == nil && o.rebuild != nil {
+		return t, fmt.Errorf("the function of Rebuild is a %T, not a %T", o.rebuild, t.rebuild)
+	}
 	var state any = new(S)
 	_, saves := state.(snapshotter)
 	_, restores := state.(restorer)
@@ -45,9 +53,11 @@ func newStateType[S any](own *ownCodec) (t stateType[S], err error) {
 	}
 	t.savesItself, t.digests = saves, digests || !saves
 	t.maps = mapsOf(reflect.TypeFor[S](), nil)
-	if t.coder, t.unfit = newCoder[S](own, !saves); saves {
-		return t, nil
+	if t.coder, t.unfit = newCoder[S](o.codec, !saves); saves {
+		t.inspected, err = pack.CompileSaved(reflect.TypeFor[S](), "Snapshot", "Restore")
+		return t, err
 	}
+	t.inspected = t.coder.packed
 	return t, t.unfit
 }
 
@@ -77,7 +87,16 @@ func fieldOf[S any](s *S, index []int) reflect.Value {
 func (t *stateType[S]) empty() *S {
 	s := new(S)
 	t.makeMaps(s)
+	t.derive(s)
 	return s
+}
+
+// derive makes the fields that are not stored.
+func (t *stateType[S]) derive(s *S) {
+	if t.rebuild != nil {
+		t.rebuild(s)
+		t.makeMaps(s)
+	}
 }
 
 // makeMaps replaces nil maps by empty ones. Otherwise the first command to use a map that a release
@@ -92,12 +111,28 @@ func (t *stateType[S]) makeMaps(s *S) {
 
 // append encodes s. It leaves out the maps that makeMaps brings back, so that an earlier release
 // can read a state that has new ones, until they are used.
-func (t *stateType[S]) append(b []byte, s *S) ([]byte, error) {
+func (t *stateType[S]) append(b []byte, s *S, z pack.Zeros) ([]byte, error) {
 	shallow := *s
 	for _, index := range t.maps {
 		if m := fieldOf(&shallow, index); m.Len() == 0 {
 			m.SetZero()
 		}
 	}
-	return t.coder.append(b, &shallow)
+	return t.coder.appendWith(b, &shallow, z)
+}
+
+// digestZeros returns the rule for the digests of a group. Those of 8c3307c8 have a zero decimal,
+// so a release that adds such a field would seem to have diverged. They leave it out only while
+// the members' programs differ, and none is of 8c3307c8, which reports no schema.
+func digestZeros(c *raft.Configuration) pack.Zeros {
+	if len(c.Schemas) < 2 {
+		return pack.KeepZero
+	}
+	for _, p := range c.Members() {
+		reported := func(s raft.Schema) bool { return slices.Contains(s.Members, p.ID) }
+		if !slices.ContainsFunc(c.Schemas, reported) {
+			return pack.KeepZero
+		}
+	}
+	return pack.OmitBlank
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -69,6 +70,11 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	}
 	if err := s.fill(w, cut, p); err != nil {
 		return raft.SnapshotMeta{}, err
+	}
+	if inspected, ok := cut.Saver.(bridge.Inspected); ok {
+		for _, loss := range inspected.Losses() {
+			s.log.Warn("raft: the state would be another one after a restart", "cause", loss)
+		}
 	}
 	release() // Commit may take long, and the state machine may hold much memory for the saver
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {

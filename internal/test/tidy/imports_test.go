@@ -90,6 +90,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/engine/snapshotter": {
 		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport",
+		"internal/bridge",
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {

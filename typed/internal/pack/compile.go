@@ -1,7 +1,7 @@
 package pack
 
 import (
-	"encoding"
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -14,10 +14,15 @@ type Type struct {
 	form      form
 	key, elem *Type   // of a map; elem also of a list or a pointer
 	fields    []field // of a struct, sorted by name
-	zero      []byte  // what the zero value of formBinary marshals to; nil: see zeroBinary
-	trusts    bool    // only of what Compile returns, see ReadsBack
-	maxDepth  int     // likewise
-	zeros     bool    // likewise, see WriteZeros
+	own       ownType // of formBinary
+	lost      []field // of formBinary: those that its inherited methods don't reach
+	inert     bool    // its values have nothing that [Type.Inspect] looks for
+
+	// Only of what Compile returns:
+	name   string
+	rules  Rules
+	trusts bool // see ReadsBack
+	zeros  bool // see WriteZeros
 }
 
 // ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if
@@ -44,9 +49,10 @@ const (
 )
 
 type field struct {
-	name  string
-	index []int // through embedded structs
-	typ   *Type
+	name, goName string
+	index        []int // through embedded structs
+	typ          *Type
+	unshared     bool // by its tag, or that of a struct through which it is embedded
 }
 
 // Rules say what a type is used for.
@@ -54,17 +60,13 @@ type Rules struct {
 	// Lasting values are changed between encodings, so it matters whether their parts are shared.
 	Lasting bool
 	// Foreign values are written by another codec, which is trusted with the types that have methods
-	// for one, and with its own tags. Their Type must not be used.
+	// for one, and with its own tags. Their Type can't encode or decode.
 	Foreign bool
 }
 
 // Compile returns how values of t are written, or what would not survive that, and what to do.
 func Compile(t reflect.Type, r Rules) (*Type, error) {
-	c := &compiler{Rules: r, types: map[reflect.Type]*Type{}}
-	at := place{path: t.String()}
-	if t.Name() != "" {
-		at.path = t.Name()
-	}
+	c, at := newCompiler(r), placeOf(t)
 	compiled, err := c.compile(t, at)
 	if err == nil && r.Lasting {
 		err = c.checkSharing()
@@ -72,19 +74,19 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 	if err != nil {
 		return nil, err
 	}
-	compiled.trusts, compiled.maxDepth = c.trusts, maxDepth
-	if r.Lasting {
-		compiled.maxDepth = maxLastingDepth
-	}
+	compiled.name, compiled.rules, compiled.trusts = at.path, r, c.trusts
 	return compiled, nil
 }
 
 type compiler struct {
 	Rules
-	types  map[reflect.Type]*Type // the structs, and the named types that are being compiled
-	uses   []use
-	trusts bool // a type marshals itself
+	types   map[reflect.Type]*Type // the structs, and the named types that are being compiled
+	uses    []use
+	trusts  bool // a type marshals itself
+	shallow bool // such a type is not looked at
 }
+
+func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[reflect.Type]*Type{}} }
 
 // place is where a type is declared.
 type place struct {
@@ -92,6 +94,8 @@ type place struct {
 	pointer  bool // it is what a pointer points to
 	unshared bool // by the tag of its field
 }
+
+func placeOf(t reflect.Type) place { return place{path: cmp.Or(t.Name(), t.String())} }
 
 // use is a place that holds a struct.
 type use struct {
@@ -118,17 +122,17 @@ func (c *compiler) compile(t reflect.Type, at place) (*Type, error) {
 	}
 	switch t.Kind() {
 	case reflect.Bool:
-		return &Type{form: formBool}, nil
+		return &Type{form: formBool, inert: true}, nil
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return &Type{form: formInt}, nil
+		return &Type{form: formInt, inert: true}, nil
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return &Type{form: formUint}, nil
+		return &Type{form: formUint, inert: true}, nil
 	case reflect.Float32:
-		return &Type{form: formFloat32}, nil
+		return &Type{form: formFloat32, inert: true}, nil
 	case reflect.Float64:
-		return &Type{form: formFloat64}, nil
+		return &Type{form: formFloat64, inert: true}, nil
 	case reflect.String:
-		return &Type{form: formString}, nil
+		return &Type{form: formString, inert: true}, nil
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
 		return c.compileComposite(t, at)
 	case reflect.Interface:
@@ -166,6 +170,7 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 			p.form = formBytes
 		}
 		p.elem, err = c.compile(t.Elem(), at.inside())
+		p.inert = err == nil && t.Kind() == reflect.Array && p.elem.inert
 	case reflect.Map:
 		if part := c.unstableKey(t.Key()); part != nil {
 			return nil, at.refuse("has a %v in its keys, so a key might not be found after a restart: "+
@@ -179,6 +184,7 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		p.form = formStruct
 		err = c.addFields(p, t, nil, at)
 		slices.SortFunc(p.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
+		p.inert = !slices.ContainsFunc(p.fields, func(f field) bool { return !f.typ.inert })
 	}
 	return p, err
 }
@@ -201,13 +207,18 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 			return at.refuse("is an embedded pointer, which might come back as nil: give the field a " +
 				"name, or embed the struct itself")
 		case inline && f.Type.Kind() == reflect.Struct:
+			before := len(p.fields)
 			if err := c.addFields(p, f.Type, index, at); err != nil {
 				return err
 			}
+			for i := before; i < len(p.fields) && at.unshared; i++ {
+				p.fields[i].unshared = true
+			}
 			continue
 		case !f.IsExported():
-			return at.refuse("is not exported, so it would be lost: export it, give %v the methods "+
-				"MarshalBinary and UnmarshalBinary, or tag the field `codec:\"-\"` if it may be lost", t)
+			return at.refuse("is not exported, so it would be lost: export it, or tag it `codec:\"-\"` if "+
+				"it may be lost. If %v is from another package, wrap it in a type of your own that has the "+
+				"methods MarshalBinary and UnmarshalBinary, see docs/STATE_MACHINES.md", t)
 		case name == "":
 			name = f.Name
 		}
@@ -219,7 +230,7 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 		if err != nil {
 			return err
 		}
-		p.fields = append(p.fields, field{name, index, typ})
+		p.fields = append(p.fields, field{name, f.Name, index, typ, at.unshared})
 	}
 	return nil
 }
@@ -264,46 +275,4 @@ func (c *compiler) checkSharing() error {
 		}
 	}
 	return nil
-}
-
-// marshals reports whether t encodes itself.
-func (c *compiler) marshals(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) &&
-		p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) ||
-		c.Foreign && hasMethod(t, "MarshalText", "MarshalJSON", "GobEncode", "ProtoReflect")
-}
-
-func hasMethod(t reflect.Type, names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool {
-		_, ok := reflect.PointerTo(t).MethodByName(name)
-		return ok
-	})
-}
-
-func (c *compiler) compileBinary(t reflect.Type, at place) (*Type, error) {
-	if t.Kind() == reflect.Struct && t.NumField() > 1 {
-		for f := range t.Fields() {
-			if f.Anonymous && (c.marshals(f.Type) || f.Type.Kind() == reflect.Pointer &&
-				c.marshals(f.Type.Elem())) {
-				return nil, at.refuse("embeds %v, whose methods would encode nothing but that field: give "+
-					"the field a name", f.Type)
-			}
-		}
-	}
-	c.trusts = true
-	return &Type{form: formBinary, zero: zeroBinary(t)}, nil
-}
-
-// zeroBinary returns what the zero value marshals to, if that unmarshals to the zero value. Only
-// then is it the same to leave such a field out.
-func zeroBinary(t reflect.Type) (zero []byte) {
-	defer func() { _ = recover() }() // the zero value may be unusable
-	v := reflect.New(t)
-	b, err := v.Interface().(encoding.BinaryMarshaler).MarshalBinary()
-	if err != nil || v.Interface().(encoding.BinaryUnmarshaler).UnmarshalBinary(b) != nil ||
-		!v.Elem().IsZero() {
-		return nil
-	}
-	return append([]byte{}, b...)
 }

@@ -1,8 +1,6 @@
 package pack
 
 import (
-	"bytes"
-	"encoding"
 	"errors"
 	"fmt"
 	"math"
@@ -20,6 +18,12 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
+// Check is [Type.Decode], to see whether b can be decoded. Unless the value is lasting, that must
+// also hold for 8c3307c8, which gives even a zero value to an UnmarshalBinary that refuses it.
+func (t *Type) Check(b []byte, v any) error {
+	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
+}
+
 func (t *Type) decode(r reader, v any) error {
 	if r.value(t, reflect.ValueOf(v).Elem()); r.err == nil && len(r.b) > 0 {
 		return fmt.Errorf("%d bytes follow the value", len(r.b))
@@ -31,6 +35,7 @@ type reader struct {
 	b       []byte
 	lenient bool
 	zeros   bool
+	literal bool // see Type.Check
 	depth   int
 	err     error // once it is set, b is empty
 }
@@ -147,10 +152,7 @@ func (r *reader) value(t *Type, v reflect.Value) {
 func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 	switch k, n := v.Kind(), it.number; {
 	case t.form == formBinary && it.form == formBytes:
-		u := v.Addr().Interface().(encoding.BinaryUnmarshaler)
-		if err := u.UnmarshalBinary(bytes.Clone(it.data)); err != nil {
-			r.fail(fmt.Errorf("UnmarshalBinary of %v: %w", v.Type(), err))
-		}
+		r.marshaled(&t.own, v, it.data)
 	case it.form == formPointer:
 		return k == reflect.Pointer || k == reflect.Slice || k == reflect.Map
 	case t.form == formInt && (it.form == formInt || it.form == formUint && n <= math.MaxInt64):

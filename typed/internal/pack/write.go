@@ -2,7 +2,6 @@ package pack
 
 import (
 	"bytes"
-	"encoding"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,8 +20,14 @@ func tooDeep(levels int) error {
 }
 
 // Append appends the encoding of what v points to. Equal values have equal encodings.
-func (t *Type) Append(b []byte, v any) ([]byte, error) {
-	w := writer{b: b, maxDepth: t.maxDepth, zeros: t.zeros}
+func (t *Type) Append(b []byte, v any) ([]byte, error) { return t.AppendWith(b, v, OmitZero) }
+
+// AppendWith is [Type.Append] with another rule for the zero values that marshal themselves.
+func (t *Type) AppendWith(b []byte, v any, z Zeros) ([]byte, error) {
+	w := writer{b: b, maxDepth: maxDepth, lasting: t.rules.Lasting, zeros: t.zeros, ownZeros: z}
+	if w.lasting {
+		w.maxDepth = maxLastingDepth
+	}
 	w.value(t, reflect.ValueOf(v).Elem())
 	return w.b, w.err
 }
@@ -31,7 +36,9 @@ type writer struct {
 	b        []byte
 	depth    int
 	maxDepth int
+	lasting  bool
 	zeros    bool
+	ownZeros Zeros
 	err      error // once it is set, nothing more is written
 }
 
@@ -84,12 +91,7 @@ func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
 	case formTime:
 		return w.time(*v.Addr().Interface().(*time.Time))
 	case formBinary:
-		b, err := v.Addr().Interface().(encoding.BinaryMarshaler).MarshalBinary()
-		if err != nil {
-			w.fail(fmt.Errorf("MarshalBinary of %v: %w", v.Type(), err))
-		}
-		w.bytes(b)
-		return t.zero != nil && bytes.Equal(b, t.zero)
+		return w.marshaled(&t.own, v)
 	}
 	if k := v.Kind(); k != reflect.Struct && k != reflect.Array && v.IsNil() {
 		w.b = append(w.b, codeNil)
@@ -145,7 +147,7 @@ func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
 	for i := range t.fields {
 		f, before := &t.fields[i], len(w.b)
 		w.string(f.name)
-		if !w.value(f.typ, v.FieldByIndex(f.index)) {
+		if !w.field(f.typ, v.FieldByIndex(f.index)) {
 			n, zero = n+1, false
 		} else if w.zeros && f.writtenIfZero(v) {
 			n++
@@ -167,8 +169,8 @@ func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
 // entries writes a map, sorted by the encodings of its keys.
 func (w *writer) entries(t *Type, v reflect.Value) {
 	w.count(codeMap, codeMap16, v.Len())
-	type span struct{ from, value, to int }
-	spans, start := make([]span, 0, v.Len()), len(w.b)
+	type entry struct{ from, value, to int }
+	spans, start := make([]entry, 0, v.Len()), len(w.b)
 	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	for i := v.MapRange(); i.Next(); {
 		key.SetIterKey(i)
@@ -177,13 +179,13 @@ func (w *writer) entries(t *Type, v reflect.Value) {
 		w.value(t.key, key)
 		value := len(w.b) - start
 		w.value(t.elem, elem)
-		spans = append(spans, span{from, value, len(w.b) - start})
+		spans = append(spans, entry{from, value, len(w.b) - start})
 	}
 	if len(spans) < 2 {
 		return
 	}
 	all := bytes.Clone(w.b[start:])
-	slices.SortFunc(spans, func(a, b span) int {
+	slices.SortFunc(spans, func(a, b entry) int {
 		return bytes.Compare(all[a.from:a.value], all[b.from:b.value])
 	})
 	w.b = w.b[:start]

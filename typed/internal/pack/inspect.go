@@ -1,0 +1,217 @@
+package pack
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// Inspection is a search for what a value has, and its encoding does not. It does not look into
+// values that marshal themselves.
+type Inspection struct {
+	foreign bool
+	budget  int // how many more values may be visited; negative: the search was given up
+	depth   int
+	spans   []span // of all pointers, maps and slices
+	losses  map[string]bool
+}
+
+// span is the memory that a pointer, map or slice refers to.
+type span struct {
+	from, to uintptr
+	at       *spot
+}
+
+// spot is where values are in their type. It names no keys, which may be secret.
+type spot struct {
+	place
+	typ       *Type
+	outer     *spot
+	inner     []*spot // for each field, or for the elements; made when they are met
+	keysTried int
+}
+
+const (
+	maxLosses    = 5    // that are reported
+	maxFound     = 1000 // from which those are chosen
+	maxKeysTried = 1000 // at each spot, because a key is tried by decoding it
+)
+
+// Inspect visits up to limit parts of what v points to. It returns nil if there are more, or if the
+// value contains itself. The value may change once it has returned.
+func (t *Type) Inspect(v any, limit int) *Inspection {
+	in := &Inspection{foreign: t.rules.Foreign, budget: limit, losses: map[string]bool{}}
+	root, at := reflect.ValueOf(v), &spot{place: place{path: t.name}, typ: t}
+	in.refer(at, root)
+	if in.value(at, root.Elem()); in.budget < 0 {
+		return nil
+	}
+	return in
+}
+
+// Losses returns the first few things that decoding would not bring back. Each names a field, and
+// says what to do.
+func (in *Inspection) Losses() []string {
+	slices.SortFunc(in.spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	shared := map[[2]*spot]bool{}
+	var last span // that ends last
+	for _, s := range in.spans {
+		if s.from < last.to && len(shared) < maxFound {
+			shared[[2]*spot{last.at, s.at}] = true
+		}
+		if s.to > last.to {
+			last = s
+		}
+	}
+	for pair := range shared {
+		a, b := pair[0].path, pair[1].path
+		both := min(a, b) + " and " + max(a, b)
+		if a == b {
+			both = "two values of " + a
+		}
+		in.losses[both+" share memory, and a restart separates them: store a copy or an id, or tag the "+
+			"field `codec:\",unshared\"` if no command changes that memory"] = true
+	}
+	return slices.Sorted(maps.Keys(in.losses))[:min(len(in.losses), maxLosses)]
+}
+
+func (in *Inspection) lose(at *spot, text string) {
+	if len(in.losses) < maxFound {
+		in.losses[at.path+text] = true
+	}
+}
+
+func (in *Inspection) value(at *spot, v reflect.Value) {
+	t := at.typ
+	if in.budget--; in.depth > 2*maxLastingDepth {
+		in.budget = -1
+	}
+	if t.inert || in.budget < 0 {
+		return
+	}
+	if k := v.Kind(); k == reflect.Pointer || k == reflect.Map || k == reflect.Slice {
+		if v.IsNil() {
+			return
+		}
+		in.refer(at, v)
+	}
+	for i := range t.lost {
+		if !v.FieldByIndex(t.lost[i].index).IsZero() {
+			in.lose(at, "."+t.lost[i].goName+" is not saved by the methods of the field that is embedded "+
+				"beside it: write them for the outer type, or tag it `codec:\"-\"` if it may be lost")
+		}
+	}
+	in.depth++
+	in.parts(at, v)
+	in.depth--
+}
+
+func (in *Inspection) parts(at *spot, v reflect.Value) {
+	switch t := at.typ; t.form {
+	case formTime:
+		in.zone(at, timeIn(v), in.foreign)
+	case formBinary:
+		if t.own.wrapsTime {
+			in.zone(at, timeIn(v), true)
+		}
+	case formPointer:
+		in.value(at.enter(0), v.Elem())
+	case formList:
+		for i := 0; i < v.Len() && !t.elem.inert && in.budget >= 0; i++ {
+			in.value(at.enter(0), v.Index(i))
+		}
+	case formMap:
+		in.entries(at, v)
+	case formStruct:
+		for i := range t.fields {
+			if f := &t.fields[i]; !f.typ.inert {
+				in.value(at.enter(i), v.FieldByIndex(f.index))
+			}
+		}
+	}
+}
+
+// enter returns the spot of a field, or else that of the elements.
+func (s *spot) enter(i int) *spot {
+	if s.inner == nil {
+		s.inner = make([]*spot, max(len(s.typ.fields), 1))
+	}
+	if s.inner[i] != nil {
+		return s.inner[i]
+	}
+	next := &spot{place: s.inside(), typ: s.typ.elem, outer: s}
+	switch s.typ.form {
+	case formPointer:
+		next.path = s.path
+	case formStruct:
+		f := &s.typ.fields[i]
+		next.path, next.typ, next.unshared = s.path+"."+f.goName, f.typ, s.unshared || f.unshared
+	}
+	s.inner[i] = next
+	for outer := s; outer != nil; outer = outer.outer {
+		if outer.typ == next.typ && outer.unshared == next.unshared { // the type contains itself
+			s.inner[i] = outer
+		}
+	}
+	return s.inner[i]
+}
+
+func (in *Inspection) entries(at *spot, v reflect.Value) {
+	t := at.typ
+	ownKeys := !in.foreign && t.key.hasOwnPart()
+	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+	for i := v.MapRange(); in.budget >= 0 && i.Next(); {
+		if ownKeys && at.keysTried < maxKeysTried {
+			at.keysTried++
+			if key.SetIterKey(i); !comesBackEqual(t.key, key) {
+				in.lose(at, " has a key that is another one once it is decoded, so it is not found after a "+
+					"restart: use strings or integers as keys")
+			}
+		} else if t.elem.inert {
+			return
+		}
+		elem.SetIterValue(i)
+		in.value(at.enter(0), elem)
+	}
+}
+
+// hasOwnPart reports whether a part of a key marshals itself.
+func (t *Type) hasOwnPart() bool {
+	return t.form == formBinary || t.form == formList && t.elem.hasOwnPart() ||
+		slices.ContainsFunc(t.fields, func(f field) bool { return f.typ.hasOwnPart() })
+}
+
+func comesBackEqual(t *Type, key reflect.Value) (equal bool) {
+	defer func() { _ = recover() }() // UnmarshalBinary may store something that can't be compared
+	again := reflect.New(key.Type())
+	b, err := t.Append(nil, key.Addr().Interface())
+	return err == nil && t.Decode(b, again.Interface()) == nil && again.Elem().Equal(key)
+}
+
+// zone notes a time that comes back in another zone.
+func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
+	if t.Location() == time.UTC {
+		return
+	}
+	_, offset := t.Zone()
+	if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() || offset != 0 && !keepsOffset {
+		in.lose(at, " is a time in a zone, which a restart loses: store its UTC(), and the name of the "+
+			"zone if you need it")
+	}
+}
+
+// refer notes a pointer, map or slice. A slice has all of its capacity, to which it may append.
+func (in *Inspection) refer(at *spot, v reflect.Value) {
+	size := uintptr(1)
+	switch v.Kind() {
+	case reflect.Pointer:
+		size = v.Type().Elem().Size()
+	case reflect.Slice:
+		size = v.Type().Elem().Size() * uintptr(v.Cap())
+	}
+	if size > 0 && !at.unshared {
+		in.spans = append(in.spans, span{v.Pointer(), v.Pointer() + size, at})
+	}
+}
