@@ -434,3 +434,24 @@ func TestLeaderAnswersAnAbsentMemberThatCannotAskForVotes(t *testing.T) {
 	h.settle()
 	require.Equal(t, leader.id, m.leader)
 }
+
+func TestSleepingLeaderCorrectsAClockThatOnlyAReplyHasShown(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	h.drop = func(m *raft.Message) bool {
+		if r, ok := m.Body.(*message.HeartbeatReply); ok && m.From == others[0].id {
+			r.Wall = raft.EncodeTime(time.Unix(0, int64(h.now)).Add(time.Minute))
+		}
+		return false
+	}
+	leader.SetWallClock(h.now, time.Unix(0, int64(h.now)))
+	h.turn(leader).propose("x")
+	h.settle()
+	for !leader.Asleep() {
+		h.run(testHeartbeat / 5)
+	}
+	require.True(t, leader.SeesWrongClock())
+	h.requireSleep()
+	require.False(t, leader.SeesWrongClock())
+	require.Equal(t, Never, leader.NextDeadline())
+}
