@@ -148,6 +148,30 @@ func TestSickReplicaHasABoundInTheSharedLog(t *testing.T) {
 	}
 }
 
+func TestHostWarnsWhileTheSnapshotsOfAGroupFail(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *hosts.Fleet) {
+		sick := &ailing{}
+		sick.sick.Store(true)
+		f.BeforeReplica = func(_ raft.PeerID, o *node.Options, _ *hosts.State) error {
+			o.StateMachine, o.Snapshot = sick, node.SnapshotPolicy{Entries: 4}
+			return nil
+		}
+		f.Boot("a")
+		f.Found("sick", "a")
+		for range 8 {
+			require.NoError(t, f.Apply("sick", "x"))
+		}
+		time.Sleep(30 * time.Second)
+		verdict := f.Process("a").Health()
+		require.True(t, verdict.OK())
+		require.Regexp(t, "sick.*its snapshots fail.*out of order", fmt.Sprint(verdict.Warnings))
+
+		sick.sick.Store(false)
+		time.Sleep(2 * time.Minute)
+		require.Empty(t, f.Process("a").Health().Warnings)
+	})
+}
+
 // digesting is a state machine whose digest takes two seconds, and counts the pinned states.
 type digesting struct {
 	*hosts.State

@@ -14,6 +14,7 @@ func (r *Replica) Health() health.Verdict {
 	s := r.Status()
 	f, v := r.facts(s.View), s.View
 	f.Stopped, f.Fault, f.CertificateExpires = !r.Running(), r.Err(), s.CertificateExpires
+	f.UnsavedFor, f.SaveError = r.snapshotter.Failure()
 	if r.longLeaderless(v) || v.Superseded && v.leaderless != nil {
 		f.WhyNoLeader = r.whyNoLeader(v)
 	}

@@ -25,6 +25,9 @@ type saver struct {
 	schedule *member.SaveSchedule
 	attempt  *attempt      // the one that callers wait for; nil: none
 	wakeAt   time.Duration // when the task looks at the schedule again by itself
+	// failure is that of the last attempt, if all since the one at failedAt have failed.
+	failure            error
+	failedAt, failsFor time.Duration
 }
 
 // attempt is one attempt to take a snapshot. The outcome is set when done is closed.
@@ -81,6 +84,14 @@ func (s *Snapshotter) SavingState() bool { return s.saver.savesState.Load() }
 
 // Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
 func (s *Snapshotter) Unsaved() bool { return s.saver.unsaved.Load() }
+
+// Failure returns why the last attempt to take a snapshot has failed, and how long after the first
+// failure in a row that was.
+func (s *Snapshotter) Failure() (time.Duration, error) {
+	s.saver.mu.Lock()
+	defer s.saver.mu.Unlock()
+	return s.saver.failsFor, s.saver.failure
+}
 
 // Uncovered returns what [member.SaveSchedule.Uncovered] does.
 func (s *Snapshotter) Uncovered() int64 {
@@ -166,6 +177,12 @@ func (v *saver) end(
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.settle(meta, err)
+	if v.failure == nil {
+		v.failedAt = v.now()
+	}
+	if v.failure, v.failsFor = err, v.now()-v.failedAt; postponed(err) {
+		v.failure = nil
+	}
 	return v.schedule.End(v.now(), err)
 }
 
@@ -189,16 +206,20 @@ func (s *Snapshotter) runSaver() {
 	}
 }
 
+// postponed reports whether an error only says that no snapshot can be taken yet.
+func postponed(err error) bool {
+	return errors.As(err, new(*apply.RestoringError)) || errors.Is(err, apply.ErrCatchingUp)
+}
+
 // onSaveError logs why no snapshot was taken, unless a restore is the reason: none can be taken
 // while one is in progress. A restore that nobody continues is aborted.
 func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *apply.RestoringError) {
-	var restoring *apply.RestoringError
 	switch {
 	case orphaned != nil:
 		s.log.Warn("raft: aborting a restore that makes no progress; the member that started it may "+
 			"have stopped", "index", uint64(orphaned.First))
 		s.abandon(orphaned.ID)
-	case !errors.As(err, &restoring) && !errors.Is(err, apply.ErrCatchingUp):
+	case !postponed(err):
 		s.log.Error("raft: snapshot failed, will retry", "error", err, "after", pause)
 	}
 }

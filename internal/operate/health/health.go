@@ -35,7 +35,9 @@ type Facts struct {
 	WhyNoLeader        string
 	Unreachable        map[raft.PeerID]error
 	ListenerError      error
-	CertificateExpires time.Time // if soon
+	SaveError          error         // of the last attempt to take a snapshot
+	UnsavedFor         time.Duration // since the first failure in a row, by then
+	CertificateExpires time.Time     // if soon
 	Now                time.Time
 }
 
@@ -80,6 +82,7 @@ const (
 	TimeAhead  = "time-ahead"
 	Unreported = "unreported"
 	Moved      = "moved"
+	NoSnapshot = "no-snapshot"
 )
 
 // judge is a verdict in the making.

@@ -67,6 +67,10 @@ func (j *judge) judgeSelf() {
 		j.judgeApply(j.ID, s.Applied, j.Seen.Apply)
 	}
 
+	if j.SaveError != nil && j.UnsavedFor >= j.patience {
+		j.warn(j.ID, NoSnapshot, "its snapshots fail, so its log grows until it takes no commands: %v",
+			j.SaveError)
+	}
 	if at := j.CertificateExpires; !at.IsZero() {
 		add(j.Now.After(at), Certificate, "its certificate has expired: renew it")
 		add(!j.Now.After(at), Certificate, "its certificate expires soon, at %v: renew it",
