@@ -159,11 +159,12 @@ func (k *keeper) start(ctx context.Context, _ http.ResponseWriter, r *http.Reque
 	k.notices.Expect(b.group, b.life)
 	for end := time.Now().Add(catchUpTime); ; {
 		s := n.Status()
-		joined := min(s.Configuration.Index, s.Durable, s.Applied) >= b.index
+		stored := min(s.Configuration.Index, s.Durable) >= b.index
+		joined := stored && s.Applied >= b.index
 		if joined || time.Now().After(end) {
-			return balance.CatchUp{Joined: joined, Index: s.Applied, Bytes: s.InstallingBytes,
-				Total: s.Installing.Bytes, Restored: k.notices.Restored(b.group),
-				Copied: k.notices.Copied()}, n.Err()
+			return balance.CatchUp{Joined: joined, Stored: stored, Index: s.Applied,
+				Bytes: s.InstallingBytes, Total: s.Installing.Bytes,
+				Restored: k.notices.Restored(b.group), Copied: k.notices.Copied()}, n.Err()
 		}
 		select {
 		case <-time.After(catchUpTime / 200):

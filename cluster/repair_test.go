@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -46,7 +47,9 @@ func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
 		f.fail(w, "g0", w.ids()...)
 		w.requireStill(3 * deadAfter)
 		w.awaitObstacle("voters have failed, and so is left alone")
-		require.Equal(t, w.up["n1"].dir.group("g0").ID, w.status().ObstacleGroup)
+		h, err := w.up["n1"].Health(w.minute())
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(h.Warnings), "obstacle: g0: it has no leader, because")
 	})
 }
 
@@ -121,4 +124,53 @@ func TestTheOtherSideOfARecoveryWaitsForAnOperator(t *testing.T) {
 			w.awaitOrder(w.ids()...)
 		})
 	}
+}
+
+// A process restarts at the address of a dead one, as pods do.
+func TestAnAddressIsStoredOnceItsDeadOwnerIsReplaced(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 1)
+		w.start("n6")
+		w.eventually("n6 has joined", func() bool { return len(w.state("n1").Processes()) == 4 })
+		w.kill("n3")
+		w.stop("n2")
+		w.adjust = append(w.adjust,
+			func(h *node.HostOptions, _ *Options) { h.Transport = w.net.Transport(rigAddr("n3")) })
+		w.start("n2")
+		w.awaitOrder(w.ids()...)
+		conf := w.replica("g0").Status().Configuration
+		moved, _ := conf.Peer("n2")
+		require.Equal(t, rigAddr("n3"), moved.Addr)
+	})
+}
+
+type slowRestore struct{ fsm.StateMachine }
+
+func (m slowRestore) Unwrap() fsm.StateMachine { return m.StateMachine }
+
+func (m slowRestore) Restore(r fsm.SnapshotReader) error {
+	time.Sleep(45 * time.Second) // more than a step waits for progress
+	return m.StateMachine.Restore(r)
+}
+
+func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 1, func(_ *node.HostOptions, o *Options) {
+			o.Configure = func(_ string, o *node.Options) {
+				o.StateMachine = slowRestore{o.StateMachine}
+				o.Snapshot = node.SnapshotPolicy{Entries: 2, TrailingEntries: 1}
+			}
+		})
+		for range 8 {
+			w.write()
+		}
+		begun := time.Now()
+		w.kill("n3")
+		w.start("n6")
+		w.awaitOrder(w.ids()...)
+		require.Greater(t, time.Since(begun), 45*time.Second, "it has needed the snapshot")
+		w.write()
+	})
 }

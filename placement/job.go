@@ -41,6 +41,9 @@ type job struct {
 func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.reached = false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
+	if err != nil && j.copying && j.repair != nil {
+		return errors.New(err.Error()) // the copy goes on, and its target is not to blame
+	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
 		// If this fails as well, the next plan finds the learner.
 		_ = j.pursue(ctx, Step{Kind: balance.StepCancel, Group: s.Group, To: s.To})
@@ -53,16 +56,12 @@ func (j *job) pursue(ctx context.Context, s Step) error {
 	j.progressed = time.Now()
 	for pause := firstPause; ; {
 		if j.repair != nil {
-			if err := j.repair.Proceed(j.group, time.Since(j.progressed)); err != nil {
+			if err := j.repair(j.group); err != nil {
 				return err
 			}
 		}
 		j.copying = false
 		done, err := j.advance(ctx, s)
-		patience := j.patience
-		if j.repair != nil && j.copying {
-			patience = max(patience, j.repair.CopyPatience)
-		}
 		switch {
 		case err == nil && done:
 			return nil
@@ -73,8 +72,8 @@ func (j *job) pursue(ctx context.Context, s Step) error {
 			continue
 		case !isTemporary(err):
 			return err
-		case time.Since(j.progressed) > patience:
-			return fmt.Errorf("no progress for %v: %w", patience, err)
+		case time.Since(j.progressed) > j.patience:
+			return fmt.Errorf("no progress for %v: %w", j.patience, err)
 		}
 		j.phase("waiting: " + err.Error())
 		select {

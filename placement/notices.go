@@ -38,8 +38,7 @@ func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 			news.Deletions = nil
 		}
 		if s.repair != nil {
-			news.Processes = slices.DeleteFunc(news.Processes,
-				func(n notice.Process) bool { return n.ID != p.ID })
+			news.Processes = nil
 		}
 		if errs[i] = s.postNotices(ctx, p.ID, news); errs[i] == nil {
 			*p.Notices = p.Notices.Merge(news)

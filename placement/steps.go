@@ -168,7 +168,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		return false, err
 	}
 	advanced := j.noteProgress(id, c)
-	j.copying = g.Incoming() == id && !g.Down(id) && !g.Broken(id)
+	j.copying = g.Incoming() == id && !g.Down(id) && (c.Stored || !g.Broken(id))
 	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
 	if c.Total > 0 {
 		where = fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total)

@@ -35,8 +35,8 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board   // of all processes
-	repair      *bridge.Repair // nil outside a cluster
+	notices     notice.Board  // of all processes
+	repair      bridge.Repair // nil outside a cluster
 }
 
 func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }

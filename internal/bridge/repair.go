@@ -1,23 +1,16 @@
 package bridge
 
-import (
-	"time"
+import "github.com/jraft-go/jraft/raft"
 
-	"github.com/jraft-go/jraft/raft"
-)
-
-// Repair is how a run of package placement differs if a cluster repairs itself by it. Its directory
-// records the drains, so a process stores only the notice about itself, which ends with its disk.
-type Repair struct {
-	// Proceed is called before each action of a step, with the time since its last progress. An error
-	// calls the step off.
-	Proceed func(g raft.GroupID, waited time.Duration) error
-	// CopyPatience replaces a shorter Patience while the leader hears a new replica that works.
-	CopyPatience time.Duration
-}
+// Repair is set if a cluster repairs itself through package placement. It is called before each
+// action of a step. An error calls the step off.
+//
+// Such a run differs in two more ways. It spreads no notice about a process, because the directory
+// records those. And it leaves a new replica that works, however slowly, to the next plan.
+type Repair func(g raft.GroupID) error
 
 // Repairs holds a [Repair]. placement.Cluster embeds it, and it has no exported method.
-type Repairs struct{ held *Repair }
+type Repairs struct{ held Repair }
 
 func (r *Repairs) repairs() *Repairs { return r }
 
@@ -25,7 +18,7 @@ func (r *Repairs) repairs() *Repairs { return r }
 type RepairsHolder interface{ repairs() *Repairs }
 
 // SetRepair sets what [RepairOf] returns.
-func SetRepair(h RepairsHolder, r *Repair) { h.repairs().held = r }
+func SetRepair(h RepairsHolder, r Repair) { h.repairs().held = r }
 
 // RepairOf returns what was set, or nil.
-func RepairOf(h RepairsHolder) *Repair { return h.repairs().held }
+func RepairOf(h RepairsHolder) Repair { return h.repairs().held }

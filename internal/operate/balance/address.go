@@ -33,6 +33,18 @@ func (p *planner) advertisesAnother(m Member) bool {
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
+// predecessor returns the member that a group still has at the address of another process, if that
+// member does not answer elsewhere. The group can't store the address twice.
+func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
+	for _, m := range g.Members {
+		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
+			!p.advertisesAnother(m) {
+			return m.ID
+		}
+	}
+	return ""
+}
+
 // moved returns the members whose process has left the address that the group has for it.
 func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
@@ -52,7 +64,10 @@ func (p *planner) readdress(g *group) {
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
-		steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
+		// The step would fail, and so keep the later ones from replacing that predecessor.
+		if !p.mending || p.predecessor(g.views[g.firstLeader], id) == "" {
+			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
+		}
 	}
 	g.steps = append(steps, g.steps...)
 }

@@ -123,17 +123,20 @@ func (p *planner) leaver(g *group, goal Goal) (next raft.PeerID) {
 }
 
 // replace moves a replica. If it stands in the way of its only successor, it is removed first: it
-// has failed, and no other process can take it, or the successor has the address of its process.
+// has failed, and no other process can take it, or the successor has its address.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
-	source, _ := g.Member(from)
-	removable := !source.Learner && g.CheckRemove(from) == nil
+	removable := func(id raft.PeerID) bool {
+		m, _ := g.Member(id)
+		return !m.Learner && g.CheckRemove(id) == nil
+	}
 	to, ok := p.choose(g, from)
-	switch own := p.Cluster[from]; {
-	case ok && !(removable && source.Addr != "" && p.Cluster[to].Addr == source.Addr):
+	switch own, before := p.Cluster[from], p.predecessor(&g.Group, to); {
+	case before != "" && removable(from) && removable(before):
+		from = before
+	case ok:
 		p.move(g, from, to)
 		return
-	case ok:
-	case removable && overdue && g.views[from] != nil && g.views[from].Broken(from) &&
+	case removable(from) && overdue && g.views[from] != nil && g.views[from].Broken(from) &&
 		own.Managed && !own.closed():
 		to, g.skipped = from, nil
 	default:

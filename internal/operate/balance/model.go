@@ -74,7 +74,9 @@ type Problem = adminjson.Finding
 // CatchUp is how far a replica that was started has come.
 type CatchUp struct {
 	// Joined: it has stored and applied the configuration that it was started for.
-	Joined bool       `json:"joined"`
+	Joined bool `json:"joined"`
+	// Stored: it has only to apply that. Earlier releases don't say.
+	Stored bool       `json:"stored,omitempty"`
 	Index  raft.Index `json:"applied"`
 	Bytes  int64      `json:"installing_bytes,omitempty"`
 	Total  int64      `json:"snapshot_bytes,omitempty"`

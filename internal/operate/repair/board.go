@@ -2,7 +2,6 @@ package repair
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,8 +16,8 @@ import (
 type board struct {
 	mu sync.Mutex
 	Status
-	stuck   int    // how many groups were last logged as skipped
-	failure string // of the last round
+	stuck     int    // how many groups were last logged as skipped
+	concluded string // the obstacle at the end of the last round
 }
 
 // Status says what the Loop does. It asks nobody.
@@ -60,10 +59,12 @@ func (m *Loop) announce(d Decision, listed roster) {
 
 // conclude publishes what a round has left undone. It logs skipped groups once there is nothing
 // else to do or to wait for.
-func (r *round) conclude(plan balance.Plan, failure obstacle) {
-	first, skipped := failure, plan.Skipped
-	if failure.err == nil && len(skipped) > 0 && len(plan.Steps) == 0 { // or the reason is old
-		first = obstacle{skipped[0].Group, errors.New(skipped[0].Reason)}
+func (r *round) conclude(plan balance.Plan, failure error) {
+	obstacle, skipped := "", plan.Skipped
+	if failure != nil {
+		obstacle = failure.Error()
+	} else if len(skipped) > 0 && len(plan.Steps) == 0 { // after steps, the reason is old
+		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
 	stuck := 0
 	if len(plan.Steps) == 0 && r.decision.Waiting == "" {
@@ -71,26 +72,15 @@ func (r *round) conclude(plan balance.Plan, failure obstacle) {
 	}
 	b := &r.board
 	b.mu.Lock()
-	before, stuckBefore := b.failure, b.stuck
+	before, stuckBefore := b.concluded, b.stuck
 	b.Moves, b.Pending, b.Skipped, b.stuck = nil, 0, len(skipped), stuck
-	b.failure = fmt.Sprint(failure.err)
+	b.Obstacle, b.concluded = obstacle, obstacle
 	b.mu.Unlock()
-	b.setObstacle(first)
 	switch {
-	case failure.err != nil && failure.err.Error() != before:
-		r.Logger.Warn("cluster: mending has met an error, and tries again later",
-			"group", string(failure.group), "error", failure.err)
+	case failure != nil && obstacle != before:
+		r.Logger.Warn("cluster: mending has met an error, and tries again later", "error", failure)
 	case stuck > 0 && stuck != stuckBefore:
-		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck,
-			"first", string(first.group), "why", first.err)
-	}
-}
-
-func (b *board) setObstacle(o obstacle) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.Obstacle, b.ObstacleGroup = "", o.group; o.err != nil {
-		b.Obstacle = o.err.Error()
+		r.Logger.Warn("cluster: some groups can't be mended now", "groups", stuck, "first", obstacle)
 	}
 }
 
@@ -106,11 +96,10 @@ func (b *board) beginRound() {
 	b.Rounds++
 }
 
-// beginSteps drops the obstacle of the round before, because this one may take hours.
 func (b *board) beginSteps(steps int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.Pending, b.Obstacle, b.ObstacleGroup = steps, "", ""
+	b.Pending = steps
 }
 
 func (b *board) find(g raft.GroupID) (int, bool) {
@@ -148,7 +137,7 @@ func (b *board) note(p placement.Progress) {
 	case p.Err != nil:
 		b.Failed++
 	case p.Phase == "":
-		b.Done++
+		b.Done, b.Obstacle = b.Done+1, "" // a round may take long, and the obstacle may be gone
 	default:
 		moves = slices.Insert(moves, at, move)
 	}

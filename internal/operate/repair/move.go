@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -16,11 +15,10 @@ import (
 )
 
 // carryOut returns the first failure of a step.
-func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure obstacle) {
+func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
-		Patience: r.patience()}
-	// A state machine may take any time to save or restore, unless something else is to be done.
-	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, CopyPatience: r.DeadAfter})
+		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
+	bridge.SetRepair(&mover, r.proceed)
 	if p.Repairs {
 		mover.Parallel = parallelRepairs
 	}
@@ -46,22 +44,16 @@ func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure obstacle)
 			return
 		}
 		switch r.board.note(at); {
-		case at.Err != nil && failure.err == nil:
-			step := strings.TrimPrefix(at.Step.String(), string(at.Step.Group)+": ")
-			failure = obstacle{at.Step.Group, fmt.Errorf("%s: %w", step, at.Err)}
-			r.board.setObstacle(failure)
+		case at.Err != nil && failure == nil:
+			failure = fmt.Errorf("%v: %w", at.Step, at.Err)
 		case at.Err == nil && at.Phase == "":
 			r.moved.note(at.Step)
 		}
 	})
 	if !reported {
-		failure.err = err // of the survey with which a run begins
+		failure = err // of the survey with which a run begins
 	}
 	return failure
-}
-
-func (r *round) patience() time.Duration {
-	return max(30*time.Second, patienceTimeouts*r.ElectionTimeout)
 }
 
 func (r *round) deleted(g raft.GroupID) bool {
@@ -71,10 +63,10 @@ func (r *round) deleted(g raft.GroupID) bool {
 var errCalledOff = errors.New("the plan is out of date")
 
 // proceed calls off the steps of a deleted group. While the round is closing it also calls off
-// those that have not begun, or make no progress. So a run ends early, without interrupting a move
-// as the end of its context would. A step reports a phase before it changes the group.
-func (r *round) proceed(g raft.GroupID, waited time.Duration) error {
-	if r.deleted(g) || r.closing.Load() && (!r.board.underWay(g) || waited > r.patience()) {
+// those that have not begun. So a run ends early, without interrupting a move as the end of its
+// context would. A step reports a phase before it changes the group.
+func (r *round) proceed(g raft.GroupID) error {
+	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
 		return errCalledOff
 	}
 	return nil

@@ -111,7 +111,8 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				if pace.Outdated(s) {
+				// Only a survey finds a replica that has failed, so a long round makes way for one.
+				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
 					r.closing.Store(true)
 				}
 			}

@@ -14,12 +14,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// obstacle is a failure, which may concern one group.
-type obstacle struct {
-	group raft.GroupID
-	err   error
-}
-
 // round is one survey, one plan, and its run.
 type round struct {
 	*Loop
@@ -48,15 +42,13 @@ func (m *Loop) newRound(d Decision, listed roster) *round {
 func (r *round) run(ctx context.Context) (settled bool) {
 	r.board.beginRound()
 	plan, err := r.plan(ctx)
-	failure := obstacle{err: err}
 	if err == nil && len(plan.Steps) > 0 {
-		failure = r.carryOut(ctx, plan)
+		err = r.carryOut(ctx, plan)
 	}
 	if ctx.Err() == nil {
-		r.conclude(plan, failure)
+		r.conclude(plan, err)
 	}
-	return failure.err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 &&
-		!r.closing.Load()
+	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.closing.Load()
 }
 
 // plan surveys the processes, brings the directory up to date, and returns what is to be done.

@@ -21,10 +21,9 @@ type Status struct {
 	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended
 	// Skipped counts the groups that the last round had to leave as they were.
 	Skipped int `json:"skipped,omitempty"`
-	// Obstacle is the first failure of the newest round, or else why that found nothing to do for a
-	// group. ObstacleGroup is the group that it concerns, if any.
-	Obstacle      string       `json:"obstacle,omitempty"`
-	ObstacleGroup raft.GroupID `json:"obstacle_group,omitempty"`
+	// Obstacle is the first failure of the last round, or else why that found nothing to do for a
+	// group. It begins with the group's id, if it concerns one. A step that succeeds ends it.
+	Obstacle string `json:"obstacle,omitempty"`
 
 	// These count since the process was started. Each round asks all processes about all groups.
 	Rounds uint64 `json:"rounds"`
