@@ -34,8 +34,9 @@ type Cluster interface{ oversee.Holder }
 //	                       replaces the group of that name when its /restore succeeds
 //	POST /cluster/reserve  keeps name=NAME from being created until it is restored; may be repeated
 //	POST /cluster/adopt    enters the unlisted groups with group=ID in the directory; may be repeated
-//	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good
-//	POST /cluster/undrain  lets the process id=ID take replicas again
+//	POST /cluster/drain    has all replicas moved off the process id=ID; with retire=true for good,
+//	                       and with leaders=true only its leaders
+//	POST /cluster/undrain  lets the process id=ID take replicas and leaders again
 //	POST /cluster/pause    pauses repair and balancing, until POST /cluster/resume
 //
 // GET needs no quorum, and wakes no group. A drain returns when the directory has stored it.

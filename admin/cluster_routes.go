@@ -42,7 +42,7 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 		"stage":   {h.stage, []string{"name", "index"}},
 		"reserve": {h.reserve, []string{"name"}},
 		"adopt":   {h.adopt, []string{"group"}},
-		"drain":   {h.drain, []string{"id", "retire"}},
+		"drain":   {h.drain, []string{"id", "retire", "leaders"}},
 		"undrain": {h.undrain, []string{"id"}},
 		"pause":   {h.pausing(true), nil},
 		"resume":  {h.pausing(false), nil},
@@ -243,11 +243,18 @@ func (h *clusterHandler) drain(ctx context.Context, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	retire := r.Form.Get("retire")
-	if r.Form.Has("retire") && retire != "true" && retire != "false" {
-		return nil, badRequest(fmt.Errorf("retire=%s is neither true nor false", retire))
+	for _, name := range []string{"retire", "leaders"} {
+		if value := r.Form.Get(name); r.Form.Has(name) && value != "true" && value != "false" {
+			return nil, badRequest(fmt.Errorf("%s=%s is neither true nor false", name, value))
+		}
 	}
-	return adminjson.Done{Done: true}, h.cluster.Drain(ctx, id, retire == "true")
+	switch retire := r.Form.Get("retire") == "true"; {
+	case r.Form.Get("leaders") != "true":
+		return adminjson.Done{Done: true}, h.cluster.Drain(ctx, id, retire)
+	case retire:
+		return nil, badRequest(errors.New("retire=true and leaders=true exclude each other"))
+	}
+	return adminjson.Done{Done: true}, h.cluster.DrainLeaders(ctx, id)
 }
 
 func (h *clusterHandler) undrain(ctx context.Context, r *http.Request) (any, error) {

@@ -240,8 +240,9 @@ func (c *Cluster) keepRegistered() {
 	c.awaitClaims()
 	for warned := false; c.await(c.life, missing) == nil; {
 		self.State = keeper.Board().State(self.ID) // a drain outlasts the directory's record
-		err := c.propose(c.life,
-			directory.Command{Join: &directory.Join{Process: self, Limit: directory.MaxProcesses}})
+		err := c.propose(c.life, directory.Command{
+			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: c.isNew()},
+		})
 		if errors.Is(err, directory.ErrFull) && !warned {
 			warned = true
 			c.log.Error("cluster: this process can't join", "error", errTooManyProcesses)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -22,6 +23,7 @@ func (c *Cluster) startMender() error {
 	})
 	c.mender.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)
+	c.spawn(c.keepNotice)
 	bridge.SetDrained(c.pilot, c.drained)
 	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.mender.Run(ctx) })
 	return nil
@@ -41,6 +43,46 @@ func (c *Cluster) drained(id raft.PeerID) (drained bool) {
 		drained = known && p.State != notice.Active
 	})
 	return drained
+}
+
+// ownNotice returns what this disk says about the process; empty: it has never joined.
+func (c *Cluster) ownNotice() notice.State {
+	for _, p := range notice.Unwrap(c.host).Board().Processes {
+		if p.ID == c.hostOpts.ID {
+			return p.State
+		}
+	}
+	return ""
+}
+
+// isNew reports whether the disk is empty. The release 8c3307c8 stores no notice of an active process.
+func (c *Cluster) isNew() bool {
+	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
+}
+
+// keepNotice stores on this disk what the directory says about this run of the process. So a drain
+// outlasts the directory, and ends with the disk.
+func (c *Cluster) keepNotice() {
+	keeper := notice.Unwrap(c.host)
+	var p directory.Process
+	differs := func(s *directory.State) bool {
+		p, _ = s.Process(c.hostOpts.ID)
+		return p.Run == c.run && p.State != c.ownNotice()
+	}
+	for c.await(c.life, differs) == nil {
+		var err error
+		if c.ownNotice() == notice.Retired { // the directory has gone back in time
+			err = c.propose(c.life,
+				directory.Command{SetState: &directory.SetState{ID: p.ID, State: notice.Retired}})
+		} else {
+			err = keeper.Post(c.life, notice.Board{
+				Processes: []notice.Process{{ID: p.ID, State: p.State, Seq: keeper.Board().Next()}},
+			})
+		}
+		if err != nil && !sleep(c.life, attemptTimeouts*c.timeout) {
+			return
+		}
+	}
 }
 
 // unfitness returns why this process can't be given replicas: it stops, or learns of no changes.

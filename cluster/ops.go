@@ -81,6 +81,7 @@ func (c operated) Intent() oversee.Intent {
 			out.Processes = append(out.Processes, adminjson.ClusterProcess{
 				ID: p.ID, Addr: p.Addr, Zone: p.Zone,
 				Drained: p.State != notice.Active, Retired: p.State == notice.Retired,
+				NoLeaders: p.NoLeaders,
 			})
 		}
 		for g := range s.Groups() {
@@ -149,6 +150,11 @@ func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error 
 	return err
 }
 
+// DrainLeaders implements [oversee.Cluster].
+func (c operated) DrainLeaders(ctx context.Context, id raft.PeerID) error {
+	return c.order(ctx, "drain the leaders of "+string(id), directory.Command{NoLeaders: id})
+}
+
 // Undrain implements [oversee.Cluster].
 func (c operated) Undrain(ctx context.Context, id raft.PeerID) error {
 	return c.order(ctx, "undrain "+string(id),
@@ -169,6 +175,10 @@ func (c operated) order(ctx context.Context, op string, cmd directory.Command) e
 		if errors.Is(err, refusal) {
 			return callError(op, "", raft.NotAppended, fmt.Errorf("%w: %w", oversee.ErrRefused, err))
 		}
+	}
+	if errors.Is(err, raft.ErrVersion) {
+		return callError(op, "", raft.NotAppended,
+			fmt.Errorf("%w: upgrade all processes first: %v", oversee.ErrRefused, err))
 	}
 	return callError(op, "", raft.Unknown, err)
 }

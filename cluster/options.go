@@ -33,8 +33,8 @@ type Options struct {
 	// Replicas is how many voters each group has, and the directory. It is an odd number up to 15.
 	// Default 3. If you raise it, existing groups grow. If you lower it, they keep their voters.
 	Replicas int
-	// DeadAfter is how long a process must have been silent before its replicas are rebuilt elsewhere.
-	// Allow for a reboot. Default 10 minutes.
+	// DeadAfter is how long a group must have been unable to use a voter before that is replaced, as
+	// when its process is silent or the replica has failed. Allow for a reboot. Default 10 minutes.
 	DeadAfter time.Duration
 
 	// Zone names what this process fails together with, such as a rack. The voters of each group are

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -172,5 +174,70 @@ func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
 		w.awaitOrder(w.ids()...)
 		require.Greater(t, time.Since(begun), 45*time.Second, "it has needed the snapshot")
 		w.write()
+	})
+}
+
+func TestAClusterShrinksAndGrowsAgainWithTheSameIDs(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 5, 2)
+		w.write()
+		d := w.deskAt("n1")
+		d.send(http.StatusOK, "POST /cluster/drain?id=n4&retire=true")
+		d.send(http.StatusOK, "POST /cluster/drain?id=n5&retire=true")
+		w.awaitOrder("n1", "n2", "n3")
+		w.stop("n4", "n5")
+		w.start("n4")
+		w.eventually("n5 is forgotten", func() bool { return len(w.state("n1").Processes()) == 4 })
+		require.Contains(t, findingKinds(w.verdictAt("n1").Warnings), "n4:retired")
+		require.Contains(t, d.send(http.StatusConflict, "POST /cluster/undrain?id=n4"), "empty directory")
+
+		w.stop("n4")
+		for _, id := range []raft.PeerID{"n4", "n5"} {
+			w.wipe(id)
+			w.start(id)
+		}
+		w.awaitOrder(w.ids()...)
+		require.False(t, w.up["n4"].host.Status().Drained)
+		require.Empty(t, w.verdictAt("n1").Warnings)
+		w.write()
+	})
+}
+
+func TestARetiredProcessWithAnEmptyDiskIsRefilled(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 2)
+		w.write()
+		w.kill("n3")
+		w.setState("n3", notice.Retired)
+		w.wipe("n3")
+		w.start("n3")
+		w.awaitUnready()
+		w.kill("n1")
+		w.write()
+	})
+}
+
+func TestLeadersStayOffAProcessUntilItIsUndrained(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		w := newWard(t, 3, 3)
+		leads := func(id raft.PeerID) bool {
+			return slices.ContainsFunc(slices.Collect(w.up[id].host.Groups()),
+				func(n *node.Node) bool { return n.Status().Role == node.Leader })
+		}
+		d := w.deskAt("n1")
+		d.send(http.StatusBadRequest, "POST /cluster/drain?id=n3&leaders=true&retire=true")
+		d.send(http.StatusOK, "POST /cluster/drain?id=n3&leaders=true")
+		w.eventually("n3 leads no group", func() bool { return !leads("n3") })
+		w.stop("n3")
+		w.start("n3")
+		time.Sleep(2 * deadAfter)
+		require.False(t, leads("n3"))
+		require.Len(t, slices.Collect(w.up["n3"].host.Stored()), 3)
+
+		d.send(http.StatusOK, "POST /cluster/undrain?id=n3")
+		w.awaitOrder(w.ids()...)
 	})
 }

@@ -56,7 +56,7 @@ func (j *job) pursue(ctx context.Context, s Step) error {
 	j.progressed = time.Now()
 	for pause := firstPause; ; {
 		if j.repair != nil {
-			if err := j.repair(j.group); err != nil {
+			if err := j.repair.Proceed(j.group); err != nil {
 				return err
 			}
 		}

@@ -35,8 +35,8 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board  // of all processes
-	repair      bridge.Repair // nil outside a cluster
+	notices     notice.Board   // of all processes
+	repair      *bridge.Repair // nil outside a cluster
 }
 
 func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }
@@ -82,10 +82,14 @@ func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, err
 	if first == nil {
 		return nil, fmt.Errorf("placement: no process answers: %w", errors.Join(s.unreachable...))
 	}
+	notices := s.processes.Notices()
 	if s.repair != nil {
-		s.processes.KeepOwnNotices()
+		notices.Processes = nil
+		for _, id := range s.repair.Drained {
+			notices.Processes = append(notices.Processes, notice.Process{ID: id, State: notice.Drained})
+		}
 	}
-	s.heed(s.processes.Notices())
+	s.heed(notices)
 	return s, ctx.Err()
 }
 

@@ -26,7 +26,7 @@ function summary({ health, directory, processes }) {
 function card(p, { directory }, most) {
   const up = p.state === "up", bar = make("div", "");
   bar.style.width = `${100 * p.replicas / most}%`;
-  const state = p.state + (p.retired ? ", retired" : p.drained ? ", drained" : "");
+  const state = p.state + (p.retired ? ", retired" : p.drained ? ", drained" : p.no_leaders ? ", no leaders" : "");
   const stored = p.missing ? `${number(p.replicas - p.missing)} of ` : "";
   const facts = make("p", "facts", make("b", "", stored + number(p.replicas)),
     p.replicas === 1 ? " replica, leads " : " replicas, leads ", make("b", "", number(p.leaders)));

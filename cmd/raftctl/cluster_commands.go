@@ -100,14 +100,14 @@ func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ b
 	if err := c.order(ctx, "undrain", url.Values{"id": args}); err != nil {
 		return err
 	}
-	return t.done(args[0] + " takes replicas again")
+	return t.done(args[0] + " takes replicas and leaders again")
 }
 
 // placesItself refuses a command that would work against a cluster.
 func placesItself(context.Context, *clusterClient, []string, bool) error {
 	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
 		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
-		"raftctl drain empties a process, and one that stops hands its leadership over first")
+		"raftctl drain empties a process, and with --leaders keeps the leaders off it")
 }
 
 // editsMembers makes a command that was meant for a cluster's processes say what to use instead.
@@ -138,7 +138,7 @@ func processOf(v *adminjson.Cluster, id raft.PeerID) (p adminjson.ClusterProcess
 
 // drainProcess stores a drain, and waits until the cluster has carried it out.
 func (t *tool) drainProcess(
-	ctx context.Context, c *clusterClient, id raft.PeerID, retire, yes bool,
+	ctx context.Context, c *clusterClient, id raft.PeerID, leaders, retire, yes bool,
 ) error {
 	if !yes {
 		v, err := c.verdict(ctx)
@@ -149,27 +149,35 @@ func (t *tool) drainProcess(
 			return err
 		case p.ID == "":
 			return failed(fmt.Errorf("the directory has no process %q", id), "see raftctl members")
+		case leaders:
+			return t.planned(fmt.Sprintf("move all %d leaders off %s, and give it none %s", p.Leaders, id,
+				until))
 		case retire:
-			until = "ever again"
+			until = "unless it starts with an empty directory"
 		}
 		return t.planned(fmt.Sprintf("move all %d replicas off %s, and give it none %s", p.Replicas, id,
 			until))
 	}
 	order := url.Values{"id": {string(id)}, "retire": {strconv.FormatBool(retire)}}
+	goal := "has no replicas, and no vote in the directory"
+	if leaders {
+		order.Set("leaders", "true") // the release 8c3307c8 refuses the parameter
+		goal = "leads no group"
+	}
 	if err := c.order(ctx, "drain", order); err != nil {
 		return err
 	}
-	if err := t.awaitEmpty(ctx, c, id); err != nil {
+	if err := t.awaitEmpty(ctx, c, id, leaders); err != nil {
 		return &failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
 			Changed: "yes", code: exitUnknown, partly: true,
 			Next: "the cluster goes on as soon as it can; repeat the command to wait for it"}
 	}
-	return t.done(string(id) + " has no replicas, and no vote in the directory")
+	return t.done(string(id) + " " + goal)
 }
 
 const drainPause = 500 * time.Millisecond // between two looks
 
-func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID) error {
+func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool) error {
 	var line atomic.Pointer[string]
 	line.Store(new(string))
 	defer t.showProgress(ctx, func(context.Context) string { return *line.Load() })()
@@ -180,25 +188,29 @@ func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID)
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
 			p.Replicas++ // that move was begun before the drain
 		}
+		left, what, marked := p.Replicas, "replicas", p.Drained
+		if leaders {
+			left, what, marked, votes = p.Leaders, "leaders", p.NoLeaders, false
+		}
 		held := cmp.Or(v.Repair.Obstacle, v.Repair.Waiting)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err
 		case err != nil:
-		case p.Replicas == 0 && !votes && v.Directory.Quorum:
+		case left == 0 && !votes && v.Directory.Quorum:
 			return nil
-		case p.ID != "" && !p.Drained && v.Directory.Quorum:
-			return errors.New("somebody has undrained it meanwhile")
-		case v.Repair.Paused && p.Replicas > 0:
+		case p.ID != "" && !marked && v.Directory.Quorum:
+			return errors.New("it was undrained, or has started with an empty directory")
+		case v.Repair.Paused && left > 0:
 			return errors.New("moves are paused until raftctl resume")
-		case others < v.Replicas:
+		case others < v.Replicas && !leaders:
 			return fmt.Errorf("a group needs %d processes, and %d are left: start more", v.Replicas, others)
-		case p.Replicas == 0:
+		case left == 0:
 			line.Store(new("the directory has not confirmed that it has no vote there"))
 		case held != "":
-			line.Store(new(fmt.Sprintf("%d replicas are left; waiting: %s", p.Replicas, held)))
+			line.Store(new(fmt.Sprintf("%d %s are left; waiting: %s", left, what, held)))
 		default:
-			line.Store(new(fmt.Sprintf("%d replicas are left", p.Replicas)))
+			line.Store(new(fmt.Sprintf("%d %s are left", left, what)))
 		}
 		if !sleep(ctx, drainPause) {
 			return fmt.Errorf("%w, and %s", context.Cause(ctx), *line.Load())

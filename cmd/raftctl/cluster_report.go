@@ -72,6 +72,8 @@ func (r clusterReport) String() string {
 			state += ", retired"
 		} else if p.Drained {
 			state += ", drained"
+		} else if p.NoLeaders {
+			state += ", no leaders"
 		}
 		if p.ID == r.Directory.Leader {
 			role = "leader"

@@ -166,9 +166,13 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	ctl(t, 0, "delete-group", "zenith", "--yes")
 	require.Contains(t, ctl(t, exitFailed, "members", "--group", "zenith"), `has no group "zenith"`)
 	for _, args := range []string{"rebalance", "replicate 5", "move-replica acme n1 n2",
-		"drain n2 --leaders", "remove n2 --group acme"} {
+		"remove n2 --group acme"} {
 		require.Contains(t, ctl(t, exitFailed, strings.Fields(args+" --yes")...), "would undo")
 	}
+
+	require.Contains(t, ctl(t, 0, "drain", "n2", "--leaders", "--yes"), "n2 leads no group")
+	require.Contains(t, ctl(t, 0, "members"), "up, no leaders")
+	ctl(t, 0, "undrain", "n2")
 
 	// The drain is stored while moves are paused, and carried out afterwards.
 	ctl(t, 0, "pause")

@@ -50,15 +50,13 @@ func (t *tool) drainCommand() *cobra.Command {
 	c := &cobra.Command{Use: "drain ID", Args: cobra.ExactArgs(1),
 		Short: "Move all replicas off a Host",
 		Long: `The process may be down. It takes no replicas from then on, until a rebalance
-names its address; in a cluster, until undrain.` + placementHelp}
+names its address; in a cluster, until undrain or until it starts with an empty directory. There
+--leaders lasts as long.` + placementHelp}
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
-	c.Flags().BoolVar(&retire, "retire", false, "for good: this id never takes replicas again")
+	c.Flags().BoolVar(&retire, "retire", false, "for good: this process never takes replicas again")
 	c.MarkFlagsMutuallyExclusive("leaders", "retire")
 	inCluster := func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
-		if leaders {
-			return placesItself(ctx, c, args, yes)
-		}
-		return t.drainProcess(ctx, c, raft.PeerID(args[0]), retire, yes)
+		return t.drainProcess(ctx, c, raft.PeerID(args[0]), leaders, retire, yes)
 	}
 	return t.placing(c, inCluster,
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {

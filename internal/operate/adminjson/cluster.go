@@ -38,14 +38,15 @@ type Directory struct {
 
 // ClusterProcess is one process of a cluster.
 type ClusterProcess struct {
-	ID       raft.PeerID `json:"id"`
-	Addr     string      `json:"addr"`
-	Zone     string      `json:"zone,omitempty"`
-	State    string      `json:"state"`
-	Drained  bool        `json:"drained,omitempty"`
-	Retired  bool        `json:"retired,omitempty"`
-	Replicas int         `json:"replicas"` // that it should have, or is getting
-	Leaders  int         `json:"leaders"`
+	ID        raft.PeerID `json:"id"`
+	Addr      string      `json:"addr"`
+	Zone      string      `json:"zone,omitempty"`
+	State     string      `json:"state"`
+	Drained   bool        `json:"drained,omitempty"`
+	Retired   bool        `json:"retired,omitempty"`
+	NoLeaders bool        `json:"no_leaders,omitempty"` // see raftctl drain --leaders
+	Replicas  int         `json:"replicas"`             // that it should have, or is getting
+	Leaders   int         `json:"leaders"`
 	// Missing is how many of the Replicas it does not store, if it answers.
 	Missing int `json:"missing,omitempty"`
 }

@@ -13,9 +13,8 @@ import (
 type Goal struct {
 	// Voters says how many voters each group should have. Other groups are left alone.
 	Voters map[raft.GroupID]int
-	// Drained processes lose their replicas. The drain of any other process that answers is ended.
-	Drained []raft.PeerID
-	Retired []raft.PeerID // those of Drained that never take replicas again
+	// States has the processes that are drained or retired. They lose their replicas.
+	States map[raft.PeerID]notice.State
 	// Dead processes lose their replicas too, but only in groups whose leader misses them as well.
 	Dead []raft.PeerID
 	// Unusable voters are replaced, see [Cluster.Unusable].
@@ -79,19 +78,11 @@ func (c Cluster) Mend(goal Goal) Plan {
 	return plan
 }
 
-// followDrains makes the notices say that the goal's processes are drained, and no others.
+// followDrains makes the goal's processes drained, and no others, whatever the notices say.
 func (p *planner) followDrains(goal Goal) {
 	for _, id := range p.ids {
-		closed, kind := *p.Cluster[id], StepDrain
-		if closed.State = notice.Drained; slices.Contains(goal.Retired, id) {
-			closed.State, kind = notice.Retired, StepRetire
-		}
-		switch now := p.Cluster[id].State; {
-		case !slices.Contains(goal.Drained, id):
-			p.resume(id)
-		case now != closed.State && now != notice.Retired:
-			p.Cluster[id], p.first = &closed, append(p.first, Step{Kind: kind, From: id})
-		}
+		own := *p.Cluster[id]
+		own.State, p.Cluster[id] = cmp.Or(goal.States[id], notice.Active), &own
 	}
 }
 
@@ -108,8 +99,7 @@ func (p *planner) trustAddresses() {
 // leaver returns the member that should leave a group next, if any. One that is down goes first.
 func (p *planner) leaver(g *group, goal Goal) (next raft.PeerID) {
 	for _, m := range g.Members {
-		own := p.Cluster[m.ID]
-		closed := slices.Contains(goal.Drained, m.ID) || own != nil && own.closed()
+		_, closed := goal.States[m.ID]
 		switch {
 		case m.Incoming():
 		case goal.Unusable[Voter{g.ID, m.ID}],

@@ -15,7 +15,8 @@ import (
 )
 
 func (w *world) goal(voters int) Goal {
-	goal := Goal{Voters: map[raft.GroupID]int{}, Even: true}
+	goal := Goal{Voters: map[raft.GroupID]int{}, States: map[raft.PeerID]notice.State{},
+		Even: true}
 	for id := range w.groups {
 		goal.Voters[id] = voters
 	}
@@ -26,14 +27,16 @@ func TestMendingComesToAnEnd(t *testing.T) {
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
 		goal := w.goal(3 + 2*r.IntN(2))
-		goal.Drained = []raft.PeerID{"n0", "n1"}[:r.IntN(3)]
+		for _, id := range []raft.PeerID{"n0", "n1"}[:r.IntN(3)] {
+			goal.States[id] = notice.Drained
+		}
 		for round := 0; ; round++ {
-			steps := filter(w.cluster().Mend(goal).Steps, func(s Step) bool { return s.Kind != StepDrain })
+			steps := w.cluster().Mend(goal).Steps
 			if len(steps) == 0 {
 				return
 			}
 			for _, s := range filter(steps, func(s Step) bool { return s.AnyTo }) {
-				require.NotContains(t, goal.Drained, s.To, s)
+				require.NotContains(t, goal.States, s.To, s)
 			}
 			require.Less(t, round, 8, steps)
 			w.run(t, steps)
@@ -67,12 +70,12 @@ func TestMendRepairsBeforeItDrains(t *testing.T) {
 	w, cluster := bereaved(3)
 	w.groups["g2"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
 	goal := w.goal(3)
-	goal.Dead, goal.Drained = []raft.PeerID{"n0"}, []raft.PeerID{"n1"}
+	goal.Dead, goal.States["n1"] = []raft.PeerID{"n0"}, notice.Drained
 	var order []string
 	for _, s := range cluster().Mend(goal).Steps {
 		order = append(order, fmt.Sprint(s.Kind, " ", s.Group, " ", s.From))
 	}
-	require.Equal(t, []string{"drain  n1", "move g2 n0", "move g0 n1", "move g1 n1"}, order)
+	require.Equal(t, []string{"move g2 n0", "move g0 n1", "move g1 n1"}, order)
 }
 
 func TestMendRefillsBeforeItEvensOut(t *testing.T) {
@@ -88,15 +91,13 @@ func TestMendLeavesOtherGroupsAlone(t *testing.T) {
 	require.Empty(t, w.cluster().Mend(Goal{Even: true}).Steps)
 }
 
-func TestMendEndsOnlyTheDrainsThatAreOver(t *testing.T) {
-	w, _ := bereaved(0)
+func TestMendIgnoresWhatNoticesSayAboutProcesses(t *testing.T) {
+	w, _ := bereaved(1)
 	c := w.cluster()
 	c.Heed(notice.Board{}.Merge(notice.Board{Processes: []notice.Process{
-		{ID: "n1", State: notice.Drained}, {ID: "n2", State: notice.Drained},
-		{ID: "n3", State: notice.Retired},
+		{ID: "n1", State: notice.Drained}, {ID: "n2", State: notice.Retired},
 	}}))
-	require.Equal(t, []Step{{Kind: StepResume, To: "n2"}},
-		c.Mend(Goal{Drained: []raft.PeerID{"n1"}, Even: true}).Steps)
+	require.Empty(t, c.Mend(w.goal(3)).Steps)
 }
 
 // Replicas fail at random, and some processes keep replicas from before a recovery.

@@ -198,16 +198,6 @@ func (c Cluster) Notices() (all notice.Board) {
 	return all
 }
 
-// KeepOwnNotices drops what each process has stored about the state of others.
-func (c Cluster) KeepOwnNotices() {
-	for id, p := range c { // order: each is changed by itself
-		if p.Notices != nil {
-			p.Notices.Processes = filter(p.Notices.Processes,
-				func(n notice.Process) bool { return n.ID == id })
-		}
-	}
-}
-
 // Heed makes notices count for plans and checks.
 func (c Cluster) Heed(b notice.Board) {
 	for id, p := range c { // order: each is changed by itself

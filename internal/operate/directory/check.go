@@ -32,6 +32,9 @@ func (c *Command) Check() error {
 	if c.SetState != nil {
 		add(c.SetState.ID.Validate(), checkState(c.SetState.State))
 	}
+	if c.NoLeaders != "" {
+		add(c.NoLeaders.Validate())
+	}
 	if c.Forget != "" {
 		add(c.Forget.Validate())
 	}

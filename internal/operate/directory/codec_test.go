@@ -21,7 +21,7 @@ func goldenCommands() (all []Command) {
 			ID: id, Addr: string(id) + ":1", Zone: fmt.Sprint("z", i), MaxGroups: 100,
 			Labels: map[string]string{"rank": "1"}, Run: 1<<63 + uint64(i),
 		}
-		all = append(all, Command{Join: &Join{p, 256}})
+		all = append(all, Command{Join: &Join{Process: p, Limit: 256}})
 		founders = append(founders, Founder{id, p.Addr, p.Run})
 	}
 	founders = founders[:3]

@@ -29,18 +29,23 @@ type Command struct {
 	Stage    *Stage       `json:"stage,omitempty"`
 	Activate raft.GroupID `json:"activate,omitempty"` // this staged group has its backup
 
+	NoLeaders raft.PeerID `json:"no_leaders,omitempty"` // until a SetState makes it active
+
 	// Only version 1 needs these, see [Group.Counted].
 	Enlist  *Replica `json:"enlist,omitempty"`  // it is about to be started, if the group is Ready
 	Dropped *Replica `json:"dropped,omitempty"` // of a group that is Deleting: gone for good
 }
 
-// Join records a process, or what has changed about it. It keeps its State.
+// Join records a process, or what has changed about it. It keeps what operators have said about it.
 type Join struct {
 	Process Process `json:"process"`
 	Limit   int     `json:"limit"` // of processes
+	// Empty: the run has started with an empty disk, so it is a new process, and keeps nothing.
+	Empty bool `json:"empty,omitempty"`
 }
 
-// SetState drains a process, retires it, or makes it active again. Nothing ends a retirement.
+// SetState drains a process, retires it, or makes it active again. Only [Join].Empty ends a
+// retirement.
 type SetState struct {
 	ID    raft.PeerID  `json:"id"`
 	State notice.State `json:"state"`
@@ -122,7 +127,8 @@ var (
 	ErrTaken     = errors.New("another group has that name or id, or it was deleted")
 	ErrNoProcess = errors.New("the cluster has no process of that id")
 	ErrDrained   = errors.New("the process is drained, and takes no replicas")
-	ErrRetired   = errors.New("the process is retired for good")
+	ErrRetired   = errors.New("the process is retired; to use its id again, start it with an empty " +
+		"directory")
 )
 
 // Changes says what some commands have touched.
@@ -144,6 +150,9 @@ func (s *State) Apply(index raft.Index, c *Command, ch *Changes) error {
 	case c.SetState != nil:
 		ch.Processes = true
 		return s.setState(c.SetState)
+	case c.NoLeaders != "":
+		ch.Processes = true
+		return s.setNoLeaders(c.NoLeaders)
 	case c.Forget != "":
 		ch.Processes = true
 		s.forget(c.Forget, ch)
@@ -216,7 +225,10 @@ func (s *State) join(c *Join) error {
 		before.State = s.departed[at].State
 		s.departed = slices.Delete(s.departed, at, at+1)
 	}
-	p.State = cmp.Or(before.State, p.State, notice.Active)
+	if c.Empty && before.Run != p.Run {
+		before = Process{}
+	}
+	p.State, p.NoLeaders = cmp.Or(before.State, p.State, notice.Active), before.NoLeaders
 	s.processes[p.ID] = p
 	return nil
 }
@@ -229,8 +241,18 @@ func (s *State) setState(c *SetState) error {
 	case p.State == notice.Retired && c.State != notice.Retired:
 		return ErrRetired
 	}
-	p.State = c.State
+	p.State, p.NoLeaders = c.State, p.NoLeaders && c.State != notice.Active
 	s.processes[p.ID] = p
+	return nil
+}
+
+func (s *State) setNoLeaders(id raft.PeerID) error {
+	p, known := s.processes[id]
+	if !known {
+		return ErrNoProcess
+	}
+	p.NoLeaders = true
+	s.processes[id] = p
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func (d tester) rejoin(id raft.PeerID) notice.State {
-	d.do(Command{Join: &Join{Process{ID: id, State: notice.Active}, MaxProcesses}})
+	d.do(Command{Join: &Join{Process: Process{ID: id, State: notice.Active}, Limit: MaxProcesses}})
 	p, _ := d.Process(id)
 	return p.State
 }
@@ -28,6 +28,29 @@ func TestDrainOutlastsTheRecord(t *testing.T) {
 		require.Equal(t, state, d.rejoin("a"))
 		require.Empty(t, d.departed)
 	}
+}
+
+func TestOnlyAnEmptyDiskMakesANewProcess(t *testing.T) {
+	for _, forgotten := range []bool{false, true} {
+		d := newTester(t)
+		join := func(run uint64, empty bool) Process {
+			d.do(Command{Join: &Join{Process: Process{ID: "a", Run: run}, Limit: 5, Empty: empty}})
+			p, _ := d.Process("a")
+			return p
+		}
+		d.do(Command{NoLeaders: "a"})
+		d.do(Command{SetState: &SetState{"a", notice.Retired}})
+		require.Equal(t, Process{ID: "a", Run: 1, State: notice.Retired, NoLeaders: true}, join(1, false))
+		if forgotten {
+			d.do(Command{Forget: "a"})
+		}
+		require.Equal(t, Process{ID: "a", Run: 2, State: notice.Active}, join(2, true))
+
+		d.do(Command{SetState: &SetState{"a", notice.Drained}})
+		require.Equal(t, notice.Drained, join(2, true).State, "the command may be repeated")
+	}
+	first := Command{Join: &Join{Process: Process{ID: "a"}, Empty: true}}.For(1)
+	require.EqualValues(t, 1, first.Version())
 }
 
 func TestOldestDrainIsForgotten(t *testing.T) {

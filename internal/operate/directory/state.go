@@ -32,7 +32,7 @@ const MaxNameBytes = 48
 // ErrNoGroup is documented at cluster.ErrNoGroup.
 var ErrNoGroup = bridge.ErrNoGroup
 
-// Process is what the directory knows of a process. All but State is its own word.
+// Process is what the directory knows of a process. All but State and NoLeaders is its own word.
 type Process struct {
 	ID        raft.PeerID       `json:"id"`
 	Addr      string            `json:"addr"`
@@ -41,6 +41,7 @@ type Process struct {
 	MaxGroups int               `json:"max_groups"`
 	Run       uint64            `json:"run,string"` // drawn anew at each start
 	State     notice.State      `json:"state,omitempty"`
+	NoLeaders bool              `json:"no_leaders,omitempty"` // it leads only the groups that no other can
 }
 
 // Peer returns the process as a member.

@@ -22,7 +22,7 @@ type tester struct {
 func newTester(t *testing.T) tester {
 	d := tester{New(), t}
 	for _, id := range (ids{"a", "b", "c", "d", "e"}) {
-		d.do(Command{Join: &Join{Process{ID: id, MaxGroups: 10}, 5}})
+		d.do(Command{Join: &Join{Process: Process{ID: id, MaxGroups: 10}, Limit: 5}})
 	}
 	return d
 }
@@ -183,11 +183,11 @@ func TestAnAdoptedGroupIsDeletedForGood(t *testing.T) {
 
 func TestProcesses(t *testing.T) {
 	d := newTester(t)
-	require.ErrorIs(t, d.try(Command{Join: &Join{Process{ID: "f"}, 5}}), ErrFull)
+	require.ErrorIs(t, d.try(Command{Join: &Join{Process: Process{ID: "f"}, Limit: 5}}), ErrFull)
 	require.ErrorIs(t, d.try(Command{SetState: &SetState{"f", notice.Drained}}), ErrNoProcess)
 
 	d.do(Command{SetState: &SetState{"a", notice.Retired}})
-	d.do(Command{Join: &Join{Process{ID: "a", Run: 2, State: notice.Active}, 5}})
+	d.do(Command{Join: &Join{Process: Process{ID: "a", Run: 2, State: notice.Active}, Limit: 5}})
 	p, _ := d.Process("a")
 	require.Equal(t, Process{ID: "a", Run: 2, State: notice.Retired}, p)
 	require.ErrorIs(t, d.try(Command{SetState: &SetState{"a", notice.Active}}), ErrRetired)
@@ -200,7 +200,8 @@ func TestRoom(t *testing.T) {
 	} {
 		d := tester{New(), t}
 		for i, limit := range limits {
-			d.do(Command{Join: &Join{Process{ID: raft.PeerID(fmt.Sprint(i)), MaxGroups: limit}, 9}})
+			p := Process{ID: raft.PeerID(fmt.Sprint(i)), MaxGroups: limit}
+			d.do(Command{Join: &Join{Process: p, Limit: 9}})
 		}
 		_, groups := d.Room(3)
 		require.Equal(t, want, groups, limits)

@@ -15,6 +15,9 @@ func (c *Command) Version() uint32 {
 		slices.ContainsFunc(c.Assign, func(a Assignment) bool { return a.Term != 0 }) {
 		return 2
 	}
+	if c.NoLeaders != "" || c.Join != nil && c.Join.Empty {
+		return 2
+	}
 	return 1
 }
 
@@ -24,6 +27,9 @@ func (c Command) For(version uint32) Command {
 		c.Assign = slices.Clone(c.Assign)
 		for i := range c.Assign {
 			c.Assign[i].Term = 0
+		}
+		if j := c.Join; j != nil {
+			c.Join = &Join{Process: j.Process, Limit: j.Limit}
 		}
 		if d := c.Delete; d != nil {
 			c.Delete = &Delete{Name: d.Name, Created: d.Created}

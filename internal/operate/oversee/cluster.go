@@ -58,7 +58,9 @@ type Cluster interface {
 	Adopt(ctx context.Context, leader adminjson.GroupRow) error
 	// Drain has all replicas moved off a process; with retire for good.
 	Drain(ctx context.Context, id raft.PeerID, retire bool) error
-	// Undrain lets a drained process take replicas again.
+	// DrainLeaders keeps the leaders of groups off a process.
+	DrainLeaders(ctx context.Context, id raft.PeerID) error
+	// Undrain lets a drained process take replicas and leaders again.
 	Undrain(ctx context.Context, id raft.PeerID) error
 	// Pause stops or resumes repair and balancing.
 	Pause(ctx context.Context, paused bool) error

@@ -21,6 +21,7 @@ const (
 	kindFewVoters = "few-voters"
 	kindOneZone   = "one-zone"
 	kindSettings  = "settings"
+	kindRetired   = "retired"
 )
 
 // States lists the states of a cluster's groups, from the best to the worst.
@@ -191,6 +192,9 @@ func (j *judging) judgeProcesses() {
 		}
 		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)
 		switch {
+		case p.State == adminjson.Up && p.Retired && !needed:
+			j.warn(p.ID, kindRetired, "is retired, and still runs: stop it. To use it again, start it "+
+				"with an empty directory")
 		case p.State == adminjson.Up:
 		case p.State == adminjson.Failed:
 			j.problem(p.ID, health.Failed, "the process has failed: %s", j.reports[p.ID].Fault)

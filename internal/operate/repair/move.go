@@ -18,7 +18,7 @@ import (
 func (r *round) carryOut(ctx context.Context, p balance.Plan) (failure error) {
 	mover := placement.Cluster{Client: &http.Client{Transport: r.wire}, Parallel: parallelMoves,
 		Patience: max(30*time.Second, patienceTimeouts*r.ElectionTimeout)}
-	bridge.SetRepair(&mover, r.proceed)
+	bridge.SetRepair(&mover, &bridge.Repair{Proceed: r.proceed, Drained: r.decision.Drained})
 	if p.Repairs {
 		mover.Parallel = parallelRepairs
 	}

@@ -139,7 +139,8 @@ func (m *Loop) look(ctx context.Context, listed []directory.Process) []Process {
 	var calls sync.WaitGroup
 	for i, p := range listed {
 		calls.Go(func() {
-			seen := Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active}
+			seen := Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active,
+				NoLeaders: p.NoLeaders}
 			answer, err := m.Endpoint.Call(ctx, p.Peer(), pulseService, nil)
 			seen.Heard = err == nil && json.Unmarshal(answer, &seen.Pulse) == nil
 			processes[i] = seen

@@ -20,16 +20,21 @@ type round struct {
 	decision Decision
 	now      time.Duration // when it began, by the looks
 	outages  Outages
-	client               // of the processes that are heard
-	closing  atomic.Bool // the decision is out of date: steps under way end, and no other begins
-	ended    chan bool   // see run
+	states   map[raft.PeerID]notice.State // of the drained processes
+	client                                // of the processes that are heard
+	closing  atomic.Bool                  // the decision is out of date: steps under way end, and no other begins
+	ended    chan bool                    // see run
 	moved    moved
 }
 
 func (m *Loop) newRound(d Decision, listed roster) *round {
-	r := &round{Loop: m, decision: d, ended: make(chan bool, 1)}
+	r := &round{Loop: m, decision: d, ended: make(chan bool, 1),
+		states: map[raft.PeerID]notice.State{}}
 	var heard []directory.Process
 	for _, p := range listed.processes {
+		if p.State != notice.Active {
+			r.states[p.ID] = p.State
+		}
 		if slices.Contains(d.Heard, p.ID) {
 			heard = append(heard, p)
 		}
@@ -58,7 +63,6 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	if err != nil {
 		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
 	}
-	processes.KeepOwnNotices()
 	processes.Heed(processes.Notices())
 	if err := r.reassign(ctx, processes.Settled()); err != nil {
 		return balance.Plan{}, err
@@ -70,16 +74,9 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	if !r.decision.Repair {
 		return balance.Plan{}, nil
 	}
-	goal := balance.Goal{Voters: map[raft.GroupID]int{}, Drained: r.decision.Drained,
+	goal := balance.Goal{Voters: map[raft.GroupID]int{}, States: r.states,
 		Dead: slices.Concat(r.decision.Dead, r.strangers()), Unusable: overdue,
 		NoLeaders: r.decision.NoLeaders, Even: r.decision.Even}
-	r.Read(func(s *directory.State) { // only now: the notice is final, and the id may have a new disk
-		for _, p := range s.Processes() {
-			if p.State == notice.Retired {
-				goal.Retired = append(goal.Retired, p.ID)
-			}
-		}
-	})
 	for id := range groups {
 		goal.Voters[id] = r.Voters
 	}
