@@ -35,14 +35,18 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		if err != nil && !errors.Is(err, directory.ErrTaken) {
+		// Version 1 can record only a group that works.
+		if err != nil && !errors.Is(err, directory.ErrTaken) &&
+			(n == nil || !errors.Is(err, raft.ErrVersion)) {
 			return err
 		}
 	}
 	if n == nil {
 		return nil
 	}
-	if _, err := n.Read(ctx); err != nil {
+	attempt, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
+	defer cancel()
+	if _, err := n.Read(attempt); err != nil {
 		return err
 	}
 	if hasEnded(n) {
@@ -53,8 +57,11 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	describe()
 	// Otherwise this cluster would take the group away from the one that they belong to.
-	c.dir.read(func(s *directory.State) { claim.Works = 2*len(s.Peers(voters)) > len(voters) })
-	if !claim.Works {
+	members := c.members()
+	strangers := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
+		return slices.Contains(members, id)
+	})
+	if claim.Works = 2*len(strangers) < claim.Voters; !claim.Works {
 		return errForeign
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
@@ -62,6 +69,15 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 		return nil // the verdict names the group as unlisted
 	}
 	return err
+}
+
+// members returns those of the directory. They include processes that have not joined yet.
+func (c *Cluster) members() []raft.PeerID {
+	if n := c.pilot.Node(); n != nil {
+		conf := n.Status().Configuration
+		return idsOf(conf.Members())
+	}
+	return nil
 }
 
 func idsOf(peers []raft.Peer) (ids []raft.PeerID) {
@@ -113,14 +129,13 @@ func (c *Cluster) whyIncomplete() (why error) {
 	if age >= max(settling, c.opts.DeadAfter) {
 		return nil
 	}
-	conf := c.pilot.Node().Status().Configuration
-	members := idsOf(conf.Members())
+	members := c.members()
 	c.dir.read(func(s *directory.State) {
-		switch awaited := s.Awaited(members); {
-		case len(awaited) > 0 && (s.Inherits() || age < settling):
+		switch awaited, inherits := s.Awaited(members); {
+		case len(awaited) > 0 && (inherits || age < settling):
 			why = fmt.Errorf("the directory is new, and the processes %v may have groups that it lacks; "+
-				"start them, or wait until they are replaced", awaited)
-		case s.Inherits() && age < settling:
+				"start them, or wait for Options.DeadAfter", awaited)
+		case inherits && age < settling:
 			why = errors.New("the directory is new, and still takes in the groups that exist")
 		}
 	})

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -35,38 +36,40 @@ func (s *State) claim(c *Claim, ch *Changes) error {
 	if c.Works {
 		phase = Ready
 	}
-	err := s.adopt(&c.Adopt, phase, ch)
-	s.inherits = s.inherits || err == nil && len(s.series) == 0
-	return err
+	return s.adopt(&c.Adopt, phase, ch)
+}
+
+// Made reports whether some directory has made the id, rather than a program.
+func Made(id raft.GroupID) bool {
+	_, tag, _, ok := splitID(id)
+	return ok && MarkedTag(tag)
 }
 
 // Claimable returns the name of a group that a directory has made, and this one has never heard of.
 func (s *State) Claimable(id raft.GroupID) (name string, ok bool) {
 	_, recorded := s.names[id]
 	ended, _ := s.ended(id)
-	name = s.NameOf(id)
-	return name, !recorded && !ended && name != string(id)
+	return s.NameOf(id), !recorded && !ended && Made(id)
 }
 
 // Awaited returns the processes that may have groups which a new directory lacks: those of its
 // members, and of the members of its groups, that have not joined. A process claims its groups
-// before it joins. A directory is new until it has placed a group.
-func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID) {
+// before it joins. A directory is new until it has placed a group, and inherits if it has groups of
+// an earlier one.
+func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID, inherits bool) {
 	if len(s.series) > 0 {
-		return nil
+		return nil, false
 	}
 	ids = slices.Clone(members)
-	for id := range s.load {
-		if s.inherits {
-			ids = append(ids, id)
+	for id := range s.names {
+		if inherits = Made(id); inherits {
+			ids = slices.AppendSeq(ids, maps.Keys(s.load))
+			break
 		}
 	}
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id raft.PeerID) bool {
 		_, joined := s.processes[id]
 		return joined
-	})
+	}), inherits
 }
-
-// Inherits reports whether the directory is new, and has found groups of an earlier one.
-func (s *State) Inherits() bool { return s.inherits && len(s.series) == 0 }

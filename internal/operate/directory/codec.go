@@ -28,7 +28,6 @@ type Image struct {
 	Departed  []SetState `json:"departed,omitempty"`
 
 	Reserved map[string]raft.Index `json:"reserved,omitempty"`
-	Inherits bool                  `json:"inherits,omitempty"`
 
 	version uint32
 }
@@ -90,7 +89,7 @@ func (s *State) Image() *Image {
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
 		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Values(s.buried)),
 		Departed: slices.Clone(s.departed), Reserved: maps.Clone(s.reserved),
-		Inherits: s.inherits, version: s.version,
+		version: s.version,
 	}
 }
 
@@ -110,7 +109,6 @@ func DecodeState(data []byte) (*State, error) {
 	}
 	s := New()
 	s.Index, s.Paused, s.series, s.version = m.Index, m.Paused, m.Series, version
-	s.inherits = m.Inherits
 	maps.Copy(s.reserved, m.Reserved)
 	var errs []error
 	for _, p := range m.Processes {

@@ -49,35 +49,57 @@ func goldenCommands() (all []Command) {
 	)
 }
 
+// goldenCommands2 continues with the commands of version 2, and leaves its new state.
+func goldenCommands2() []Command {
+	found := func(name string, number uint64) Adopt {
+		return Adopt{Name: name, ID: NewID(name, oldTag, number), Replicas: ids{"a"}, Voters: 1, Limit: 100}
+	}
+	return append(goldenCommands(),
+		Command{Assign: []Assignment{{"ready.abc123-1", ids{"a", "b", "c"}, 3, 4, 7}}},
+		Command{Claim: &Claim{found("found", 1), false}},
+		Command{Claim: &Claim{found("ended", 2), true}},
+		Command{Claim: &Claim{found("released", 3), true}},
+		Command{Delete: &Delete{"ready", 5, true}},
+		Command{Ended: []raft.GroupID{found("released", 3).ID}},
+		Command{Ended: []raft.GroupID{found("ended", 2).ID}},
+		Command{Release: 28},
+	)
+}
+
 func golden(t testing.TB, name string) []byte {
-	data, err := os.ReadFile("testdata/v1/" + name)
+	data, err := os.ReadFile("testdata/" + name)
 	require.NoError(t, err)
 	return data
 }
 
 // What commands do is a part of the format, too: members of all releases must reach the same state.
 func TestGolden(t *testing.T) {
-	lines, s := slices.Collect(bytes.Lines(golden(t, "commands"))), New()
-	require.Len(t, lines, len(goldenCommands()))
+	checkGolden(t, "v1/", goldenCommands())
+	checkGolden(t, "v2/", goldenCommands2())
+}
+
+func checkGolden(t *testing.T, version string, commands []Command) {
+	lines, s := slices.Collect(bytes.Lines(golden(t, version+"commands"))), New()
+	require.Len(t, lines, len(commands))
 	journal := s.Image().Encode()
-	for i, want := range goldenCommands() {
+	for i, want := range commands {
 		require.Equal(t, string(lines[i]), string(want.Encode()))
 		c, err := DecodeCommand(lines[i])
 		require.NoError(t, err)
 		require.NoError(t, s.Apply(raft.Index(i+1), c, new(Changes)))
 		journal = append(journal, EncodeStep(s.Index, c)...)
 	}
-	require.Equal(t, string(golden(t, "snapshot")), string(s.Image().Encode()))
-	require.Equal(t, string(golden(t, "copy")), string(journal))
+	require.Equal(t, string(golden(t, version+"snapshot")), string(s.Image().Encode()))
+	require.Equal(t, string(golden(t, version+"copy")), string(journal))
 	for _, name := range []string{"snapshot", "copy"} {
-		read, err := DecodeJournal(golden(t, name))
+		read, err := DecodeJournal(golden(t, version+name))
 		require.NoError(t, err)
 		require.Equal(t, s, read)
 	}
 }
 
 func TestAJournalMayEndAnywhere(t *testing.T) {
-	data := golden(t, "copy")
+	data := golden(t, "v1/copy")
 	for end := bytes.IndexByte(data, '\n') + 1; end < len(data); end += 37 {
 		s, err := DecodeJournal(data[:end])
 		require.NoError(t, err)
@@ -99,15 +121,16 @@ func TestWhatIsNotUnderstoodIsRefused(t *testing.T) {
 		_, err := DecodeCommand(seal([]byte(body)))
 		require.ErrorIs(t, err, raft.ErrCorrupt, body)
 	}
-	_, err = DecodeState(bytes.Replace(golden(t, "snapshot"), []byte("z1"), []byte("z2"), 1))
+	_, err = DecodeState(bytes.Replace(golden(t, "v1/snapshot"), []byte("z1"), []byte("z2"), 1))
 	require.ErrorIs(t, err, raft.ErrCorrupt)
 }
 
 // Whatever state and command can be read lead to a state that can be stored and read again.
 func FuzzStateAndCommand(f *testing.F) {
 	const head = len(magic) + 10
-	for line := range bytes.Lines(golden(f, "commands")) {
-		f.Add(golden(f, "snapshot")[head:], line[head:])
+	for line := range bytes.Lines(golden(f, "v2/commands")) {
+		f.Add(golden(f, "v1/snapshot")[head:], line[head:])
+		f.Add(golden(f, "v2/snapshot")[head:], line[head:])
 	}
 	f.Fuzz(func(t *testing.T, state, command []byte) {
 		s, err := DecodeState(seal(state))
@@ -127,7 +150,7 @@ func FuzzStateAndCommand(f *testing.F) {
 
 func FuzzJournal(f *testing.F) {
 	var bodies []byte
-	for line := range bytes.Lines(golden(f, "copy")) {
+	for line := range bytes.Lines(golden(f, "v2/copy")) {
 		bodies = append(bodies, line[len(magic)+10:]...)
 	}
 	f.Add(bodies)

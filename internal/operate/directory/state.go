@@ -157,7 +157,6 @@ type State struct {
 	departed  []SetState             // forgotten while they were drained or retired; the oldest first
 	buried    map[raft.GroupID]Grave // deleted groups that no series speaks for
 	reserved  map[string]raft.Index  // see [State.Reserved]; the entry that has ended the group
-	inherits  bool                   // see [State.Inherits]
 
 	// These follow from groups.
 	names  map[raft.GroupID]string

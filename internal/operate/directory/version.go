@@ -34,6 +34,9 @@ func (c Command) For(version uint32) Command {
 		if d := c.Delete; d != nil {
 			c.Delete = &Delete{Name: d.Name, Created: d.Created}
 		}
+		if c.Claim != nil && c.Claim.Works {
+			c.Adopt, c.Claim = &c.Claim.Adopt, nil
+		}
 	}
 	return c
 }
