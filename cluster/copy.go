@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,6 +25,8 @@ import (
 // state from the journal until the member has caught up with it. The same goes for a state that
 // another process has sent, because the member does not hear its leader.
 type localCopy struct {
+	bridge.VersionHold
+
 	writing chan struct{} // full for a whole change, with the journal and the watchers
 	journal journal
 	watches []func(directory.Changes)

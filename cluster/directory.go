@@ -36,12 +36,16 @@ func (c *Cluster) launchDirectory() error {
 	if maps.Copy(labels, o.Labels); o.Zone != "" {
 		labels[autopilot.ZoneLabel] = o.Zone
 	}
+	if o.HoldVersion {
+		c.dir.HoldVersion()
+	}
 	var member atomic.Pointer[node.Node]
 	pilot, err := autopilot.Launch(c.life, node.Options{
 		ID: h.ID, Cluster: h.Cluster, Group: directory.GroupID, Dir: c.directoryPath(),
 		Transport: h.Transport, Logger: cmp.Or(h.Logger, logs.Default()), StateMachine: c.dir,
-		Version: directory.Version, Labels: labels, Bootstrap: o.Bootstrap, ElectionTimeout: h.ElectionTimeout,
-		HeartbeatInterval: h.HeartbeatInterval, SuspicionTimeout: h.SuspicionTimeout,
+		Version: directory.Version, Labels: labels, Bootstrap: c.bootstrapMode(),
+		ElectionTimeout: h.ElectionTimeout, HeartbeatInterval: h.HeartbeatInterval,
+		SuspicionTimeout: h.SuspicionTimeout,
 	}, autopilot.Options{
 		Seeds: o.Seeds, SeedName: o.SeedName, LookupHost: o.LookupHost,
 		Expect: o.Replicas, Voters: o.Replicas, DeadAfter: o.DeadAfter,
@@ -70,6 +74,17 @@ func (c *Cluster) launchDirectory() error {
 		}
 	})
 	return nil
+}
+
+// bootstrapMode keeps a process with a cluster's groups from founding a directory by itself. Theirs
+// may still exist, on a process that starts later.
+func (c *Cluster) bootstrapMode() node.BootstrapMode {
+	for id := range c.host.Stored() {
+		if directory.Made(id) {
+			return node.BootstrapNever
+		}
+	}
+	return c.opts.Bootstrap
 }
 
 // admit keeps the directory's configuration within the limit of processes.

@@ -145,3 +145,12 @@ func (r *rig) awaitRegistered(ids ...raft.PeerID) {
 		})
 	}
 }
+
+func TestASlowFoundingGetsMoreTime(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {
+			o.Configure = func(string, *node.Options) { time.Sleep((foundingTimeouts + 2) * time.Second) }
+		})
+		require.NoError(t, r.up["n1"].Create(r.minute(), "acme"))
+	})
+}

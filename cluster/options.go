@@ -28,6 +28,7 @@ type Options struct {
 	// Bootstrap says whether processes without data may bootstrap a cluster when they find none. By
 	// default they do, once Replicas of them run. In production use [node.BootstrapNever], and run
 	// raftctl bootstrap once: otherwise seeds that have lost their disks can form a second cluster.
+	// A process that stores a cluster's groups always waits for that command.
 	Bootstrap node.BootstrapMode
 
 	// Replicas is how many voters each group has, and the directory. It is an odd number up to 15.
@@ -43,6 +44,11 @@ type Options struct {
 	// Labels describe this process to the others, within the limits of [node.Options].Labels. The
 	// zone counts as one of them.
 	Labels map[string]string
+
+	// HoldVersion keeps the cluster's directory at its present format, so that the processes can be
+	// rolled back to the previous release of this library. A Configure that lowers Version implies it.
+	// What needs the new format waits until no process holds it; see docs/UPGRADE_NOTES.md.
+	HoldVersion bool
 
 	// Configure, if set, adjusts the options of a replica before it starts: Snapshot, VerifyInterval
 	// and the like. It may also lower Version, and wrap StateMachine as [typed.App.NewMachine] says.

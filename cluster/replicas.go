@@ -90,7 +90,9 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 		StateMachine: c.newMachine(), Version: c.version,
 	}
 	if c.opts.Configure != nil {
-		c.opts.Configure(name, &all)
+		if c.opts.Configure(name, &all); all.Version < c.version {
+			c.dir.HoldVersion() // the stored replicas start before the directory's member
+		}
 	}
 	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap
 	all.FirstIndex = o.FirstIndex

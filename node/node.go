@@ -29,12 +29,12 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		First: o.firstConfiguration(), NeverFounds: o.Bootstrap == BootstrapNever, Origin: o.Origin,
 		StateMachine: o.StateMachine, Transport: o.Transport, Store: o.Store, Snapshots: o.Snapshots,
 		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex,
-		Labels: o.Labels, Version: o.Version, VerifyInterval: o.VerifyInterval,
+		Labels: o.Labels, Version: o.Version, HoldsVersion: bridge.HoldOf(o.StateMachine),
 		Schema: schema, CheckCommand: checkCommand,
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
-		Replication:   o.Replication,
+		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
 	}, given.tuning().tuned())
 	return n
 }

@@ -80,7 +80,7 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	opts := cluster.Options{
 		Seeds: a.Seeds, SeedName: a.SeedName, LookupHost: a.LookupHost, Admit: a.Admit,
 		Bootstrap: n.Bootstrap, Replicas: a.Voters, DeadAfter: cmp.Or(a.DeadAfter, never),
-		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels,
+		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels, HoldVersion: c.holdVersion != nil,
 		Configure: func(_ string, o *node.Options) {
 			own := *n
 			own.ID, own.Cluster, own.Dir, own.Transport, own.Logger = "", "", "", nil, nil

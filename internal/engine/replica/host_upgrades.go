@@ -72,6 +72,9 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 
 // withheldVersions returns by how much this member keeps its group below Options.Version.
 func (l *loop) withheldVersions() uint32 {
+	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() {
+		return o.Version
+	}
 	limits := l.replica.host.upgrades.limits.Load()
 	if limits == nil || !limits.starting && len(limits.lowest) == 0 {
 		return 0

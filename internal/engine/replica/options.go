@@ -36,6 +36,7 @@ type Options struct {
 
 	Labels           map[string]string
 	Version          uint32
+	HoldsVersion     func() bool // if it says so, the group's version does not rise; may be nil
 	VerifyInterval   time.Duration
 	Schema           string // see core.Options
 	CheckCommand     func(cmd []byte, schema string, version uint32) error

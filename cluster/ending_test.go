@@ -1,0 +1,131 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// slowBeats makes virtual time cheaper.
+func slowBeats(h *node.HostOptions, _ *Options) { h.HeartbeatInterval = time.Second / 3 }
+
+// cutOff puts some processes on one side of a partition.
+func (r *rig) cutOff(ids ...raft.PeerID) {
+	var side []string
+	for _, id := range ids {
+		side = append(side, rigAddr(id))
+	}
+	r.net.Partition(side)
+}
+
+func TestDeleteWaitsForAMajorityThatTheDirectoryDoesNotKnow(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r, id := newSplitRig(t)
+		c := r.leader()
+		r.cutOff("n5", "n6")
+		require.NoError(t, c.propose(r.minute(), directory.Command{Assign: []directory.Assignment{
+			{ID: id, Replicas: []raft.PeerID{"n1", "n2", "n4"}, Voters: 3, Conf: 99, Term: 99},
+		}}))
+
+		require.ErrorContains(t, c.Delete(r.within(10*time.Second), "acme"), "has not ended")
+		_, err := tallyAdd.Do(r.minute(), r.up["n5"].Group("acme"), 1)
+		require.NoError(t, err)
+
+		r.net.Heal()
+		require.NoError(t, c.Delete(r.minute(), "acme"))
+		r.eventually("the replicas are gone", func() bool { return len(r.holders(id)) == 0 })
+	})
+}
+
+func TestNoLeaseOutlastsDelete(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {
+			o.Configure = func(_ string, o *node.Options) { o.LeaseReads = true }
+		})
+		id, c := r.createWith("acme", 7), r.leader()
+		old := r.up["n1"]
+		if old == c {
+			old = r.up["n2"]
+		}
+		if n := r.member(old.hostOpts.ID, id); n.Status().Role != node.Leader {
+			_, err := n.TransferLeadership(r.minute(), old.hostOpts.ID)
+			require.NoError(t, err)
+		}
+		read := func() error {
+			_, err := tallySum.Do(r.within(time.Second), old.Group("acme"), struct{}{},
+				node.Mode(node.Lease))
+			return err
+		}
+		require.NoError(t, read())
+		r.cutOff(old.hostOpts.ID)
+		require.NoError(t, read(), "it has a lease")
+
+		require.NoError(t, c.Delete(r.minute(), "acme"))
+		require.Error(t, read())
+	})
+}
+
+func TestALostGroupIsDeletedWhileAnotherIsLost(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })
+		c := operated{r.leader()}
+		require.NoError(t, c.Pause(r.minute(), true))
+		for _, name := range []string{"ballast1", "ballast2"} {
+			require.NoError(t, c.Create(r.minute(), name))
+		}
+		for _, p := range offTheDirectory {
+			r.start(p)
+		}
+		r.awaitRegistered(offTheDirectory...)
+		time.Sleep(time.Second)
+		for _, name := range []string{"acme", "zenith"} {
+			require.Equal(t, offTheDirectory, r.holders(r.createWith(name, 1)))
+		}
+		r.kill(offTheDirectory...)
+		require.NoError(t, c.Pause(r.minute(), false))
+		require.ErrorContains(t, c.Delete(r.within(2*deadAfter), "acme"), "has not ended",
+			"half of the cluster may be behind a partition")
+
+		for _, p := range offTheDirectory {
+			require.NoError(t, c.Drain(r.minute(), p, true))
+		}
+		require.NoError(t, c.Delete(r.within(5*time.Second), "acme"))
+		require.Equal(t, directory.Ready, c.dir.group("zenith").Phase)
+	})
+}
+
+func TestACreateThatLostItsAnswerDoesNotUndoADelete(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		r.start("n4")
+		r.awaitRegistered("n4")
+		c := r.leader()
+		require.NoError(t, operated{c}.Drain(r.minute(), "n4", false))
+		back := func(l transport.Link) { r.net.SetLink(rigAddr(c.hostOpts.ID), rigAddr("n4"), l) }
+		back(transport.Link{DelayMin: 100 * time.Millisecond, DelayMax: 100 * time.Millisecond})
+		c.dir.watch(func(directory.Changes) {
+			if c.dir.group("acme").Phase == directory.Placing {
+				back(transport.Link{Drop: 1})
+			}
+		})
+		created, ctx := make(chan error, 1), r.minute()
+		go func() { created <- r.up["n4"].Create(ctx, "acme") }()
+		r.eventually("the group exists", func() bool { return c.dir.group("acme").Phase == directory.Ready })
+		require.NoError(t, c.Delete(r.minute(), "acme"))
+		time.Sleep(6 * time.Second)
+		back(transport.Link{})
+
+		err := <-created
+		require.ErrorIs(t, err, errCreationOpen)
+		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
+		names, err := c.Groups(r.minute())
+		require.NoError(t, err)
+		require.Empty(t, names)
+	})
+}
