@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -35,7 +37,7 @@ func TestLongClusterStored(t *testing.T) {
 
 // TestLongUpgradeOfACluster takes a typed cluster from a release to this checkout, under load and
 // one process at a time. Half way it is operated under a directory leader of each version, and
-// rolled back.
+// rolled back. With --hold-version it can also go back after the last process; without, it can't.
 func TestLongUpgradeOfACluster(t *testing.T) {
 	long(t)
 	oldestAndNewest(t, withTypedCluster, func(t *testing.T, r release) {
@@ -90,18 +92,42 @@ func (s *site) run() {
 	s.reuseName(a, b)
 
 	for _, p := range s.processes {
+		p.args = append(p.args, "--hold-version=99")
 		s.restart(p, s.new)
 	}
 	s.reuseName(c, d)
+	s.restart(a, s.old)
+
 	for _, p := range s.processes {
 		p.kill()
+		p.args = p.args[:len(p.args)-1]
 	}
 	for _, p := range s.processes {
 		p.start(s.new)
 	}
 	s.verify()
+	s.refuseRollback(b)
+	s.reuseName(c, d)
 	s.compareStates()
 	endLoad()
+}
+
+// refuseRollback requires the release to refuse a directory whose version has risen.
+func (s *site) refuseRollback(p *process) {
+	eventually(s.t, "the directory's version has risen", func() error {
+		status, err := (&member{process: p}).call("GET", "/raft/directory/status")
+		var got struct{ Version int }
+		if err == nil && (json.Unmarshal([]byte(status), &got) != nil || got.Version < 2) {
+			err = errors.New(status)
+		}
+		return err
+	})
+	p.shutDown()
+	p.start(s.old)
+	p.running.AwaitLog("the group has version 2")
+	require.Error(s.t, p.running.Wait())
+	p.start(s.new)
+	s.verify()
 }
 
 func (s *site) must(p *process, method, tenant string) {
