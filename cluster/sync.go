@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -36,9 +35,8 @@ const (
 // fetcher gets the directory from other processes, for one caller at a time.
 type fetcher struct {
 	turn      chan struct{}
-	begun     atomic.Uint64             // counts the attempts
-	succeeded uint64                    // the last that has; it needs the turn
-	answered  atomic.Pointer[time.Time] // when the directory or a process last did
+	begun     atomic.Uint64 // counts the attempts
+	succeeded uint64        // the last that has; it needs the turn
 }
 
 func (c *Cluster) startSync() error {
@@ -81,7 +79,6 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 	begun := c.dir.beginSync()
 	_, err := n.Read(ctx)
 	if err == nil {
-		c.fetcher.answered.Store(new(time.Now()))
 		c.dir.confirm(begun, nil)
 	}
 	return err
@@ -115,10 +112,6 @@ func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error 
 			continue
 		}
 		image, err := c.rpc.Call(ctx, p, copyService, request)
-		if errors.Is(err, errors.ErrUnsupported) ||
-			!errors.Is(err, rpc.ErrNotServed) && !errors.Is(err, rpc.ErrNoAnswer) {
-			f.answered.Store(new(time.Now()))
-		}
 		var s *directory.State
 		if err == nil && len(image) > 0 {
 			s, err = directory.DecodeState(image)
@@ -172,13 +165,4 @@ func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 		o.MaxStale = limit
 	}
 	return o
-}
-
-// outOfTouch returns an error if neither the directory nor any other process has answered lately.
-// That is not so while only the directory's quorum is missing.
-func (c *Cluster) outOfTouch() error {
-	if at := c.fetcher.answered.Load(); at == nil || time.Since(*at) >= trustTimeouts*c.timeout {
-		return fmt.Errorf("%w: neither the directory nor any other process answers", raft.ErrNoLeader)
-	}
-	return nil
 }
