@@ -20,8 +20,8 @@ var errRestoring = errors.New("the group is being restored from a backup; if tha
 
 // restoringProblem is what the verdict says about a staged group.
 var restoringProblem = adminjson.Finding{Kind: adminjson.Restoring,
-	Text: "a restore is unfinished: unless raftctl restore still runs, repeat it, or give it up with " +
-		"raftctl delete-group " + directory.StagedName("NAME")}
+	Text: "a restore is unfinished: unless raftctl restore still runs, repeat it, or give it up " +
+		"with raftctl delete-group " + directory.StagedName("NAME")}
 
 // Stages implements [oversee.Cluster].
 func (c operated) Stages() bool { return c.upgraded() }
