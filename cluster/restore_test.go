@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,20 +17,28 @@ import (
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
 )
 
-// backupOfSeven creates a group with the sum 7, and returns its backup.
-func (r *rig) backupOfSeven(name string) []byte {
-	require.NoError(r.t, r.up["n1"].Create(r.minute(), name))
-	_, err := tallyAdd.Do(r.minute(), r.up["n1"].Group(name), 7)
+// backupOfSeven returns a backup with the sum 7 that fits a group.
+func (r *rig) backupOfSeven(g raft.GroupID) []byte {
+	n, err := node.Start(node.Options{ID: "solo", Group: g, Dir: r.t.TempDir(),
+		Peers: []raft.Peer{{ID: "solo", Addr: "solo:1"}}, StateMachine: tallyApp.NewMachine(),
+		Transport: transport.NewNetwork(1).Transport("solo:1"), Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(r.t, err)
+	defer n.Stop(r.minute())
+	_, err = tallyAdd.Do(r.minute(), n, 7)
 	require.NoError(r.t, err)
 	var backup bytes.Buffer
-	_, err = r.replica(name).Read(r.minute())
-	require.NoError(r.t, err)
-	_, err = r.replica(name).Backup(r.minute(), &backup)
+	_, err = n.Backup(r.minute(), &backup)
 	require.NoError(r.t, err)
 	return backup.Bytes()
+}
+
+// restoreSeven gives a group that backup.
+func (d desk) restoreSeven(g adminjson.ClusterGroup) {
+	d.t.Helper()
+	d.upload(http.StatusOK, g, d.backupOfSeven(g.Group))
 }
 
 func (d desk) stage(name string, last raft.Index) adminjson.ClusterGroup {
@@ -39,11 +48,9 @@ func (d desk) stage(name string, last raft.Index) adminjson.ClusterGroup {
 
 func (d desk) upload(code int, g adminjson.ClusterGroup, backup []byte) {
 	d.t.Helper()
-	body, err := snapshot.RenameExport(bytes.NewReader(backup), "", g.Group)
-	require.NoError(d.t, err)
 	w := httptest.NewRecorder()
 	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.minute(), http.MethodPost,
-		"/restore?group="+string(g.Group), body))
+		"/restore?group="+string(g.Group), bytes.NewReader(backup)))
 	require.Equal(d.t, code, w.Code, w.Body)
 }
 
@@ -65,8 +72,9 @@ func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 				}
 			}
 		})
-		backup, c, d := r.backupOfSeven("a"), r.up["n1"], r.deskAt("n1")
-		_, err := tallyAdd.Do(r.minute(), c.Group("a"), 1)
+		c, d := r.up["n1"], r.deskAt("n1")
+		require.NoError(t, c.Create(r.minute(), "a"))
+		_, err := tallyAdd.Do(r.minute(), c.Group("a"), 8)
 		require.NoError(t, err)
 		old := c.dir.group("a").ID
 
@@ -74,6 +82,7 @@ func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 		r.kill("n3")
 		first := d.stage("a", 1000)
 		r.start("n3")
+		backup := r.backupOfSeven(first.Group)
 		d.upload(http.StatusBadRequest, first, backup[:len(backup)-1])
 		r.requireSum("a", 8)
 		require.Contains(t, findingKinds(r.verdictAt("n2").Problems), ":restoring")
@@ -99,7 +108,8 @@ func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
-		backup, c, d := r.backupOfSeven("a"), r.up["n2"], r.deskAt("n1")
+		c, d := r.up["n2"], r.deskAt("n1")
+		require.NoError(t, c.Create(r.minute(), "a"))
 		d.send(http.StatusOK, "POST /cluster/reserve?name=b&name=c")
 		require.ErrorIs(t, c.Create(r.within(10*time.Second), "b"), errRestoring)
 		created := make(chan error, 1)
@@ -108,7 +118,7 @@ func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 		first, second := d.stage("b", 10), d.stage("b", 10)
 		r.eventually("the first attempt is gone", func() bool { return len(r.holders(first.Group)) == 0 })
 		require.Empty(t, created)
-		d.upload(http.StatusOK, second, backup)
+		d.restoreSeven(second)
 		require.NoError(t, <-created)
 		r.requireSum("b", 7)
 
@@ -129,8 +139,8 @@ func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
-		backup, d := r.backupOfSeven("a"), r.deskAt("n1")
-		d.upload(http.StatusOK, d.stage("b", 10), backup)
+		d := r.deskAt("n1")
+		d.restoreSeven(d.stage("b", 10))
 		d.stage("c", 10)
 		time.Sleep(time.Second)
 		for _, id := range r.ids() {
@@ -147,7 +157,7 @@ func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 		require.Error(t, err)
 
 		d = r.deskAt("n1")
-		d.upload(http.StatusOK, d.stage("c", 10), backup)
+		d.restoreSeven(d.stage("c", 10))
 		r.requireSum("c", 7)
 	})
 }
