@@ -2,6 +2,9 @@ package typed
 
 import (
 	"cmp"
+	"log/slog"
+	"strings"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,7 +23,17 @@ type DoOption struct {
 //
 // A key is any string, such as one from crypto/rand.Text. An empty one is no key. All callers of a
 // group share its keys, so use service.Key for a key that a client has sent.
-func Key(key string) DoOption { return DoOption{key: key} }
+func Key(key string) DoOption {
+	// This is what remains of user + ":" + header without the header. The key still counts, because a
+	// program may mean it, and would have its retries applied again.
+	if strings.HasSuffix(key, ":") && !warnedOfKey.Swap(true) {
+		slog.Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
+			"without one then share that key, and only the first is applied: use service.Key")
+	}
+	return DoOption{key: key}
+}
+
+var warnedOfKey atomic.Bool
 
 // ExpectTerm rejects the command with raft.ErrTermChanged unless it is appended to the log in that
 // term, as node.ExpectTerm does. Use it for what a function of node.Node.WhileLeading has decided.
