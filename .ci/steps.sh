@@ -160,6 +160,8 @@ step_histories() {
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
 
+step_canaries() { JRAFT_LONG=1 gotest -timeout 0 ./test/canary -all-edits; }
+
 step_explore() { go test -count=1 -vet=off ./internal/test/explore -run TestExploreLarge -large -timeout 0 -v; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
