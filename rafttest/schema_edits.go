@@ -115,8 +115,8 @@ var (
 	}
 )
 
-const queryNote = "In a cluster the query runs in the leader's program, so rely on this only " +
-	"after the upgrade: until then it may fail, or leave a field of its result zero."
+const queryNote = "In a cluster, a call during the upgrade may fail with raft.ErrVersion, if it " +
+	"reaches no replica whose program has the query as the caller knows it."
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
