@@ -181,6 +181,9 @@ func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
 // at once: that directory has gone back in time.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
+		if st := c.standingOf(id); st.Staged() {
+			c.awaitVersion(ctx, n)
+		}
 		if _, err := n.Read(ctx); err != nil {
 			return err
 		}
@@ -190,6 +193,15 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 		}
 	}
 	return c.propose(ctx, directory.Command{Ready: id})
+}
+
+// awaitVersion gives a staged group a moment to rise to the program's version. Until then it would
+// refuse every backup that has one.
+func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
+	defer cancel()
+	for n.Status().Configuration.Version < c.version && sleep(ctx, c.timeout/retriesPerTimeout) {
+	}
 }
 
 // locateAll tells the replicas where their peers are, if a process has another address than before.
