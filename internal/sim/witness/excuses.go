@@ -33,6 +33,8 @@ const (
 	UnseenReplica                    // histories: a drain may miss a group
 	ManySilent                       // histories: an operator retires the machines that are gone
 	StaleAfterDeletion               // histories: a stale read may be served for a while
+	MissedDeletion                   // histories: what such a group answers does not count
+	OtherSide                        // histories: an operator removes such a replica
 	Excuses                          // the number of excuses
 )
 
@@ -64,6 +66,8 @@ func (e Excuse) String() string {
 		UnseenReplica:      "A drained Host has lost its disk",
 		ManySilent:         "Several processes of a cluster are silent",
 		StaleAfterDeletion: "A process misses a deletion",
+		MissedDeletion:     "A majority misses a deletion",
+		OtherSide:          "A recovery leaves a replica out",
 	}[e]
 }
 

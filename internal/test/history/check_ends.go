@@ -140,7 +140,9 @@ func (r *run) checkEverythingEnds() {
 		r.finishRemovals()
 	} else if r.Directed {
 		r.awaitMending(pick(r.choices, []time.Duration{0, 0, quietTime}))
-		limit = lateness
+		if limit = lateness; len(r.Failures) > 0 {
+			return
+		}
 	} else if limit = lateness; !r.followRunbook() && !r.hasFailed(everythingEnds) {
 		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
 	}

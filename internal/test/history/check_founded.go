@@ -29,5 +29,8 @@ func (r *run) noteServed(c *call) {
 			r.failf(foundedOnce, "%s was %s, and %v has gone to %s", c.name, known.name, c, g.name)
 		}
 	}
-	g.alias, g.doomed = c.name, false
+	for _, earlier := range filter(r.groups, func(g *group) bool { return g.alias == c.name }) {
+		earlier.deleted = true
+	}
+	g.alias, g.doomed, g.deleted = c.name, false, false
 }

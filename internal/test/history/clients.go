@@ -3,8 +3,10 @@ package history
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -44,11 +46,18 @@ func (r *run) close(c *call, err error) {
 	r.judge.failures = nil
 }
 
+var errOutlived = &raft.Error{Outcome: raft.Unknown,
+	Err: errors.New("the answer may be that of a group which has missed its deletion")}
+
 // ask makes a write or a read, and returns when it has ended.
 func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
 	c, mode := r.open(k, name, m.ID), pick(r.choices, []node.ReadMode{node.ReadIndex, node.Lease})
+	survivors := filter(r.groups, func(g *group) bool {
+		holds := func(m *machine) bool { return r.system.Holds(m.ID, g.name) }
+		return g.missed && g.doomed && g.alias == name && slices.ContainsFunc(r.machines, holds)
+	})
 	var items []int
 	var err error
 	if k == write {
@@ -61,6 +70,10 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 			mode = node.Stale
 		}
 		r.unlocked(func() { items, err = r.directed.Items(ctx, m.ID, name, mode) })
+	}
+	bySurvivor := func(g *group) bool { return len(items) == 0 || r.arrived[items[len(items)-1]] == g }
+	if r.Excuse(witness.MissedDeletion, err == nil && slices.ContainsFunc(survivors, bySurvivor)) {
+		items, err = nil, errOutlived
 	}
 	c.items = items
 	if r.close(c, err); k == write && err == nil {

@@ -30,10 +30,10 @@ func (r *run) loseMajority(d dice) bool {
 	if !total && !d.oneIn(4) {
 		r.halt(behind, false)
 		r.pause(3 * time.Second)
-		for range 1 + d.IntN(30) {
+		for range 1 + d.IntN(60) {
 			r.ask(write, g.alias, r.anywhere(d))
 		}
-		if d.oneIn(3) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
+		if d.oneIn(2) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
 			r.pause(3 * time.Second)
 		}
 	}
@@ -53,9 +53,13 @@ func (r *run) loseMajority(d dice) bool {
 	if r.provide(); len(r.Failures) > 0 {
 		return false
 	}
+	if d.oneIn(2) {
+		r.addMachine(d)
+	}
 	for _, m := range lost {
 		r.retire(m)
 	}
+	r.discardPassedOver(recovered)
 	for _, g := range filter(hit, func(g *group) bool { return !slices.Contains(recovered, g) }) {
 		r.replaceLostGroup(g, d)
 	}
@@ -101,6 +105,26 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 	}
 	r.restore(survivors)
 	return filter(hit, func(g *group) bool { return slices.Contains(recovered, g.name) })
+}
+
+// discardPassedOver removes the replicas that a recovery has left out, although their machines have
+// survived.
+func (r *run) discardPassedOver(recovered []*group) {
+	r.observe()
+	for _, g := range recovered {
+		var latest raft.LogID
+		for _, m := range filter(r.machines, (*machine).runs) {
+			if at := m.holdings[g].conf.Recovery; latest.Less(at) {
+				latest = at
+			}
+		}
+		for _, m := range filter(r.machines, (*machine).runs) {
+			if h, holds := m.holdings[g]; r.Excuse(witness.OtherSide, holds && h.conf.Recovery != latest) {
+				delete(r.states, replica{m.ID, g.name}) // the operator has deleted it, and not the system
+				_ = r.execute(r.begin(Command{Verb: Discard, From: m.ID, Replica: g.name}), 0)
+			}
+		}
+	}
 }
 
 // retire does not wait until the command is done.

@@ -98,8 +98,10 @@ func (r *run) frail(running bool, victims ...*machine) *group {
 	for _, g := range r.withDirectory(r.groups) {
 		held := slices.ContainsFunc(r.machines,
 			func(m *machine) bool { _, holds := m.holdings[g]; return holds && !m.gone })
-		if held && !g.deleted && g != r.broken &&
-			(g.doomed && !r.Directed || !r.bears(g, running, victims)) {
+		if !held || g.deleted || g == r.broken || g.doomed && r.Directed && running {
+			continue
+		}
+		if g.doomed && !r.Directed || !r.bears(g, running, victims) {
 			return g
 		}
 	}

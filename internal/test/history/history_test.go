@@ -20,12 +20,13 @@ import (
 )
 
 var (
-	countFlag = flag.Uint64("histories", 2, "how many histories TestHistories plays on each system")
-	fromFlag  = flag.Uint64("from", 1, "the first seed")
-	freshFlag = flag.Bool("fresh", false, "draw the first seed from the clock")
-	printFlag = flag.Bool("print", false, "print the histories that pass, too")
-	onlyFlag  = flag.String("only", "", "the operations to draw from on the cluster, with commas")
-	logsFlag  = flag.Bool("logs", false, "print the members' logs")
+	countFlag   = flag.Uint64("histories", 2, "how many histories TestHistories plays on each system")
+	fromFlag    = flag.Uint64("from", 1, "the first seed")
+	freshFlag   = flag.Bool("fresh", false, "draw the first seed from the clock")
+	printFlag   = flag.Bool("print", false, "print the histories that pass, too")
+	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, with commas")
+	logsFlag    = flag.Bool("logs", false, "print the members' logs")
+	raftctlFlag = flag.String("raftctl", "", "that program, so that a recovery need not build it")
 )
 
 // These hold for all systems.

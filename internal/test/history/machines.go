@@ -48,7 +48,13 @@ func (r *run) address(d dice) string {
 	return name(r.addresses)
 }
 
-func (r *run) touch(m *machine) { m.changed, r.disturbed = time.Now(), time.Now() }
+func (r *run) touch(m *machine) {
+	if !m.troubled && time.Since(m.changed) > lateness {
+		m.troubledSince = time.Now()
+	}
+	m.troubled = !m.up || m.cut || r.badLinks
+	m.changed, r.disturbed = time.Now(), time.Now()
+}
 
 func (r *run) boot(m *machine) {
 	r.logf("boot %s in %s at %s, version %d", m.ID, m.Zone, m.Addr, m.Version)

@@ -11,7 +11,8 @@ import (
 var soundLink = transport.Link{DelayMin: time.Millisecond, DelayMax: 20 * time.Millisecond}
 
 // setLinks replaces the faults of all links.
-func (r *run) setLinks(link func(from, to *machine) transport.Link) {
+func (r *run) setLinks(bad bool, link func(from, to *machine) transport.Link) {
+	r.badLinks = bad
 	for _, from := range r.machines {
 		r.touch(from)
 		for _, to := range r.machines {
@@ -20,14 +21,12 @@ func (r *run) setLinks(link func(from, to *machine) transport.Link) {
 			}
 		}
 	}
-	r.badLinks = true
 }
 
 func (r *run) healLinks() {
 	if r.badLinks {
 		r.logf("the links are sound")
-		r.setLinks(func(_, _ *machine) transport.Link { return soundLink })
-		r.badLinks = false
+		r.setLinks(false, func(_, _ *machine) transport.Link { return soundLink })
 	}
 }
 
@@ -35,7 +34,7 @@ func (r *run) healLinks() {
 // that at once, or wait in vain.
 func (r *run) cutLinks(d dice, cut func(from, to *machine) bool) {
 	dead, list := pick(d, []transport.Link{{Cut: true}, {Drop: 1}}), []string{}
-	r.setLinks(func(from, to *machine) transport.Link {
+	r.setLinks(true, func(from, to *machine) transport.Link {
 		if !cut(from, to) || from.gone || to.gone {
 			return soundLink
 		}
@@ -73,7 +72,7 @@ func (r *run) garble(d dice) bool {
 	l.Drop, l.Duplicate, l.Reorder = pick(d, []float64{0, .03, .15}), .3*d.Float64(), .2*d.Float64()
 	l.DelayMax += d.upTo(400 * time.Millisecond)
 	r.logf("all links are %+v", l)
-	r.setLinks(func(_, _ *machine) transport.Link { return l })
+	r.setLinks(true, func(_, _ *machine) transport.Link { return l })
 	return true
 }
 
@@ -86,7 +85,7 @@ func (r *run) freeze(d dice) bool {
 	late := time.Second + d.upTo(7*time.Second)
 	r.logf("freeze %s for %v", m.ID, late)
 	m.frozenUntil = time.Now().Add(late)
-	r.setLinks(func(from, to *machine) transport.Link {
+	r.setLinks(true, func(from, to *machine) transport.Link {
 		if from == m || to == m {
 			return transport.Link{DelayMin: late, DelayMax: late}
 		}

@@ -59,13 +59,6 @@ var operations = []operation{
 	{"lose the directory", 0, 0, 1, (*run).loseDirectory},
 }
 
-// heldBack are drawn only on request, because the cluster is known to fail them.
-var heldBack = []string{
-	"create and delete at once", "reuse a name", "miss the reuse of a name", "restore a backup",
-	"cut one link", "strike a move", "fail a replica", "break a tenant", "lose a majority",
-	"lose the directory", "delete by name",
-}
-
 const (
 	operationsPerHistory = 20
 	kindsPerHistory      = 4 // of a Directed system; each is played twice
@@ -76,7 +69,7 @@ const (
 // Operations returns the names of the operations that a system with these traits can meet.
 func Operations(t Traits) (names []string) {
 	for _, o := range operations {
-		if o.weight(t) > 0 && !slices.Contains(heldBack, o.name) {
+		if o.weight(t) > 0 {
 			names = append(names, o.name)
 		}
 	}
@@ -112,7 +105,7 @@ func draw(d dice, t Traits) (list []operation) {
 func drawFew(d dice, only []string) (list []operation) {
 	var urn, few []operation
 	for _, o := range operations {
-		if len(only) == 0 && !slices.Contains(heldBack, o.name) || slices.Contains(only, o.name) {
+		if len(only) == 0 || slices.Contains(only, o.name) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.directed)...)
 		}
 	}

@@ -20,7 +20,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/test/history"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -106,6 +108,8 @@ func (s *processes) Do(ctx context.Context, c history.Command) error {
 			return p.Delete(ctx, string(c.Group))
 		case history.Restore:
 			return p.restore(ctx, string(c.Group), c.Backup)
+		case history.Discard:
+			return p.Host().Remove(ctx, c.Replica)
 		case history.Adopt:
 			return p.adopt(ctx)
 		}
@@ -174,12 +178,36 @@ func (s *processes) Backup(
 	return archive, err
 }
 
+// restore gives a group that works its backup in place. Any other is replaced by a staged one.
 func (p *process) restore(ctx context.Context, name string, archive []byte) error {
-	g, err := ask[adminjson.ClusterGroup](ctx, p, http.MethodPost, "/cluster/create?name="+name)
+	b, err := backupfile.Open(bytes.NewReader(archive))
 	if err != nil {
 		return err
 	}
-	return p.upload(ctx, g, archive)
+	list, err := ask[adminjson.ClusterGroups](ctx, p, http.MethodGet, "/cluster/groups?prefix="+name)
+	if err != nil {
+		return err
+	}
+	var old adminjson.ClusterGroup
+	if len(list.Groups) == 1 && list.Groups[0].Name == name { // no restore is unfinished
+		old = list.Groups[0]
+	}
+	if old.State == health.OK || old.State == health.Degraded {
+		return p.upload(ctx, old, archive)
+	}
+	staged, err := ask[adminjson.ClusterGroup](ctx, p, http.MethodPost,
+		fmt.Sprintf("/cluster/stage?name=%s&index=%d", name, max(b.Last, old.Applied)))
+	if err == nil {
+		err = p.upload(ctx, staged, archive)
+	}
+	if err != nil {
+		return err
+	}
+	now, err := ask[adminjson.ClusterGroup](ctx, p, http.MethodGet, "/cluster/group?name="+name)
+	if err == nil && now.Group != staged.Group {
+		err = fmt.Errorf("%s has the backup, but %s has the name", staged.Group, now.Group)
+	}
+	return err
 }
 
 // upload goes to the first replica that runs.
@@ -242,6 +270,9 @@ func recoverDirs(dirs []string) ([]raft.GroupID, error) {
 var (
 	raftctlDir string
 	raftctl    = sync.OnceValues(func() (_ string, err error) {
+		if *raftctlFlag != "" {
+			return *raftctlFlag, nil
+		}
 		if raftctlDir, err = os.MkdirTemp(programs, "raftctl"); err != nil {
 			return "", err
 		}

@@ -85,7 +85,10 @@ type machine struct {
 	changed       time.Time // when it last booted, halted, was cut off or reconnected
 
 	frozenUntil time.Time
-	holdings    map[*group]holding
+	// troubled: it is down, or its links may be. Short breaks don't interrupt that.
+	troubled      bool
+	troubledSince time.Time
+	holdings      map[*group]holding
 
 	closed, retired bool      // a command to that end was given, whatever came of it
 	drained         bool      // that command is done, and none has been given that ends the drain
@@ -108,6 +111,7 @@ type group struct {
 	// or since its founding, restore or recovery, that it has a name.
 	doomed  bool
 	deleted bool // that command is done
+	missed  bool // most of its voters may have counted as dead then
 
 	writes         int
 	acknowledged   []string

@@ -91,7 +91,8 @@ const (
 	Restore Verb = "restore" // of the group with a name, whether it exists or not
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
-	Adopt   Verb = "adopt" // all groups that the directory does not list
+	Adopt   Verb = "adopt"       // all groups that the directory does not list
+	Discard Verb = "Host.Remove" // of the replica there
 )
 
 // Command is what an operator asks for.
@@ -106,8 +107,9 @@ type Command struct {
 	Flaky bool
 	Seed  uint64 // for those faults
 
-	Backup []byte // to restore
-	source *call  // that has returned it
+	Replica raft.GroupID // the id of the group whose replica to discard
+	Backup  []byte       // to restore
+	source  *call        // that has returned it
 }
 
 // MaxDelay is how long after the end of a command its last request may arrive.
@@ -116,7 +118,7 @@ const MaxDelay = 5 * time.Second
 // String returns the command in one line.
 func (c Command) String() string {
 	text := string(c.Verb)
-	for _, word := range []string{string(c.Group), string(c.From), string(c.To)} {
+	for _, word := range []string{string(c.Group), string(c.Replica), string(c.From), string(c.To)} {
 		if word != "" {
 			text += " " + word
 		}

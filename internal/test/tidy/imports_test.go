@@ -175,10 +175,11 @@ var mayImport = map[string][]string{
 		"internal/operate/directory", "internal/operate/health", "internal/operate/notice",
 	},
 	"internal/test/history": {
-		"raft", "node", "fsm", "transport", "internal/hosttest/fleet",
+		"raft", "node", "fsm", "transport", "internal/hosttest/fleet", "internal/sim/witness",
 		// only in tests
-		"autopilot", "placement", "cluster", "typed", "internal/operate/adminjson",
-		"internal/operate/directory", "internal/operate/oversee",
+		"admin", "autopilot", "placement", "cluster", "snapshot", "typed", "internal/disk/backupfile",
+		"internal/operate/adminjson", "internal/operate/directory", "internal/operate/health",
+		"internal/operate/oversee",
 	},
 	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
 	"placement": {
