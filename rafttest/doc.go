@@ -13,9 +13,9 @@
 //	}
 //
 // [Group.SameState], which [Group.Chaos] ends with, finds the usual mistakes of state machines, and
-// says what to do about each: a result or a snapshot that depends on the clock, on random numbers
-// or on the order of a map, a field that is missing in the snapshot, a Restore that keeps old
-// state, a digest that differs between equal states.
+// says what to do about each: a result or a snapshot that depends on the clock, on the time zone,
+// on random numbers or on the order of a map, a field that is missing in the snapshot, a Restore
+// that keeps old state, a digest that differs between equal states, a typed query that writes.
 //
 // An application of package typed is tested as it is, and messages show its commands and results:
 //

@@ -29,6 +29,9 @@ type Group struct {
 	network *transport.Network
 	members []*member
 	journal journal
+	queries queries
+	later   *later   // of the last SameState; nil: none
+	alone   bool     // see isAlone
 	applied [][]byte // the commands given to Apply
 	replay  string   // how to repeat the last Chaos
 	checked int      // how many events SameState has checked
@@ -69,7 +72,8 @@ func WithCommands(f func(r *rand.Rand) []byte) Option { return func(s *settings)
 //	rafttest.WithState(func(m fsm.StateMachine) any { return m.(*bank).accounts })
 //
 // Values are compared as [reflect.DeepEqual] does, but nil and empty maps and slices are equal, and
-// functions, channels and locks don't matter.
+// functions, channels and locks don't matter. With this option, the answers of typed queries may
+// change at a restart.
 func WithState(f func(machine fsm.StateMachine) any) Option {
 	return func(s *settings) { s.state = f }
 }
@@ -104,6 +108,7 @@ func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Opt
 	}
 	repeatable(t, 1)
 	g := &Group{t: t, settings: settings{machine: machine}, network: transport.NewNetwork(1)}
+	g.alone = isAlone(t)
 	g.journal.sessions = map[raft.LogID]bool{}
 	for _, o := range opts {
 		o(&g.settings)
@@ -266,6 +271,11 @@ func (g *Group) stop() {
 	if !g.t.Failed() {
 		g.checkSessions()
 	}
+	if g.t.Failed() {
+		g.later.close()
+	} else if mistake := g.later.finish(); mistake != "" {
+		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
+	}
 	if left := leftBehind(); left != "" {
 		// No error, because a cleanup from before New may still stop them. If not, the log is shown.
 		g.t.Log("rafttest: all members have stopped, but other goroutines are still there. If this " +
@@ -277,8 +287,12 @@ func (g *Group) stop() {
 // leftBehind returns where the goroutines were started that are in the bubble with the test.
 func leftBehind() string {
 	synctest.Wait() // some are just ending
-	stacks := make([]byte, 1<<20)
-	all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
+	var stacks []byte
+	for size := 1 << 16; len(stacks) == cap(stacks); size *= 4 {
+		stacks = make([]byte, size)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+	}
+	all := strings.Split(string(stacks), "\n\n")
 	_, bubble, _ := strings.Cut(all[0], "synctest bubble ")
 	bubble, _, _ = strings.Cut(bubble, "]")
 	places := ""

@@ -2,9 +2,11 @@ package rafttest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -18,11 +20,12 @@ func (c *checker) firstMistake() string {
 		return c.sameMembers()
 	}
 	first := c.replay(1)
+	c.reference = first
 	for i, check := range []func(*trial) string{
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
-		c.dependsOnClock, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving, c.losesState,
-		c.keepsState, c.losesIndex, c.dependsOnPast, c.contradictsModel, c.digestsDiffer,
-		c.losesResults,
+		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
+		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex, c.dependsOnPast,
+		c.contradictsModel, c.digestsDiffer, c.losesResults,
 	} {
 		if mistake := check(first); mistake != "" {
 			c.found = i
@@ -179,33 +182,69 @@ func (c *checker) changesWhileSaving(first *trial) string {
 }
 
 func (c *checker) losesState(first *trial) string {
-	return c.restoresBadly(first, false, "The snapshot lacks a part of the state, or Restore does: "+
-		"save and set every field that Apply uses")
+	return c.restoresBadly(first, false, c.lossAdvice)
+}
+
+// lossAdvice says what to do if the snapshot after some events lacks something.
+func (c *checker) lossAdvice(cut int) string {
+	t := c.begin()
+	typed, ok := t.machine.(typedMachine)
+	if !ok {
+		return "The snapshot lacks a part of the state, or Restore does: save and set every field that " +
+			"Apply uses"
+	}
+	c.apply(t, 0, cut, 1)
+	if _, err := save(t.machine); err == nil && len(typed.Losses()) > 0 {
+		return strings.Join(typed.Losses(), "\n")
+	}
+	return "The snapshot lacks a part of the state: store every field that commands and queries use, " +
+		"or derive it with typed.Rebuild"
 }
 
 func (c *checker) keepsState(first *trial) string {
-	return c.restoresBadly(first, true, "That is only so if the state machine was used before. "+
-		"Restore must replace the whole state: make new maps and slices, and set every field")
+	return c.restoresBadly(first, true, func(int) string {
+		return "That is only so if the state machine was used before. Restore must replace the whole " +
+			"state: make new maps and slices, and set every field"
+	})
 }
 
 // restoresBadly continues from each snapshot, with new state machines, or with some that have
 // applied everything before.
-func (c *checker) restoresBadly(first *trial, used bool, advice string) string {
+func (c *checker) restoresBadly(first *trial, used bool, advice func(cut int) string) string {
 	for _, cut := range c.cuts() {
 		t := c.begin()
 		if used {
 			c.apply(t, 0, len(c.log), 1)
 		}
-		if err := c.resume(t, cut, c.saved[cut]); err != nil {
+		if err := c.restore(t.machine, cut, c.saved[cut]); err != nil {
 			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
 		}
-		if d := c.differ(first, t, cut); d != "" {
+		c.apply(t, cut, c.past, 1)
+		before := c.differsBeforeRepeats(t)
+		c.apply(t, c.past, len(c.log), 1)
+		t.state = c.stateOf(t.machine)
+		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
 			c.log[cut-1].restored = true // for those who look at a part of the log
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
-				"results: %s\n%s%s", c.event(cut-1), d, advice, c.clue(cut, used))
+				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.clue(cut, used))
 		}
 	}
 	return ""
+}
+
+// differsBeforeRepeats looks at a typed state before the repeated commands can mend it. Any other
+// state machine may still hold what has expired, see compare.
+func (c *checker) differsBeforeRepeats(t *trial) string {
+	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
+		return ""
+	}
+	if t.state = c.stateOf(t.machine); t.state == c.saved[c.past].String() {
+		return ""
+	}
+	replayed := c.begin()
+	c.apply(replayed, 0, c.past, 1)
+	replayed.state = c.stateOf(replayed.machine)
+	return fmt.Sprintf("after %s, %s", c.event(c.past-1), stateDifference(replayed, t))
 }
 
 func (c *checker) contradictsModel(first *trial) string {
@@ -246,7 +285,7 @@ func (c *checker) dependsOnPast(first *trial) string {
 		}
 	}
 	if differ == "" {
-		differ = c.compare(first.state, "that of a new state machine to which the whole log is applied")
+		differ = c.compare(first, "that of a new state machine to which the whole log is applied")
 	}
 	if differ == "" {
 		return ""
@@ -266,19 +305,19 @@ func (c *checker) sameMembers() string {
 	if err := c.resume(t, c.past, c.members[0].content); err != nil {
 		return fmt.Sprintf("Restore of the snapshot of %s fails: %v", c.members[0].id, err)
 	}
-	return c.compare(t.state, "that of "+string(c.members[0].id))
+	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
 // compare says which member has another state. All are restored and apply some more commands
 // before: that removes what has expired, and may still be there on some of them only.
-func (c *checker) compare(state, whose string) string {
+func (c *checker) compare(want *trial, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()
 		if err := c.resume(t, c.past, m.content); err != nil {
 			return fmt.Sprintf("Restore of the snapshot of %s fails: %v", m.id, err)
 		}
-		if t.state != state {
-			return fmt.Sprintf("%s's state differs from %s: %s", m.id, whose, difference(t.state, state))
+		if t.state != want.state {
+			return fmt.Sprintf("%s's state differs from %s: %s", m.id, whose, stateDifference(t, want))
 		}
 	}
 	return ""
@@ -294,8 +333,8 @@ func (c *checker) clue(cut int, used bool) string {
 	if err := c.restore(got.machine, cut, c.saved[cut]); err != nil {
 		return ""
 	}
-	if field := changed(text(fieldsOf(want.machine)), text(fieldsOf(got.machine))); field != "" {
-		return ". Look at " + field
+	if path, was, is := changed(want.machine, got.machine); path != "" {
+		return fmt.Sprintf(". Look at %s: %s at the snapshot, %s after the restore", path, was, is)
 	}
 	return ""
 }

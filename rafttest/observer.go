@@ -29,7 +29,11 @@ type call struct {
 }
 
 func newObserver(m *member) *observer {
-	return &observer{id: m.id, machine: m.group.machine(), journal: &m.group.journal, log: m.log,
+	machine := m.group.machine()
+	if t, ok := machine.(typedMachine); ok {
+		t.TypedOnQuery(m.group.queries.add)
+	}
+	return &observer{id: m.id, machine: machine, journal: &m.group.journal, log: m.log,
 		turn: make(chan struct{}, 1)}
 }
 

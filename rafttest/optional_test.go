@@ -200,7 +200,12 @@ func TestARetryGetsAnEqualResultOrTheTestFails(t *testing.T) {
 			require.Empty(t, inSession.errors+plain.lines)
 			continue
 		}
-		require.Contains(t, inSession.errors, c.want)
+		if c.want == text {
+			require.Empty(t, inSession.errors, "the program may compare errors by their text")
+			require.Contains(t, inSession.lines, c.want)
+		} else {
+			require.Contains(t, inSession.errors, c.want)
+		}
 		require.Contains(t, plain.lines, c.want)
 		require.Contains(t, failure(t, machine, func(g *rafttest.Group) {
 			g.Apply([]byte("add"))

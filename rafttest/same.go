@@ -9,10 +9,15 @@ import (
 // SameState waits until all running members have applied the same entries, and fails the test if
 // their state machines differ, in their state or in the results of commands.
 //
-// It also applies the whole log to new state machines, in many ways: a second later, in other
-// batches, continued from snapshots at several places, with some commands once more at the end.
-// That finds mistakes before they do harm, and the reason if they have done some. The digests of
-// an [fsm.Digester] must be equal, too, and see [WithSessions] for results.
+// It also applies the whole log to new state machines, in many ways: a second later, in another
+// time zone, in other batches, continued from snapshots at several places, with some commands once
+// more at the end. That finds mistakes before they do harm, and the reason if they have done some.
+// The digests of an [fsm.Digester] must be equal, too, and see [WithSessions] for results. The typed
+// queries that the test has asked must change nothing, and answer the same after a restore.
+//
+// When the test has ended, the log is applied once more, decades later. That is left out if other
+// goroutines are still in the bubble. The other zone is left out in a parallel test, and with the
+// race detector.
 func (g *Group) SameState() {
 	g.t.Helper()
 	members := g.settled()
@@ -32,8 +37,15 @@ func (g *Group) SameState() {
 	if mistake := c.find(); mistake != "" {
 		g.fail("%s", mistake)
 	}
+	g.later.close()
+	g.later = c.prepareLater()
 	if c.hint != "" && !hinted {
 		g.t.Log("rafttest: " + c.hint)
+	}
+	if t, ok := members[0].observer.machine.(typedMachine); ok && !hinted {
+		for _, loss := range t.Losses() {
+			g.t.Log("rafttest: this has done no harm in this test, but " + loss)
+		}
 	}
 }
 
@@ -70,6 +82,7 @@ func (g *Group) checker() *checker {
 	defer g.journal.mu.Unlock()
 	c := newChecker(&g.settings, g.journal.log())
 	c.empty, c.mismatch, c.backup = g.empty, g.journal.mismatch, g.journal.backup
+	c.queries, c.alone = g.queries.list(), g.alone
 	c.repeat()
 	return c
 }

@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -12,7 +13,8 @@ import (
 // WithSessions says that the program applies its commands in sessions, see node.Once. The test
 // then fails for any result that a retry would not get after a restart, such as a struct that is
 // not registered with encoding/gob, or a sentinel error. Without it, that only holds for the
-// commands that the test itself applies in a session.
+// commands that the test itself applies in a session, and an error only gets a note: a program may
+// compare errors by their text.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
 // losesResults looks for a result that a session could not repeat. That is a mistake only in a
@@ -34,6 +36,7 @@ func (c *checker) losesResults(first *trial) string {
 			if onlyText(err, again) {
 				continue
 			}
+			needed = c.sessions
 			problem = "would come back as its text, so errors.Is and errors.As would fail\nReturn a code " +
 				"instead, or an error of a type that is registered with encoding/gob"
 		}
@@ -42,7 +45,7 @@ func (c *checker) losesResults(first *trial) string {
 		if needed {
 			return mistake
 		}
-		c.hint = "this matters only if the program uses sessions, see WithSessions: " + mistake
+		c.hint = cmp.Or(c.hint, "this fails the test only with WithSessions: "+mistake)
 	}
 	return ""
 }
@@ -80,5 +83,7 @@ func (g *Group) checkSessions() {
 	mistake := c.guard(func() string { return c.losesResults(c.replay(1)) })
 	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
 		g.t.Errorf("rafttest: %s", mistake)
+	} else if mistake == "" && c.hint != "" {
+		g.t.Log("rafttest: " + c.hint)
 	}
 }

@@ -23,6 +23,7 @@ type simulation struct {
 	restores []*moment // whose snapshots any member has restored
 	empty    string    // see checker
 	report   record.Report
+	later    *later // nil: the run has shown a mistake
 
 	mismatch   string               // see journal
 	mismatched *moment              // where that was seen
@@ -82,8 +83,11 @@ func (r *simulation) check() mistake {
 	for {
 		select {
 		case violation := <-done:
-			defer r.close()
-			return r.judge(violation)
+			m := r.judge(violation)
+			if r.close(); m.text == "" {
+				m.text = r.later.finish()
+			}
+			return m
 		case <-time.After(patience):
 		}
 		if c := r.call.Load(); c != nil && time.Since(c.begun) >= patience {
@@ -124,6 +128,9 @@ func (r *simulation) judge(violation string) mistake {
 	defer c.close()
 	if text := c.find(); text != "" {
 		return mistake{text, c}
+	}
+	if r.failure == "" {
+		r.later = c.prepareLater()
 	}
 	return mistake{text: r.failure}
 }

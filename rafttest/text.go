@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/fsm"
 )
 
 // text describes a value completely, with one line for each part, such as
@@ -154,9 +156,10 @@ func difference(a, b string) string {
 	return part(a) + " and " + part(b)
 }
 
-// changed names the first part of a value that a restore has not brought back, or returns "".
-func changed(saved, restored string) string {
-	before, after := parts(saved), parts(restored)
+// changed returns the first part in which two state machines differ, with its two values. The
+// path is empty if there is none.
+func changed(a, b fsm.StateMachine) (path, inA, inB string) {
+	before, after := parts(text(fieldsOf(a))), parts(text(fieldsOf(b)))
 	for path := range after {
 		if _, known := before[path]; !known {
 			before[path] = "missing"
@@ -164,9 +167,16 @@ func changed(saved, restored string) string {
 	}
 	for _, path := range slices.Sorted(maps.Keys(before)) {
 		if now := cmp.Or(after[path], "missing"); now != before[path] {
-			return fmt.Sprintf("%s: %s at the snapshot, %s after the restore", path, brief(before[path]),
-				brief(now))
+			return cmp.Or(path, "the state"), brief(before[path]), brief(now)
 		}
+	}
+	return "", "", ""
+}
+
+// fieldDifference is [changed] as a clause, or "".
+func fieldDifference(a, b fsm.StateMachine) string {
+	if path, inA, inB := changed(a, b); path != "" {
+		return fmt.Sprintf("%s is %s or %s", path, inA, inB)
 	}
 	return ""
 }

@@ -17,14 +17,17 @@ type checker struct {
 	*settings
 	empty string // the state of the very first machine, when it was new
 
-	log      []event          // what was applied, and some of it again
-	past     int              // how much of log was applied
-	saved    map[int]*content // snapshots, by the number of events in them
-	members  []saved          // what the members have now
-	mismatch string           // see journal
-	backup   bool             // see journal
-	hint     string           // what would be a mistake in another program
-	found    int              // which check of firstMistake has found something
+	log       []event          // what was applied, and some of it again
+	past      int              // how much of log was applied
+	saved     map[int]*content // snapshots, by the number of events in them
+	members   []saved          // what the members have now
+	mismatch  string           // see journal
+	backup    bool             // see journal
+	hint      string           // what would be a mistake in another program
+	queries   []query          // that the test has asked
+	alone     bool             // no other test runs, see isAlone
+	reference *trial           // the first one
+	found     int              // which check of firstMistake has found something
 
 	machines  []fsm.StateMachine               // all that were created
 	first     atomic.Pointer[fsm.StateMachine] // of them, for messages
@@ -224,11 +227,28 @@ func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
 func (c *checker) differ(a, b *trial, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {
-			return fmt.Sprintf("%s returns %s or %s", c.event(i), brief(a.results[i]), brief(b.results[i]))
+			d := fmt.Sprintf("%s returns %s or %s", c.event(i), brief(a.results[i]), brief(b.results[i]))
+			if field := fieldDifference(a.machine, b.machine); field != "" && a.state != b.state {
+				d += ", and at the end " + field
+			}
+			return d
 		}
 	}
 	if a.state != b.state {
-		return "the state at the end is " + difference(a.state, b.state)
+		return "the states at the end differ: " + stateDifference(a, b)
 	}
 	return ""
+}
+
+// stateDifference shows how two states differ. The snapshot of package typed means nothing to
+// users, and any other may be binary, so it also names a field.
+func stateDifference(a, b *trial) string {
+	field, bytes := fieldDifference(a.machine, b.machine), difference(a.state, b.state)
+	switch _, typed := a.machine.(typedMachine); {
+	case field == "":
+		return bytes
+	case typed:
+		return field
+	}
+	return bytes + "; " + field
 }

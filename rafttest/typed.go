@@ -14,6 +14,10 @@ type typedMachine interface {
 	TypedCommand(cmd []byte) (name string, arg any, key []byte)
 	TypedWithoutKey(cmd []byte) []byte
 	TypedResult(cmd []byte, value any) any
+	TypedOnQuery(f func(name string, arg []byte))
+	TypedQueryArgument(name string, arg []byte) any
+	TypedAnswer(name string, arg []byte) any
+	Losses() []string
 }
 
 // withoutKeys returns the commands that have an idempotency key, without it. To repeat them only as

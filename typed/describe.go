@@ -40,10 +40,31 @@ func (m *machine[S]) TypedResult(cmd []byte, value any) any {
 	if command == nil || len(reply) == 0 {
 		return value
 	}
-	if reply[0] == replyResult {
-		return command.anyResult(reply[1:])
+	return command.anyReply(applying, reply)
+}
+
+// TypedOnQuery has f called for each query. No member may have the machine yet.
+func (m *machine[S]) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
+
+// TypedQueryArgument decodes what that function has got.
+func (m *machine[S]) TypedQueryArgument(name string, arg []byte) any {
+	return m.app.queries[name].anyArg(arg)
+}
+
+// TypedAnswer runs a query, and returns its result or its error.
+func (m *machine[S]) TypedAnswer(name string, arg []byte) any {
+	reply, err := m.query(m.app.queries[name], arg)
+	if err != nil {
+		return errors.New(err.Error())
 	}
-	_, err := decodeReply(applying, command, coder[struct{}]{}, reply)
+	return m.app.queries[name].anyReply(querying, reply)
+}
+
+func (m *method) anyReply(op operation, reply []byte) any {
+	if reply[0] == replyResult {
+		return m.anyResult(reply[1:])
+	}
+	_, err := decodeReply(op, m, coder[struct{}]{}, reply)
 	return errors.New(err.Error())
 }
 

@@ -30,6 +30,7 @@ type machine[S any] struct {
 
 	pressure keyPressure
 	inspections
+	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
 
 	ended atomic.Bool // see errEnded
 
@@ -159,6 +160,9 @@ func (m *machine[S]) query(q *method, arg []byte) ([]byte, error) {
 	}
 	if m.torn {
 		return nil, fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
+	}
+	if m.onQuery != nil {
+		m.onQuery(q.name, arg)
 	}
 	return q.run(m.state, raft.Entry{}, arg)
 }

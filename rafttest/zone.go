@@ -1,0 +1,40 @@
+package rafttest
+
+import (
+	"os"
+	"testing"
+	"time"
+)
+
+// farZone differs from most zones in the hour and the minute, and from UTC also in the date on
+// which virtual time begins.
+var farZone = time.FixedZone("far", -(9*60+30)*60)
+
+// isAlone reports whether a test may change time.Local: it is not parallel, and the race detector
+// is off, which would object to any goroutine that reads the clock.
+func isAlone(t testing.TB) (yes bool) {
+	defer func() { _ = recover() }() // Setenv panics in a parallel test
+	t.Setenv(seedVariable, os.Getenv(seedVariable))
+	return !raceDetector
+}
+
+// dependsOnZone replays the log as on a machine in another zone. That changes time.Local, which
+// belongs to the whole process.
+func (c *checker) dependsOnZone(first *trial) string {
+	if !c.alone {
+		return ""
+	}
+	local := time.Local
+	defer func() { time.Local = local }()
+	time.Local = farZone
+	far := c.replay(1)
+	if fieldDifference(first.machine, far.machine) == "" {
+		far.state = first.state // a snapshot may write the same instant with another offset
+	}
+	if d := c.differ(first, far, 0); d != "" {
+		return "the same log gives different results in another time zone: " + d + "\nThe state must " +
+			"not depend on the zone of the machine: call UTC or In after time.Unix, and don't use " +
+			"time.Local. The entry's Time is in UTC"
+	}
+	return ""
+}
