@@ -6,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // slowBeats makes virtual time cheaper.
@@ -127,5 +129,28 @@ func TestACreateThatLostItsAnswerDoesNotUndoADelete(t *testing.T) {
 		names, err := c.Groups(r.minute())
 		require.NoError(t, err)
 		require.Empty(t, names)
+	})
+}
+
+// No process knows of a deletion, so only the group's own log can refuse.
+func TestAGroupServesNothingAfterItsLastEntry(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		id := r.createWith("acme", 7)
+		_, err := r.member("n1", id).Apply(r.minute(), []byte(bridge.End))
+		require.NoError(t, err)
+		_, err = r.member("n1", id).Snapshot(r.minute())
+		require.ErrorContains(t, err, "it was deleted", "a snapshot would lose that entry")
+		r.kill("n1")
+		r.start("n1")
+		r.awaitRegistered("n1")
+
+		for _, target := range []typed.Target{r.member("n1", id), r.up["n2"].Group("acme")} {
+			_, err = tallyAdd.Do(r.minute(), target, 1)
+			require.ErrorIs(t, err, ErrNoGroup)
+			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+			_, err = tallySum.Do(r.minute(), target, struct{}{})
+			require.ErrorIs(t, err, ErrNoGroup)
+		}
 	})
 }

@@ -1,13 +1,17 @@
 package cluster
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 func TestOneProcessHoldsTheDirectorysVersion(t *testing.T) {
@@ -30,5 +34,30 @@ func TestOneProcessHoldsTheDirectorysVersion(t *testing.T) {
 		holds["n3"] = true // too late, but that stops nothing
 		restart()
 		require.NoError(t, r.up["n3"].Delete(r.minute(), "acme"))
+	})
+}
+
+func TestHoldingTheApplicationsVersionHoldsTheDirectorys(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		app, dir := typed.New[tally](), t.TempDir()
+		typed.Command(app, "new", func(*tally, raft.Entry, int) (int, error) { return 0, nil },
+			typed.Since(1))
+		rises := func(o Options) bool {
+			tr := transport.NewNetwork(1).Transport("n1:1")
+			defer tr.Close()
+			o.Seeds, o.Admit, o.Replicas = []string{"n1:1"}, autopilot.AdmitAll, 1
+			c, err := Start(t.Context(), node.HostOptions{
+				ID: "n1", Dir: dir, Transport: tr, Logger: slog.New(slog.DiscardHandler),
+			}, app, o)
+			require.NoError(t, err)
+			defer c.Stop(t.Context())
+			require.NoError(t, c.Create(t.Context(), "acme"))
+			time.Sleep(10 * time.Second)
+			return c.upgraded()
+		}
+		lower := func(_ string, o *node.Options) { o.Version = 0 }
+		require.False(t, rises(Options{HoldVersion: true, Configure: lower}))
+		require.False(t, rises(Options{Configure: lower}))
+		require.True(t, rises(Options{}))
 	})
 }
