@@ -102,8 +102,8 @@ func (c *Cluster) awaitClaims() {
 	}
 }
 
-// lookUp returns the current record of a name. A new directory says that there is none only when the
-// processes have had time to claim their groups.
+// lookUp returns the current record of a name. A new directory says that there is none only when
+// the processes have had time to claim their groups.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
 	for {

@@ -48,9 +48,9 @@ func TestALostDirectoryIsRebuiltByAdoption(t *testing.T) {
 			require.NoError(t, os.RemoveAll(filepath.Join(r.dirs[p], "directory")))
 			r.start(p)
 		}
-		r.awaitRegistered(all...)
-		time.Sleep(30 * time.Second)
 		c := r.up["n1"]
+		require.NoError(t, c.pilot.Bootstrap(r.minute()))
+		r.awaitRegistered(all...)
 
 		row := adminjson.GroupRow{Group: id, Voters: all, Index: 2}
 		require.NoError(t, operated{c}.Adopt(r.minute(), row))

@@ -118,7 +118,9 @@ func TestACreateThatLostItsAnswerDoesNotUndoADelete(t *testing.T) {
 		})
 		created, ctx := make(chan error, 1), r.minute()
 		go func() { created <- r.up["n4"].Create(ctx, "acme") }()
-		r.eventually("the group exists", func() bool { return c.dir.group("acme").Phase == directory.Ready })
+		r.eventually("the group exists", func() bool {
+			return c.dir.group("acme").Phase == directory.Ready
+		})
 		require.NoError(t, c.Delete(r.minute(), "acme"))
 		time.Sleep(6 * time.Second)
 		back(transport.Link{})

@@ -32,8 +32,8 @@ type replicas struct {
 	busy      map[raft.GroupID]bool
 	failed    map[raft.GroupID]bool // to be tried again, and logged already
 	// tickets are the groups that this process may bootstrap. It gets one by applying the entry that
-	// names this very run as a founder, which happens once, and uses it up when the replica starts. So
-	// neither a replay, nor a restored directory, nor a lost disk can make it found a group again.
+	// names this very run as a founder, which happens once, and uses it up when the replica starts.
+	// So neither a replay, nor a restored directory, nor a lost disk can make it found a group again.
 	tickets map[raft.GroupID][]directory.Founder
 	heralds map[raft.GroupID]herald
 }
@@ -63,7 +63,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
 	if !c.upgraded() { // a deletion may count the replicas, and has to know of this one
-		err = c.propose(ctx, directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
+		err = c.propose(ctx,
+			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
 		err = directory.ErrDrained
 	}
@@ -191,8 +192,8 @@ func (c *Cluster) finishTending(id raft.GroupID, err error) {
 		return
 	}
 	if !known && !errors.Is(err, node.ErrGroupInUse) {
-		c.log.Warn("cluster: can't start or delete a replica yet, and keeps trying", "group", string(id),
-			"error", err)
+		c.log.Warn("cluster: can't start or delete a replica yet, and keeps trying",
+			"group", string(id), "error", err)
 	}
 	pause := c.timeout
 	if known {

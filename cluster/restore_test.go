@@ -151,6 +151,7 @@ func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
 			r.start(id)
 		}
+		require.NoError(t, r.up["n1"].pilot.Bootstrap(r.minute()))
 		time.Sleep(30 * time.Second)
 		r.requireSum("b", 7)
 		_, err := tallyAdd.Do(r.minute(), r.up["n1"].Group("c"), 1)

@@ -15,7 +15,8 @@ type standing struct {
 	// namesake: the directory speaks of an adopted group, and the replica here belongs to another one
 	// of that id.
 	namesake bool
-	// claimable: the directory has not seen the group work, or never heard of it, and its name is open.
+	// claimable: the directory has not seen the group work, or never heard of it, and its name is
+	// open.
 	claimable bool
 }
 
@@ -31,7 +32,8 @@ func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
 		st.dead, st.givenUp, life = s.Dead(id), s.GivenUp(id), s.Life(id)
 		name, unknown := s.Claimable(id)
 		holder, taken := s.Group(name)
-		st.claimable = st.Phase == directory.Found || unknown && (!taken || holder.Phase == directory.Found)
+		st.claimable = st.Phase == directory.Found ||
+			unknown && (!taken || holder.Phase == directory.Found)
 	})
 	if life != 0 {
 		own, _ := notice.Unwrap(c.host).Trace(id)

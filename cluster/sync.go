@@ -16,8 +16,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A copy of the directory says where to try. Before a process says that something does not exist, it
-// brings its copy up to date: from the directory's leader, or else from any process that reaches it.
+// A copy of the directory says where to try. Before a process says that something does not exist,
+// it brings its copy up to date: from the directory's leader, or else from any process that reaches
+// it.
 
 const (
 	// trustTimeouts is for how many election timeouts a copy that was up to date can be trusted about

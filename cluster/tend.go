@@ -177,8 +177,8 @@ func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
 	})
 }
 
-// reportFounded tells the directory when a group has committed an entry. A replica with data does so
-// at once: that directory has gone back in time.
+// reportFounded tells the directory when a group has committed an entry. A replica with data does
+// so at once: that directory has gone back in time.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.standingOf(id); st.Staged() {

@@ -17,7 +17,9 @@ import (
 func TestOneProcessHoldsTheDirectorysVersion(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		holds := map[raft.PeerID]bool{"n3": true}
-		r := newRig(t, 3, slowBeats, func(h *node.HostOptions, o *Options) { o.HoldVersion = holds[h.ID] })
+		r := newRig(t, 3, slowBeats, func(h *node.HostOptions, o *Options) {
+			o.HoldVersion = holds[h.ID]
+		})
 		restart := func() { r.stop("n3"); r.start("n3"); r.awaitRegistered("n3") }
 		r.createWith("acme", 1)
 		require.NoError(t, r.up["n1"].Delete(r.minute(), "acme"))

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errEnded is all that the machine answers after [bridge.End]. It takes no more snapshots either, so
-// that entry stays in the log, and every replica gets it.
+// errEnded is all that the machine answers after [bridge.End]. It takes no more snapshots either,
+// so that entry stays in the log, and every replica gets it.
 var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
 // ends notes the last entry of the group, and reports whether e is that entry or follows it.

@@ -140,7 +140,9 @@ func DecodeState(data []byte) (*State, error) {
 }
 
 // EncodeStep returns the line of a journal for a command that was applied.
-func EncodeStep(index raft.Index, c *Command) []byte { return encode(c.Version(), &step{index, *c}) }
+func EncodeStep(index raft.Index, c *Command) []byte {
+	return encode(c.Version(), &step{index, *c})
+}
 
 // DecodeJournal returns the state after an image and the steps that follow it. It stops at a step
 // that it can't read, as a crash leaves one. The errors are those of [DecodeState].

@@ -52,7 +52,9 @@ func goldenCommands() (all []Command) {
 // goldenCommands2 continues with the commands of version 2, and leaves its new state.
 func goldenCommands2() []Command {
 	found := func(name string, number uint64) Adopt {
-		return Adopt{Name: name, ID: NewID(name, oldTag, number), Replicas: ids{"a"}, Voters: 1, Limit: 100}
+		return Adopt{
+			Name: name, ID: NewID(name, oldTag, number), Replicas: ids{"a"}, Voters: 1, Limit: 100,
+		}
 	}
 	return append(goldenCommands(),
 		Command{Assign: []Assignment{{"ready.abc123-1", ids{"a", "b", "c"}, 3, 4, 7}}},

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Groups are deleted while processes catch up by chance, polls are slow, and leaders change. Process
-// e is lost, and never answers.
+// Groups are deleted while processes catch up by chance, polls are slow, and leaders change.
+// Process e is lost, and never answers.
 func TestTheCollectorWaitsForEveryProcessThatMayServe(t *testing.T) {
 	const patience, expiry, faults = 5 * time.Second, 11 * time.Second, 60 * time.Second
 	for seed := range uint64(100) {

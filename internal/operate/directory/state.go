@@ -41,7 +41,7 @@ type Process struct {
 	MaxGroups int               `json:"max_groups"`
 	Run       uint64            `json:"run,string"` // drawn anew at each start
 	State     notice.State      `json:"state,omitempty"`
-	NoLeaders bool              `json:"no_leaders,omitempty"` // it leads only the groups that no other can
+	NoLeaders bool              `json:"no_leaders,omitempty"` // it leads only where no other can
 }
 
 // Peer returns the process as a member.
@@ -81,9 +81,11 @@ type Group struct {
 	Conf     raft.Index    `json:"conf,omitempty"`
 	Term     raft.Term     `json:"term,omitempty"`
 
-	// Joining are the targets of moves, which version 1 adds to the Replicas when it deletes the group.
+	// Joining are the targets of moves, which version 1 adds to the Replicas when it deletes the
+	// group.
 	Joining []raft.PeerID `json:"joining,omitempty"`
-	// ByLog: the group is Deleting, and ends by an entry of its own log. Otherwise see [Group.Counted].
+	// ByLog: the group is Deleting, and ends by an entry of its own log. Otherwise see
+	// [Group.Counted].
 	ByLog bool `json:"by_log,omitempty"`
 }
 
