@@ -133,6 +133,9 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 	if err != nil {
 		return nil, err
 	}
+	if len(l.flights) == 0 && e.now-l.provenAt > 2*patienceTicks {
+		l.proven = false // it has only carried replies, so nothing has checked it since
+	}
 	q := l.queue(service, true)
 	if q.calls >= maxCalls {
 		return nil, fmt.Errorf("%w: %d requests wait for it", raft.ErrBusy, q.calls)

@@ -210,3 +210,12 @@ func TestPeerThatCannotReplyIsInTrouble(t *testing.T) {
 		require.NoError(t, a.Trouble(c.peer, nil))
 	})
 }
+
+// B has only replied so far, so it has not kept checking the link.
+func TestFirstRequestDoesNotTrustAnOldAcknowledgement(t *testing.T) {
+	inPair(t, func(t *testing.T, net *transport.Network, a, b *process) {
+		setLinks(net, transport.Link{Cut: true})
+		time.Sleep(3 * patience)
+		require.ErrorIs(t, <-b.beginCall(t.Context(), a, "echo"), ErrNotServed)
+	})
+}
