@@ -14,8 +14,6 @@ import (
 // detourService sends a call on to a process that its caller can't reach.
 const detourService = "detour"
 
-var errDoubted = errors.New("another process can't reach it, and it has not answered this one lately")
-
 // serveDetour makes one attempt, and returns its outcome as it is.
 func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
 	id, encoded, err := decodeDetour(body)
@@ -30,12 +28,21 @@ func (c *Cluster) serveDetour(ctx context.Context, _ raft.PeerID, body []byte) (
 	if err == nil {
 		// More often the process is gone than the link. A command that was sent to it would end with
 		// an unknown outcome, instead of waiting for the next leader.
-		err = c.rpc.Trouble(to, errDoubted)
+		err = c.ping(ctx, to)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("through process %s: %w: %v", c.hostOpts.ID, rpc.ErrNotServed, err)
 	}
 	return c.rpc.Call(ctx, to, call.service(), encoded)
+}
+
+// ping returns nil if a process answers now. It sends an empty call, which every release refuses.
+func (c *Cluster) ping(ctx context.Context, to raft.Peer) error {
+	_, err := c.rpc.Call(ctx, to, groupService, nil)
+	if errors.Is(err, rpc.ErrNotServed) || errors.Is(err, rpc.ErrNoAnswer) {
+		return err
+	}
+	return nil
 }
 
 // anyOther returns a process at random, or nothing if the choice falls on this one.

@@ -259,8 +259,7 @@ func TestHangingGroupTakesOnlyItsShare(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		require.EqualValues(t, 2*limit-limit/2, busy.Load())
 		// Wherever the other group is, the crowded process has room to answer for it.
-		other := groupCall{op: opQuery, group: r.leader.dir.group("other").ID, name: "sum",
-			patience: time.Second}
+		other := groupCall{op: opApply, group: r.leader.dir.group("other").ID, body: tallyAdd.Encode(1)}
 		crowded := raft.Peer{ID: r.leader.hostOpts.ID, Addr: rigAddr(r.leader.hostOpts.ID)}
 		if _, err := r.outsider.rpc.Call(r.minute(), crowded, groupService, other.encode()); err != nil {
 			require.ErrorIs(t, err, raft.ErrNotLeader)

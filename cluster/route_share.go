@@ -12,8 +12,9 @@ type load struct{ calls, bytes int }
 
 func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes + bytes} }
 
-// admits reports whether a group gets another call: its first, or while it holds less than is free. So
-// one group gets half of the room, and n groups that hang leave a part in n+1 once they have evened out.
+// admits reports whether a group gets another call: its first, or while it holds less than is free.
+// So one group gets half of the room, and n groups that hang leave a part in n+1 once their calls
+// have evened out.
 func admits(limit, all, own load, bytes int) bool {
 	return own.calls == 0 ||
 		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
