@@ -197,8 +197,8 @@ func (c *checker) lossAdvice(cut int) string {
 	if _, err := save(t.machine); err == nil && len(typed.Losses()) > 0 {
 		return strings.Join(typed.Losses(), "\n")
 	}
-	return "The snapshot lacks a part of the state: store every field that commands and queries use, " +
-		"or derive it with typed.Rebuild"
+	return "The snapshot lacks a part of the state: store every field that commands and queries " +
+		"use, or derive it with typed.Rebuild"
 }
 
 func (c *checker) keepsState(first *trial) string {

@@ -12,7 +12,7 @@ import (
 // It also applies the whole log to new state machines, in many ways: a second later, in another
 // time zone, in other batches, continued from snapshots at several places, with some commands once
 // more at the end. That finds mistakes before they do harm, and the reason if they have done some.
-// The digests of an [fsm.Digester] must be equal, too, and see [WithSessions] for results. The typed
+// The digests of an [fsm.Digester] must be equal, too, and see [WithSessions] for results. Typed
 // queries that the test has asked must change nothing, and answer the same after a restore.
 //
 // When the test has ended, the log is applied once more, decades later. That is left out if other
