@@ -55,7 +55,8 @@ func (c *Cluster) ownNotice() notice.State {
 	return ""
 }
 
-// isNew reports whether the disk is empty. The release 8c3307c8 stores no notice of an active process.
+// isNew reports whether the disk is empty. The release 8c3307c8 stores no notice of an active
+// process.
 func (c *Cluster) isNew() bool {
 	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
 }

@@ -177,7 +177,9 @@ func (t *tool) drainProcess(
 
 const drainPause = 500 * time.Millisecond // between two looks
 
-func (t *tool) awaitEmpty(ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool) error {
+func (t *tool) awaitEmpty(
+	ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool,
+) error {
 	var line atomic.Pointer[string]
 	line.Store(new(string))
 	defer t.showProgress(ctx, func(context.Context) string { return *line.Load() })()

@@ -21,10 +21,11 @@ type round struct {
 	now      time.Duration // when it began, by the looks
 	outages  Outages
 	states   map[raft.PeerID]notice.State // of the drained processes
-	client                                // of the processes that are heard
-	closing  atomic.Bool                  // the decision is out of date: steps under way end, and no other begins
-	ended    chan bool                    // see run
-	moved    moved
+
+	client              // of the processes that are heard
+	closing atomic.Bool // the decision is out of date: steps under way end, and no other begins
+	ended   chan bool   // see run
+	moved   moved
 }
 
 func (m *Loop) newRound(d Decision, listed roster) *round {
