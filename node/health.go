@@ -60,6 +60,11 @@ func (n *Node) Health() Health {
 	if inspected := bridge.Find[bridge.Inspected](n.opts.StateMachine); inspected != nil {
 		v.Warnings = append(v.Warnings, health.OfLosses(n.opts.ID, inspected.Losses())...)
 	}
+	if n.actor != nil {
+		for _, w := range n.actor.Warnings() {
+			v.Warnings = append(v.Warnings, health.Finding{Kind: w.Kind, Text: w.Text})
+		}
+	}
 	return Health{
 		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,
 		Problems: findings(v.Problems), Warnings: findings(v.Warnings),

@@ -22,6 +22,8 @@ type Host struct {
 
 	opts    HostOptions
 	runtime *replica.Host
+
+	ownCommands chan struct{} // see maxOwnCommands
 }
 
 // adminHandle lets package admin store drains and deletions in the Host that embeds it.
@@ -46,7 +48,8 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, err
 	}
 	o.Logger = h.Logger()
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h}, nil
+	own := make(chan struct{}, maxOwnCommands)
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), o, h, own}, nil
 }
 
 // ID returns HostOptions.ID.

@@ -40,6 +40,7 @@ func (h *Host) Start(o Options) (*Node, error) {
 	if err := h.runtime.Start(n.replica); err != nil {
 		return nil, err
 	}
+	n.started()
 	return n, nil
 }
 

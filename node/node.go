@@ -14,6 +14,7 @@ type Node struct {
 	replica *replica.Replica
 	host    *Host // nil: it was made by Start
 	opts    Options
+	actor   actor // nil: the state machine is none
 
 	translated atomic.Pointer[translation] // see statusOf
 	refused    refusals
@@ -36,6 +37,9 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
 	}, given.tuning().tuned())
+	if n.actor = bridge.Find[actor](o.StateMachine); n.actor != nil {
+		n.actor.Attach(actorsMember{n})
+	}
 	return n
 }
 

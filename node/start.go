@@ -28,5 +28,6 @@ func Start(o Options) (*Node, error) {
 	if err := replica.StartSole(n.replica); err != nil {
 		return nil, err
 	}
+	n.started()
 	return n, nil
 }

@@ -137,6 +137,9 @@ func (r *Replica) setStatus(s *View) {
 	if newMembers {
 		v.members = s.Configuration
 	}
+	if s.ledTerm() != before.ledTerm() {
+		r.opts.Owner.Leads(s.ledTerm())
+	}
 	if before == nil {
 		return
 	}

@@ -56,6 +56,8 @@ type Owner interface {
 	Authorize(from raft.PeerID, a Action) error
 	// CheckFirst returns why a group can't be founded from Options.First.
 	CheckFirst() error
+	// Leads reports a term that the member begins to lead, or 0 for its end. It must not wait.
+	Leads(term raft.Term)
 }
 
 // Action is what another member asks for, besides what Raft itself needs.

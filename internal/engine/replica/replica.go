@@ -54,6 +54,7 @@ type Replica struct {
 	tuning         sync.Mutex // held during Tune
 
 	callbacks    callbacks
+	goroutines   goroutines
 	busy         atomic.Pointer[busyError]
 	readables    *member.Readable
 	pendingReads atomic.Int64  // callers in awaitApplied

@@ -124,6 +124,7 @@ func (r *Replica) finish() {
 	r.verifier.running.Wait()
 	r.discarding.Wait()
 	<-r.callbacks.drained()
+	r.goroutines.wait()
 	if err := r.closeStores(); err != nil {
 		r.log.Error(closeFailed, "error", err)
 	}

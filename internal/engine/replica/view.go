@@ -35,6 +35,14 @@ func (v *View) Unreachable(i int) error {
 	return v.unreachable[i]
 }
 
+// ledTerm returns the term that the member leads, or 0. The view may be nil.
+func (v *View) ledTerm() raft.Term {
+	if v == nil || v.Role != core.Leader {
+		return 0
+	}
+	return v.Term
+}
+
 // CatchingUp returns the new voters of a change that is not in the log yet.
 func (v *View) CatchingUp() (ids []raft.PeerID) {
 	if v.Changing == nil {
