@@ -86,7 +86,7 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	read, err := r.c.router.host.Read(q.Options)
 	call := groupCall{
 		op: opQuery, name: q.Name, body: q.Arg, read: read, unless: q.Unless, shape: q.Shape,
-		patience: readTimeouts * r.c.timeout,
+		patience: readTimeouts * r.c.timeout, poll: q.Poll, followers: q.Poll,
 	}
 	if err != nil {
 		return nil, r.fail(&call, raft.NotAppended, err)

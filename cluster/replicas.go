@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -84,14 +85,17 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if st := c.standingOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
 	}
-	var name string
-	c.dir.read(func(s *directory.State) { name = s.NameOf(o.Group) })
+	name := func() (name string) {
+		c.dir.read(func(s *directory.State) { name = s.NameOf(o.Group) })
+		return name
+	}
 	all := node.Options{
 		Group: o.Group, Peers: slices.Clone(o.Peers), Bootstrap: o.Bootstrap,
 		StateMachine: c.newMachine(), Version: c.version,
 	}
+	bridge.Find[bridge.Named](all.StateMachine).SetGroupName(name)
 	if c.opts.Configure != nil {
-		if c.opts.Configure(name, &all); all.Version < c.version {
+		if c.opts.Configure(name(), &all); all.Version < c.version {
 			c.dir.HoldVersion() // the stored replicas start before the directory's member
 		}
 	}

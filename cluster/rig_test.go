@@ -21,7 +21,11 @@ import (
 )
 
 // tally is the application of the tests.
-type tally struct{ Sum int }
+type tally struct {
+	Sum   int
+	Due   time.Time // this and Rings are for [acting]
+	Rings typed.Log[int]
+}
 
 var (
 	tallyApp = typed.New[tally]()

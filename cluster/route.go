@@ -78,8 +78,7 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, 
 	defer cancel()
 	g, err := c.resolve(limited, name)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
-		err = fmt.Errorf("%w: this process knows no such group, and can't check that: %v",
-			raft.ErrNoLeader, err)
+		err = fmt.Errorf("%w: the group is not available: %v", raft.ErrNoLeader, err)
 	}
 	return g, err
 }
@@ -87,13 +86,13 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, 
 // do has a replica serve a call. Its errors are a *raft.Error.
 func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	c := r.c
-	s := search{self: c.hostOpts.ID, timeout: c.timeout}
+	s := search{self: c.hostOpts.ID, timeout: c.timeout, heldAt: time.Now()}
 	for {
 		h, peer, err := r.next(ctx, call, &s)
 		if err != nil {
 			return groupAnswer{}, r.fail(call, raft.NotAppended, err)
 		}
-		attempt := s.attempt(call, h)
+		attempt, begun := s.attempt(call, h), time.Now()
 		answer, err := c.send(ctx, h, peer, &attempt)
 		if err == nil {
 			if r.pin(call.group); !call.anyVoter() && !attempt.followers {
@@ -103,6 +102,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		}
 		leader, _ := raft.LeaderOf(err)
 		s.follow(h, leader)
+		s.ended(call, err, begun, time.Now())
 		switch outcome, cause := call.judge(err); {
 		case outcome != raft.NotAppended:
 			r.pin(call.group)
@@ -134,7 +134,9 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft
 		case ctx.Err() != nil:
 			err = ctx.Err()
 		default:
-			g, err = r.record(ctx)
+			if err = s.abandoned(call, time.Now()); err == nil {
+				g, err = r.record(ctx)
+			}
 		}
 		if err != nil {
 			return hop{}, raft.Peer{}, err

@@ -11,7 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file decides whom a call asks next, and when it gives up. It sends nothing, and reads no clock.
+// This file decides whom a call asks next, and when it gives up. It sends nothing, and reads no
+// clock.
 
 const (
 	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
@@ -26,6 +27,9 @@ const (
 	helperRounds = 4
 	// suspectTimeouts is for how long a query is suspected of having ended a process.
 	suspectTimeouts = 60
+	// watchTimeouts is for how long a watch or a poll looks for a replica. Their contexts may never
+	// end.
+	watchTimeouts = 10
 )
 
 // hop is the way to a replica: straight, or through another process.
@@ -55,6 +59,8 @@ type search struct {
 
 	lost   raft.PeerID // has fallen silent while it had the query
 	lostAt time.Time
+
+	heldAt time.Time // when the call began, or a replica last held it
 }
 
 // next returns the most promising hop that was not tried in this round. It begins with the
@@ -153,18 +159,39 @@ func (s *search) follow(h hop, leader raft.Peer) {
 }
 
 // suspects reports whether a query must end, now that a process has not answered it. No recover
-// catches an overflowed stack or exhausted memory, so the query could end one replica after another.
+// catches an overflowed stack or exhausted memory, so the query could end one replica after
+// another.
 //
 // A process that has not even acknowledged the query was probably gone before. And a watch mostly
 // waits, so it is there at every crash. Those two get another attempt.
 func (s *search) suspects(call *groupCall, id raft.PeerID, acknowledged bool, now time.Time) bool {
-	watch := len(call.unless) > 0
+	watch := call.waits()
 	if call.op != opQuery || watch && !acknowledged {
 		return false
 	}
 	second := s.lost != "" && s.lost != id && now.Sub(s.lostAt) < suspectTimeouts*s.timeout
 	s.lost, s.lostAt = id, now
 	return second || acknowledged && !watch
+}
+
+// ended notes an attempt that has failed. A replica that has held a watch for longer than it may
+// take to read has been serving it.
+func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
+	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
+		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
+	if len(call.unless) > 0 && !unserved && now.Sub(begun) > call.patience {
+		s.heldAt = now
+	}
+}
+
+// abandoned returns an error if a call that waits for news has found no replica for too long.
+func (s *search) abandoned(call *groupCall, now time.Time) error {
+	limit := watchTimeouts * s.timeout
+	if !call.waits() || now.Sub(s.heldAt) < limit {
+		return nil
+	}
+	return fmt.Errorf("%w: no replica has served the call for %v, so changes may be missing; "+
+		"continue on another process; the last attempt: %v", raft.ErrNoLeader, limit, s.refusal)
 }
 
 // endRound prepares the next round, and sets the pause before it. It returns an error if no replica

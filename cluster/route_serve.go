@@ -134,6 +134,9 @@ func serveCommand(
 func (c *Cluster) serveQuery(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
 ) ([]byte, error) {
+	if call.poll {
+		return machine.Poll(ctx, call.name, call.body)
+	}
 	read := func(o bridge.Read) ([]byte, error) {
 		// A replica that is cut off from its group would wait for good, while others could answer.
 		ctx, cancel := context.WithTimeout(ctx, call.patience)

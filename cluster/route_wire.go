@@ -21,8 +21,11 @@ const (
 	opShaped = 3
 )
 
-// flagFollowers is groupCall.followers. A reader ignores other flags.
-const flagFollowers = 1
+// The flags of opShaped are fields of groupCall. A reader ignores other flags.
+const (
+	flagFollowers = 1 << 0
+	flagPoll      = 1 << 1
+)
 
 // groupCall is a command or a query for a replica.
 type groupCall struct {
@@ -39,7 +42,11 @@ type groupCall struct {
 	shape    []byte        // see bridge.Query
 	// followers: a follower may serve the query, too. It is sent only with a shape.
 	followers bool
+	poll      bool // see bridge.Query; likewise
 }
+
+// waits reports whether a replica holds the call until there is news.
+func (call *groupCall) waits() bool { return len(call.unless) > 0 || call.poll }
 
 func (call *groupCall) opName() string {
 	if call.op == opQuery {
@@ -49,7 +56,7 @@ func (call *groupCall) opName() string {
 }
 
 func (call *groupCall) service() string {
-	if len(call.unless) > 0 {
+	if call.waits() {
 		return watchService
 	}
 	return groupService
@@ -77,7 +84,10 @@ func (call *groupCall) encode() []byte {
 	if len(call.shape) > 0 {
 		var flags byte
 		if call.followers {
-			flags = flagFollowers
+			flags |= flagFollowers
+		}
+		if call.poll {
+			flags |= flagPoll
 		}
 		b[0] = opShaped
 		b = append(rpc.AppendBytes(b, call.shape), flags)
@@ -99,7 +109,9 @@ func decodeCall(b []byte) (groupCall, error) {
 		call.command.ExpectTerm = raft.Term(r.Number())
 		call.command.Version = uint32(min(r.Number(), math.MaxUint32))
 	case opShaped:
-		call.op, call.shape, call.followers = opQuery, r.Bytes(), r.Byte()&flagFollowers != 0
+		call.op, call.shape = opQuery, r.Bytes()
+		flags := r.Byte()
+		call.followers, call.poll = flags&flagFollowers != 0, flags&flagPoll != 0
 		if len(call.shape) == 0 {
 			return call, fmt.Errorf("%w: a query lacks its shape", raft.ErrCorrupt)
 		}

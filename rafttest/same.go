@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"context"
+	"math"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,18 +21,12 @@ import (
 // race detector.
 func (g *Group) SameState() {
 	g.t.Helper()
-	members := g.settled()
-	c := g.checker()
+	var c *checker
+	g.wait("commands keep coming, so the members are never at the same entry", func() bool {
+		c = g.checkerOfMembers()
+		return c != nil
+	})
 	defer c.close()
-	for _, m := range members {
-		leave := m.observer.enter("Snapshot")
-		s, err := save(m.observer.machine)
-		leave()
-		if err != nil {
-			g.fail("%s can't take a snapshot: %v", m.id, err)
-		}
-		c.members = append(c.members, saved{m.id, s})
-	}
 	hinted := g.checked > 0
 	g.checked = c.past
 	if mistake := c.find(); mistake != "" {
@@ -42,11 +37,36 @@ func (g *Group) SameState() {
 	if c.hint != "" && !hinted {
 		g.t.Log("rafttest: " + c.hint)
 	}
-	if t, ok := members[0].observer.machine.(typedMachine); ok && !hinted {
+	if t, ok := g.running()[0].observer.machine.(typedMachine); ok && !hinted {
 		for _, loss := range t.Losses() {
 			g.t.Log("rafttest: this has done no harm in this test, but " + loss)
 		}
 	}
+}
+
+// checkerOfMembers returns a checker with the states of the members. It returns nil if a command
+// has come in between, such as that of an alarm.
+func (g *Group) checkerOfMembers() *checker {
+	g.t.Helper()
+	members := g.settled()
+	applied := raft.Index(math.MaxUint64)
+	var states []saved
+	for _, m := range members {
+		applied = min(applied, m.node.Status().Applied)
+		leave := m.observer.enter("Snapshot")
+		s, err := save(m.observer.machine)
+		leave()
+		if err != nil {
+			g.fail("%s can't take a snapshot: %v", m.id, err)
+		}
+		states = append(states, saved{m.id, s})
+	}
+	c := g.checker()
+	if c.members = states; c.past > 0 && c.log[c.past-1].Index > applied {
+		c.close()
+		return nil
+	}
+	return c
 }
 
 // settled waits until all running members of the group have applied everything, and returns them.

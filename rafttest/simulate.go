@@ -51,6 +51,9 @@ func simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 	if inBubble(t) {
 		return "Simulate has its own virtual time: call it outside of synctest.Test"
 	}
+	sample := machine()
+	s.command = withAlarms(sample, s.command)
+	discard(sample)
 	from, n := uint64(1), uint64(max(seeds, 1))
 	if raceDetector {
 		n = (n + 7) / 8

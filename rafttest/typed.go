@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/jraft-go/jraft/fsm"
 )
@@ -11,6 +12,7 @@ import (
 type typedMachine interface {
 	TypedVersion() uint32
 	TypedState() any
+	TypedAlarms() [][]byte
 	TypedCommand(cmd []byte) (name string, arg any, key []byte)
 	TypedWithoutKey(cmd []byte) []byte
 	TypedResult(cmd []byte, value any) any
@@ -31,6 +33,22 @@ func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 		}
 	}
 	return all
+}
+
+// withAlarms returns commands of which every fourth rings one of the state machine's alarms, if
+// that is due. In a simulation no member does that by itself.
+func withAlarms(m fsm.StateMachine, command func(*rand.Rand) []byte) func(*rand.Rand) []byte {
+	t, ok := m.(typedMachine)
+	if !ok || len(t.TypedAlarms()) == 0 {
+		return command
+	}
+	alarms := t.TypedAlarms()
+	return func(r *rand.Rand) []byte {
+		if r.IntN(4) == 0 {
+			return alarms[r.IntN(len(alarms))]
+		}
+		return command(r)
+	}
 }
 
 // versionOf returns the version that the commands of a state machine need, as far as it says.

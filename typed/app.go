@@ -1,6 +1,8 @@
 package typed
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -8,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
@@ -29,6 +32,12 @@ type registry struct {
 	commands map[string]*method
 	queries  map[string]*method
 	schemas  schemas
+
+	// These change only in [registry.add].
+	alarms     []*CommandOf[struct{}, struct{}]
+	feeds      []*feed
+	duties     []duty
+	background []func(ctx context.Context, group string, n *node.Node)
 }
 
 // method is a command or a query, apart from its types.
@@ -47,6 +56,8 @@ type method struct {
 	arg                 *pack.Type
 	shape               []byte // of a query, see shapeOf
 	replaces            []predecessor
+	timed               bool // it is a [TimedQuery]
+	feed                int  // it polls registry.feeds[feed-1]; 0: none
 }
 
 // New returns an application without commands and queries. Its state begins as the zero value of S,
@@ -84,6 +95,7 @@ func (a *App[S]) NewMachine() fsm.StateMachine {
 	}
 	a.mu.Unlock()
 	m := &machine[S]{app: a, state: a.state.empty(), version: unknownVersion}
+	m.actor = actor{app: &a.registry, view: m.view, readers: make([]readers, len(a.feeds))}
 	if a.state.digests {
 		return digester[S]{m}
 	}
@@ -98,6 +110,20 @@ func (a *App[S]) Version() uint32 {
 }
 
 const maxNameBytes = 255
+
+var errSealed = errors.New("NewMachine was called already, and its member might have needed " +
+	"this: register everything before the service starts, best in package variables")
+
+// add makes another change of the application, unless it is too late.
+func (r *registry) add(change func()) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sealed {
+		return errSealed
+	}
+	change()
+	return nil
+}
 
 // register adds a command or a query.
 func (r *registry) register(kind usage, m *method, opts []Option) error {
@@ -124,8 +150,7 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 	case all[m.name] != nil:
 		return fmt.Errorf("the name is taken; there are %q", slices.Sorted(maps.Keys(all)))
 	case r.sealed:
-		return fmt.Errorf("NewMachine was called already, and its member might have needed this: " +
-			"register everything first, best in package variables")
+		return errSealed
 	}
 	all[m.name] = m
 	r.version = max(r.version, m.since)

@@ -10,6 +10,14 @@ func (m *machine[S]) TypedVersion() uint32 { return m.app.Version() }
 // TypedState returns the *S.
 func (m *machine[S]) TypedState() any { return m.state }
 
+// TypedAlarms returns the commands of the alarms, which a simulation has to give itself.
+func (m *machine[S]) TypedAlarms() (commands [][]byte) {
+	for _, a := range m.app.alarms {
+		commands = append(commands, a.Encode(struct{}{}))
+	}
+	return commands
+}
+
 // TypedCommand returns what a command says. The name is empty if it is unknown, and the key nil if
 // there is none.
 func (m *machine[S]) TypedCommand(cmd []byte) (name string, arg any, key []byte) {

@@ -20,6 +20,9 @@ func (m *machine[S]) TypedSchema() map[string]string {
 		l.values["snapshots"] = "own"
 	}
 	l.addType("state", reflect.TypeFor[S]())
+	for _, f := range app.feeds {
+		l.addType("state."+strconv.Quote("the events of "+f.name), f.eventType)
+	}
 	for kind, methods := range map[string]map[string]*method{
 		"command": app.commands, "query": app.queries,
 	} {

@@ -19,6 +19,8 @@
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
 //	jobs, err := list.Do(ctx, n, Filter{})
 //
+// A state can also act: see [Alarm] for timers, and [Feed] for watches and side effects.
+//
 // Test with rafttest.New(t, 3, app.NewMachine).
 //
 // # What can be stored

@@ -99,6 +99,9 @@ func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCom
 		if err != nil {
 			return fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err)
 		}
+		if err := m.admit(&c); err != nil {
+			return err
+		}
 		s := all.find(data)
 		if s == nil || c.since > uint64(version) { // every release answers the latter with replyEarly
 			return nil

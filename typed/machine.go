@@ -1,11 +1,14 @@
 package typed
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -23,16 +26,19 @@ type machine[S any] struct {
 
 	zeros pack.Zeros // of its digests
 
-	mu    sync.RWMutex
-	state *S
-	keys  keyTable
-	torn  bool // a command has panicked, and may have changed a part of the state
+	mu     sync.RWMutex
+	state  *S
+	keys   keyTable
+	latest time.Time // of the last command
+	torn   bool      // a command has panicked, and may have changed a part of the state
 
 	pressure keyPressure
 	inspections
 	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
 
 	ended atomic.Bool // see errEnded
+
+	actor
 
 	watchers sync.Mutex
 	changed  chan struct{} // closed at the next change; nil: nobody waits
@@ -70,7 +76,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 			b.SetResult(i, errEnded)
 			continue
 		}
-		if len(e.Data) == 0 {
+		if m.latest = e.Time; len(e.Data) == 0 {
 			continue // a barrier
 		}
 		reply, err := m.apply(e)
@@ -84,6 +90,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	m.torn = false
 	m.pressure.note(&m.keys, m.app.limits)
 	m.inspectEarly(len(b.Entries))
+	m.feedsChanged(m.state)
 	return nil
 }
 
@@ -142,6 +149,8 @@ func (m *machine[S]) run(e *raft.Entry, c *envelope) ([]byte, error) {
 type local interface {
 	registry() *registry
 	query(q *method, arg []byte) ([]byte, error)
+	quiet() time.Duration
+	checkContact(ctx context.Context) error
 	bridge.Machine
 }
 
@@ -152,19 +161,35 @@ func (m *machine[S]) registry() *registry { return &m.app.registry }
 
 var errTorn = errors.New("its state machine has stopped in the middle of a command")
 
-func (m *machine[S]) query(q *method, arg []byte) ([]byte, error) {
+// view calls f, which changes nothing, unless the state is torn.
+func (m *machine[S]) view(f func(state any)) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.Ended() {
-		return nil, errEnded
+		return errEnded
 	}
 	if m.torn {
-		return nil, fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
+		return fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
 	}
-	if m.onQuery != nil {
-		m.onQuery(q.name, arg)
+	f(m.state)
+	return nil
+}
+
+func (m *machine[S]) query(q *method, arg []byte) (reply []byte, err error) {
+	var e raft.Entry
+	if q.timed {
+		e.Time = m.now()
 	}
-	return q.run(m.state, raft.Entry{}, arg)
+	torn := m.view(func(s any) {
+		if q.timed && e.Time.Before(m.latest) {
+			e.Time = m.latest.UTC()
+		}
+		if m.onQuery != nil {
+			m.onQuery(q.name, arg)
+		}
+		reply, err = q.run(s, e, arg)
+	})
+	return reply, cmp.Or(torn, err)
 }
 
 // NextChange implements bridge.Machine.
@@ -178,6 +203,7 @@ func (m *machine[S]) NextChange() <-chan struct{} {
 }
 
 func (m *machine[S]) notify() {
+	m.wakeWorkers()
 	m.watchers.Lock()
 	defer m.watchers.Unlock()
 	if m.changed != nil {

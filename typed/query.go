@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
@@ -31,6 +32,18 @@ func Query[S, A, R any](
 ) *QueryOf[A, R] {
 	call := func(s *S, _ raft.Entry, arg A) (R, error) { return f(s, arg) }
 	m, args, results := newMethod(app, forQuery, name, call, opts)
+	return &QueryOf[A, R]{m, args, results}
+}
+
+// TimedQuery is [Query] for a method that needs the time of the group, for instance to say how long
+// a lease has left. That time is not before the entry of any command that the query sees. Beyond
+// that it follows the clock of the member that answers, so leave decisions to commands.
+func TimedQuery[S, A, R any](
+	app *App[S], name string, f func(s *S, now time.Time, arg A) (R, error), opts ...Option,
+) *QueryOf[A, R] {
+	call := func(s *S, e raft.Entry, arg A) (R, error) { return f(s, e.Time, arg) }
+	m, args, results := newMethod(app, forQuery, name, call, opts)
+	m.timed = true
 	return &QueryOf[A, R]{m, args, results}
 }
 
@@ -64,12 +77,11 @@ func (q *QueryOf[A, R]) Do(
 //	for jobs, err := range list.Watch(ctx, n, Filter{}) { ... }
 //
 // The options are for the first result. Later ones follow this member's state, so they may skip
-// states, and stay away while the member is cut off. The query runs again after every batch of
-// commands, so keep it cheap. In a group of package cluster they follow the leader's state,
-// wherever that moves.
+// states. In a group of package cluster they move to another replica when that is needed. Each
+// watch runs its query again after every batch of commands: for many readers, use a [Feed].
 //
 // The loop continues after [ErrRefused]. Any other error is the last element, such as that ctx has
-// ended, or that the member has stopped.
+// ended, or that the member has stopped, or has been cut off for about ten election timeouts.
 func (q *QueryOf[A, R]) Watch(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) iter.Seq2[R, error] {
@@ -92,11 +104,7 @@ func (q *QueryOf[A, R]) Watch(
 					return
 				}
 			}
-			select { // the next read says what has ended
-			case <-changed:
-			case <-ctx.Done():
-			case <-r.node.Done():
-			}
+			err = r.awaitChange(ctx, changed)
 		}
 		yield(*new(R), err)
 	}
@@ -124,6 +132,23 @@ func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
 		return r, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return r, nil
+}
+
+// awaitChange returns when a watch should read again, or why there may never be a change.
+func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error {
+	for {
+		select { // the next read says what has ended
+		case <-changed:
+		case <-ctx.Done():
+		case <-r.node.Done():
+		case <-time.After(r.machine.quiet()):
+			if err := r.machine.checkContact(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		return nil
+	}
 }
 
 func (r *reader) read(ctx context.Context, opts []node.ReadOption) ([]byte, error) {

@@ -129,6 +129,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
 	m.pressure.note(&m.keys, m.app.limits)
+	m.feedsChanged(m.state)
 	return nil
 }
 

@@ -69,6 +69,8 @@ type Machine interface {
 	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply.
 	Ask(name string, arg []byte) ([]byte, error)
+	// Poll answers the reader of a feed, within some election timeouts. It sees to its own freshness.
+	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
 	// NextChange returns a channel that is closed when the state may have changed.
 	NextChange() <-chan struct{}
 }
@@ -94,6 +96,8 @@ type Query[R any] struct {
 	Options []R
 	// Unless is the SHA-256 of a reply, or empty. The query then waits until its reply is another.
 	Unless []byte
+	// Poll says that it is for Machine.Poll.
+	Poll bool
 	// Shape says how the caller knows the query, see Machine.CheckQuery.
 	Shape []byte
 }

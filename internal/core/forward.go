@@ -142,8 +142,10 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		if err == nil {
 			err = c.admitKind(from, cmd.Kind, cmd.Data)
 		}
-		if err == nil && c.admitSchemas(cmd.Kind, cmd.Data) != nil {
-			err = message.ErrCannotApply
+		if err == nil {
+			if err = c.admitSchemas(cmd.Kind, cmd.Data); err != nil && !errors.Is(err, raft.ErrBusy) {
+				err = message.ErrCannotApply
+			}
 		}
 		if err != nil {
 			reply.Refused[i] = message.RefusalOf(err)

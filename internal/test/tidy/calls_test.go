@@ -23,6 +23,10 @@ var mayPanic = allowance{
 	"service/reply.go:Error":            "a mistake in the program, found when it starts",
 	"typed/app.go:New":                  "a mistake in the program, found when it starts",
 	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
+	"typed/actor.go:Background":         "a mistake in the program, found when it starts",
+	"typed/feed.go:Feed":                "a mistake in the program, found when it starts",
+	"typed/feed.go:FeedOf.Deliver":      "a mistake in the program, found when it starts",
+	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
 	"typed/command.go:CommandOf.Encode": "it says so; Do returns the error",
 	"typed/machine.go:machine.Apply":    "Apply can't say otherwise that it did nothing",
 }

@@ -131,7 +131,7 @@ var mayImport = map[string][]string{
 		"internal/net/owner",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither
-		"transport", // only in tests
+		"transport", "rafttest", // only in tests
 	},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {

@@ -1,0 +1,191 @@
+package typed
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Alarms and deliveries are duties: work that the state asks of whoever leads. What is left to do
+// is all in the state, so a new leader just looks at that. A duty has a goroutine only while there
+// is work, and sends nothing until then, so its group can sleep.
+
+// duty is one alarm or delivery of an application.
+type duty struct {
+	name    string // for people, such as `the alarm "expire"`
+	warning string // the kind of the warning that it is behind
+	// begin returns the steps of one term.
+	begin func(a *actor, w *worker) step
+}
+
+// step does what is due, if anything. It returns for how long nothing else is, unless the state
+// changes. After an error it is called again, later and later.
+type step func(ctx context.Context) (idle time.Duration, err error)
+
+const (
+	// untilChange is the idle time of a duty that has nothing planned.
+	untilChange = time.Duration(1<<63 - 1)
+	// settle is the least time between two looks at a state that asks for nothing. So a busy group
+	// pays for a hundred looks a second, and not for one with each batch.
+	settle = 10 * time.Millisecond
+	// The pause after an error doubles from firstBackoff to maxBackoff.
+	firstBackoff, maxBackoff = 50 * time.Millisecond, 15 * time.Second
+	// tolerated is how far a duty may be behind before the verdict says so.
+	tolerated = time.Minute
+)
+
+// worker does one duty in one term.
+type worker struct {
+	member bridge.Member[*node.Node]
+	term   raft.Term
+	ctx    context.Context // ends with the term
+	name   string
+	step   step
+	rest   time.Duration // after a step that has found nothing to do; only the steps change it
+
+	mu       sync.Mutex
+	running  bool
+	changed  bool        // the state has, since the last step began
+	timer    *time.Timer // wakes the worker; nil: never needed
+	backlog  string      // what the work lacks
+	since    time.Time   // from when that is so; zero: it lacks nothing
+	lastErr  error
+	loggedAt time.Time
+}
+
+// wake makes the worker look at the state.
+func (w *worker) wake() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.changed = true; !w.running && w.ctx.Err() == nil {
+		w.running = true
+		w.member.Go(w.run)
+	}
+}
+
+func (w *worker) run() {
+	for backoff := firstBackoff; w.ctx.Err() == nil; {
+		w.mu.Lock()
+		w.changed = false
+		w.mu.Unlock()
+		idle, err := w.attempt()
+		if w.note(err); err != nil {
+			sleep(w.ctx, backoff)
+			backoff = min(2*backoff, maxBackoff)
+			continue
+		}
+		backoff = firstBackoff
+		if sleep(w.ctx, min(idle, w.rest)); idle > w.rest && w.retire(idle) {
+			return
+		}
+	}
+}
+
+// attempt turns a panic of the user's function into an error: one group must not end the process.
+func (w *worker) attempt() (idle time.Duration, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("it has panicked: %v", p)
+			w.member.Logger().Error("typed: "+w.name+" has panicked, and is tried again; correct the "+
+				"program", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+		}
+	}()
+	return w.step(w.ctx)
+}
+
+// retire reports whether the goroutine may end, because the state is as the last step has seen it.
+func (w *worker) retire(idle time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.changed {
+		return false
+	}
+	if w.running = false; w.timer != nil {
+		w.timer.Stop()
+	}
+	if idle != untilChange && w.ctx.Err() == nil {
+		w.timer = time.AfterFunc(idle-w.rest, w.wake)
+	}
+	return true
+}
+
+// stop follows the end of the worker's context.
+func (w *worker) stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+}
+
+// behind says what the work lacks, and for how long it has.
+func (w *worker) behind(by time.Duration, backlog string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.backlog, w.since = backlog, time.Now().Add(-by)
+}
+
+// caughtUp says that the work lacks nothing.
+func (w *worker) caughtUp() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.backlog, w.since = "", time.Time{}
+}
+
+// note keeps the result of a step, and logs a failure now and then.
+func (w *worker) note(err error) {
+	w.mu.Lock()
+	if w.lastErr = err; err != nil && w.since.IsZero() {
+		w.backlog, w.since = "it keeps failing", time.Now()
+	}
+	log := err != nil && w.ctx.Err() == nil && time.Since(w.loggedAt) >= tolerated
+	if log {
+		w.loggedAt = time.Now()
+	}
+	w.mu.Unlock()
+	if log {
+		w.member.Logger().Warn("typed: "+w.name+" has failed, and is tried again", "error", err)
+	}
+}
+
+// trouble returns the text of a warning, or nothing.
+func (w *worker) trouble() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.since.IsZero() || time.Since(w.since) < tolerated {
+		return ""
+	}
+	text := fmt.Sprintf("%s is behind: %s", w.name, w.backlog)
+	if w.lastErr != nil {
+		text += fmt.Sprintf("; the last attempt: %v", w.lastErr)
+	}
+	return text
+}
+
+// apply appends a command that nobody has asked for, and waits until it is applied.
+func apply[A any](ctx context.Context, w *worker, c *CommandOf[A, struct{}], arg A) error {
+	done, err := w.member.Pace(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	_, err = c.Do(ctx, w.member.Node(), arg, ExpectTerm(w.term))
+	return err
+}
+
+// sleep returns after d, or when ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

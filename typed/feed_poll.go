@@ -1,0 +1,223 @@
+package typed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A reader of a feed polls. The replica keeps nothing between two polls, so any replica can answer
+// the next one.
+
+// poll asks for the events after a cursor.
+type poll struct {
+	Prefix string
+	After  Cursor
+	Wait   bool // for an event, or until the replica has checked that it would have got one
+}
+
+// polled is the answer to a [poll].
+type polled Batch[[]byte]
+
+// A batch ends when it has one of these.
+const maxBatchEvents, maxBatchBytes = 1000, 256 << 10
+
+// read returns up to most events after a position of the log, and the position to continue from.
+func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], position) {
+	var batch []Event[[]byte]
+	events, bytes := l.after(p.count), 0
+	for i := 0; i < len(events) && len(batch) < most && bytes < maxBatchBytes; i++ {
+		e := &events[i]
+		if p = (position{p.count + 1, e.stamp()}); strings.HasPrefix(e.key, prefix) {
+			batch = append(batch, Event[[]byte]{p.cursor(), time.Unix(0, e.time).UTC(), e.key,
+				[]byte(e.value)})
+			bytes += len(e.key) + len(e.value)
+		}
+	}
+	return batch, p
+}
+
+// Poll implements bridge.Machine.
+func (a *actor) Poll(ctx context.Context, name string, arg []byte) ([]byte, error) {
+	q := a.app.queries[name]
+	var p poll
+	if q == nil || q.feed == 0 || q.arg.Decode(arg, &p) != nil {
+		return nil, fmt.Errorf("%w: the program of the replica that was asked has no feed %.255q",
+			raft.ErrVersion, name)
+	}
+	answer, err := a.poll(ctx, q.feed-1, p)
+	switch {
+	case errors.Is(err, ErrCursor):
+		return q.refusalReply(err), nil
+	case err != nil:
+		return nil, err
+	}
+	return resultReply(a.app.feeds[q.feed-1].answers, &answer), nil
+}
+
+func (a *actor) poll(ctx context.Context, feed int, p poll) (polled, error) {
+	at, valid := p.After.position()
+	if !valid && p.After != "" {
+		return polled{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
+	}
+	readers := &a.readers[feed]
+	for current := false; ; { // current: the member has caught up since it was asked
+		var events []Event[[]byte]
+		var gap error
+		var waiting *waiting
+		err := a.viewFor(ctx, func(s any) {
+			l := a.app.feeds[feed].log(s)
+			if !valid && current {
+				at, valid = l.end(), true
+			}
+			if gap = l.gapAfter(at); valid && gap == nil {
+				if events, at = l.read(at, p.Prefix, maxBatchEvents); len(events) == 0 && p.Wait {
+					waiting = readers.add(p.Prefix, at)
+				}
+			}
+		})
+		switch {
+		case err != nil:
+			return polled{}, err
+		case gap != nil && current:
+			return polled{}, gap
+		case gap != nil || !valid: // this member may be behind the one that has made the cursor
+			err, current = a.catchUp(ctx), true
+		case waiting == nil:
+			return polled{events, at.cursor()}, nil
+		default:
+			var news bool
+			if at, news = a.await(ctx, readers, waiting); !news {
+				return polled{nil, at.cursor()}, a.checkContact(ctx)
+			}
+		}
+		if err != nil {
+			return polled{}, err
+		}
+	}
+}
+
+// gapAfter returns an error that wraps [ErrCursor], unless the log has a position.
+func (l *eventLog) gapAfter(p position) error {
+	switch {
+	case l.has(p):
+		return nil
+	case p.count < l.dropped.count:
+		return fmt.Errorf("%w: the %d events after it were dropped; read the state again, and follow "+
+			"from there", ErrCursor, l.dropped.count-p.count)
+	}
+	return fmt.Errorf("%w: it is from before the group was restored, or from another feed or group; "+
+		"read the state again, and follow from there", ErrCursor)
+}
+
+// viewFor is [actor.view] for a caller, who learns if the member or the context has ended.
+func (a *actor) viewFor(ctx context.Context, f func(state any)) error {
+	_, err := node.Query(ctx, a.member.Node(), func() (struct{}, error) {
+		return struct{}{}, a.view(f)
+	}, node.Mode(node.Stale))
+	return err
+}
+
+// await returns the position up to which nothing concerns a reader, and whether something after
+// that may.
+func (a *actor) await(ctx context.Context, r *readers, w *waiting) (position, bool) {
+	select {
+	case <-w.woken:
+	case <-time.After(a.quiet()):
+	case <-a.member.Life().Done():
+	case <-ctx.Done():
+	}
+	return r.remove(w)
+}
+
+// readers are those who wait for events of one feed on one member. A command looks its keys up
+// among their prefixes, so readers of other keys cost it the same however many they are.
+type readers struct {
+	mu       sync.Mutex
+	byPrefix map[string]*waiting
+	lengths  map[int]int // how many prefixes have each length
+	at       position    // up to here the log has nothing for any of them
+}
+
+// waiting are the readers of one prefix.
+type waiting struct {
+	prefix string
+	count  int
+	woken  chan struct{}
+	at     position // once woken is closed: up to here the log has nothing for them
+}
+
+// add adds a reader that has reached the end of the log. The caller holds the state.
+func (r *readers) add(prefix string, end position) *waiting {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPrefix == nil {
+		r.byPrefix, r.lengths = map[string]*waiting{}, map[int]int{}
+	}
+	w := r.byPrefix[prefix]
+	if w == nil {
+		w = &waiting{prefix: prefix, woken: make(chan struct{})}
+		r.byPrefix[prefix] = w
+		r.lengths[len(prefix)]++
+	}
+	w.count++
+	r.at = end
+	return w
+}
+
+// remove returns the position that a reader has reached by waiting, and whether it was woken.
+func (r *readers) remove(w *waiting) (position, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPrefix[w.prefix] != w {
+		return w.at, true
+	}
+	if w.count--; w.count == 0 {
+		r.wake(w)
+	}
+	return r.at, false
+}
+
+func (r *readers) wake(w *waiting) {
+	delete(r.byPrefix, w.prefix)
+	if r.lengths[len(w.prefix)]--; r.lengths[len(w.prefix)] == 0 {
+		delete(r.lengths, len(w.prefix))
+	}
+	w.at = r.at
+	close(w.woken)
+}
+
+// notify wakes the readers whom a change of the log concerns. The caller holds the state for
+// writing.
+func (r *readers) notify(l *eventLog) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.byPrefix) == 0 {
+		return
+	}
+	if !l.has(r.at) { // they will find out why
+		for _, w := range r.byPrefix {
+			r.wake(w)
+		}
+		return
+	}
+	events := l.after(r.at.count)
+	for i := range events {
+		key := events[i].key
+		for n := range r.lengths {
+			if n > len(key) {
+				continue
+			}
+			if w := r.byPrefix[key[:n]]; w != nil {
+				r.wake(w)
+			}
+		}
+		r.at = position{r.at.count + 1, events[i].stamp()}
+	}
+}

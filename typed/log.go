@@ -1,0 +1,278 @@
+package typed
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and
+// the oldest events make room. The zero value is an empty log.
+//
+// It keeps 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded value and
+// 64 bytes. Events that a delivery still needs are never dropped, see [FeedOf.Deliver].
+type Log[T any] struct{ events eventLog }
+
+// Append adds an event. Call it from a command or an alarm, with their entry. Readers can ask for
+// the keys with a prefix; the key may be empty. The value is copied. Append panics if that can't be
+// encoded, as when it contains itself.
+func (l *Log[T]) Append(e raft.Entry, key string, value T) {
+	t, err := eventType[T]()
+	var encoded []byte
+	if err == nil {
+		encoded, err = t.Append(nil, &value)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("typed: an event can't be stored: %v", err))
+	}
+	l.events.add(storedEvent{
+		index: e.Index, time: e.Time.UnixNano(), key: key, value: string(encoded),
+	})
+}
+
+// End returns the cursor after the last event. If a query returns it together with a part of the
+// state, a reader that follows from there misses no change of that part.
+func (l *Log[T]) End() Cursor { return l.events.end().cursor() }
+
+// SetLimit sets how many bytes of events the log keeps; 0 is the default. The limit is a part of
+// the state, so call it from a command.
+func (l *Log[T]) SetLimit(bytes int) { l.events.limit = uint64(max(bytes, 0)) }
+
+// MarshalBinary implements [encoding.BinaryMarshaler].
+func (l *Log[T]) MarshalBinary() ([]byte, error) { return l.events.encode(), nil }
+
+// UnmarshalBinary implements [encoding.BinaryUnmarshaler].
+func (l *Log[T]) UnmarshalBinary(b []byte) (err error) {
+	l.events, err = decodeLog(b)
+	return err
+}
+
+var eventTypes sync.Map // a *pack.Type for each reflect.Type
+
+// eventType returns how the values of events are written, or why they would not survive.
+func eventType[T any]() (*pack.Type, error) {
+	if t, known := eventTypes.Load(reflect.TypeFor[T]()); known {
+		return t.(*pack.Type), nil
+	}
+	t, err := pack.Compile(reflect.TypeFor[T](), pack.Rules{})
+	if err == nil {
+		eventTypes.Store(reflect.TypeFor[T](), t)
+	}
+	return t, err
+}
+
+// Cursor is a place in a [Feed]: just after an event, or before the first one. It is a short text
+// that is safe in URLs and headers. It is valid on every member, and a reader may store it.
+type Cursor string
+
+// position is a [Cursor].
+type position struct {
+	count uint64 // of the events up to here
+	// stamp tells the last of them from another event with its number: one that a restore has
+	// discarded, or one of an earlier group with the same name.
+	stamp uint64
+}
+
+func (p position) cursor() Cursor { return Cursor(fmt.Sprintf("%d-%x", p.count, p.stamp)) }
+
+func (c Cursor) position() (p position, ok bool) {
+	count, stamp, _ := strings.Cut(string(c), "-")
+	var err [2]error
+	p.count, err[0] = strconv.ParseUint(count, 10, 64)
+	p.stamp, err[1] = strconv.ParseUint(stamp, 16, 64)
+	return p, err == [2]error{}
+}
+
+const (
+	defaultLogBytes = 8 << 20
+	eventOverhead   = 64 // about the size of a storedEvent
+	// backlogFactor is by how much events that are not delivered may exceed the limit. From then on,
+	// commands are refused.
+	backlogFactor = 8
+)
+
+// eventLog is a [Log] of any type. Nothing in its slices is changed, so a copy is a snapshot.
+type eventLog struct {
+	limit        uint64 // 0: the default
+	dropped      position
+	droppedBytes uint64
+	events       []storedEvent
+	deliveries   []progress // sorted by name
+}
+
+type storedEvent struct {
+	index      raft.Index
+	time       int64 // in Unix nanoseconds
+	key, value string
+	total      uint64 // the bytes of all events up to this one
+}
+
+func (e *storedEvent) stamp() uint64 {
+	return uint64(e.time) ^ uint64(e.index)*0x9e3779b97f4a7c15 // spreads the index over all bits
+}
+
+// progress is how many events a delivery has sent. The log has all that follow.
+type progress struct {
+	name  string
+	count uint64
+}
+
+func (l *eventLog) count() uint64 { return l.dropped.count + uint64(len(l.events)) }
+func (l *eventLog) end() position { return l.at(l.count()) }
+
+// at returns the position after so many events, of which none that follows was dropped.
+func (l *eventLog) at(count uint64) position {
+	if count == l.dropped.count {
+		return l.dropped
+	}
+	return position{count, l.events[count-l.dropped.count-1].stamp()}
+}
+
+// has reports whether a position is one of this log, and all events after it are still there.
+func (l *eventLog) has(p position) bool {
+	return l.dropped.count <= p.count && p.count <= l.count() && l.at(p.count) == p
+}
+
+// after returns the events that follow the first count.
+func (l *eventLog) after(count uint64) []storedEvent { return l.events[count-l.dropped.count:] }
+
+// bytesUpTo returns the size of the first count events.
+func (l *eventLog) bytesUpTo(count uint64) uint64 {
+	if count == l.dropped.count {
+		return l.droppedBytes
+	}
+	return l.events[count-l.dropped.count-1].total
+}
+
+func (l *eventLog) bytesAfter(count uint64) uint64 {
+	return l.bytesUpTo(l.count()) - l.bytesUpTo(count)
+}
+
+func (l *eventLog) maxBytes() uint64 { return cmp.Or(l.limit, defaultLogBytes) }
+
+// backlogShare returns how much of the room for its backlog a delivery uses; 1 is all.
+func (l *eventLog) backlogShare(p progress) float64 {
+	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
+}
+
+func (l *eventLog) add(e storedEvent) {
+	l.push(e)
+	l.trim()
+}
+
+func (l *eventLog) push(e storedEvent) {
+	e.total = l.bytesUpTo(l.count()) + uint64(eventOverhead+len(e.key)+len(e.value))
+	l.events = append(l.events, e)
+}
+
+// trim drops the oldest events until the others fit. It keeps those of the last entry, which no
+// reader has had a chance to see, and those that are not delivered.
+func (l *eventLog) trim() {
+	needed := l.count()
+	for _, p := range l.deliveries {
+		needed = min(needed, p.count)
+	}
+	count := l.dropped.count
+	for count < needed && l.bytesAfter(count) > l.maxBytes() &&
+		l.after(count)[0].index != l.events[len(l.events)-1].index {
+		count++
+	}
+	before := l.droppedBytes
+	l.dropped, l.droppedBytes, l.events = l.at(count), l.bytesUpTo(count), l.after(count)
+	// The array still holds what was dropped. Replace it before that takes much memory.
+	if part := l.maxBytes()/4 + 1; before/part != l.droppedBytes/part {
+		l.events = slices.Clone(l.events)
+	}
+}
+
+// progressOf returns how far a delivery is; false: it has not begun.
+func (l *eventLog) progressOf(name string) (progress, bool) {
+	if i, begun := l.findDelivery(name); begun {
+		return l.deliveries[i], true
+	}
+	return progress{name, l.dropped.count}, false
+}
+
+func (l *eventLog) findDelivery(name string) (int, bool) {
+	return slices.BinarySearchFunc(l.deliveries, name, func(p progress, name string) int {
+		return strings.Compare(p.name, name)
+	})
+}
+
+// delivered notes that a delivery has begun, and has sent all up to a position. If a restore has
+// discarded that position, the events that are there now were not sent.
+func (l *eventLog) delivered(name string, upTo position) {
+	p, _ := l.progressOf(name)
+	if l.has(upTo) {
+		p.count = max(p.count, upTo.count)
+	}
+	i, begun := l.findDelivery(name)
+	l.deliveries = slices.Clone(l.deliveries)
+	if !begun {
+		l.deliveries = slices.Insert(l.deliveries, i, p)
+	}
+	l.deliveries[i] = p
+	l.trim()
+}
+
+// forget ends a delivery.
+func (l *eventLog) forget(name string) {
+	if i, begun := l.findDelivery(name); begun {
+		l.deliveries = append([]progress(nil), slices.Concat(l.deliveries[:i], l.deliveries[i+1:])...)
+		l.trim()
+	}
+}
+
+// logVersion begins the encoding of a log, which is in docs/internals/FORMAT.md.
+const logVersion = 1
+
+func (l *eventLog) encode() []byte {
+	b := make([]byte, 0, 64+l.bytesAfter(l.dropped.count)-uint64(len(l.events))*eventOverhead/2)
+	for _, n := range [...]uint64{
+		logVersion, l.limit, l.dropped.count, l.dropped.stamp, l.droppedBytes, uint64(len(l.deliveries)),
+	} {
+		b = binary.AppendUvarint(b, n)
+	}
+	for _, p := range l.deliveries {
+		b = binary.AppendUvarint(appendBytes(b, p.name), p.count)
+	}
+	for i := range l.events {
+		e := &l.events[i]
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(e.index)), uint64(e.time))
+		b = appendBytes(appendBytes(b, e.key), e.value)
+	}
+	return b
+}
+
+func decodeLog(b []byte) (l eventLog, err error) {
+	r := fields{rest: b}
+	if version := r.number(); version != logVersion {
+		return l, fmt.Errorf("a typed.Log has version %d, and this program reads %d", version, logVersion)
+	}
+	l.limit, l.dropped, l.droppedBytes = r.number(), position{r.number(), r.number()}, r.number()
+	for n := r.number(); n > 0 && !r.short; n-- {
+		l.deliveries = append(l.deliveries, progress{string(r.bytes()), r.number()})
+	}
+	sound := l.dropped.count < 1<<62 && l.droppedBytes < 1<<62
+	for sound && len(r.rest) > 0 {
+		l.push(storedEvent{index: raft.Index(r.number()), time: int64(r.number()),
+			key: string(r.bytes()), value: string(r.bytes())})
+	}
+	for i, p := range l.deliveries {
+		sound = sound && l.dropped.count <= p.count && p.count <= l.count() &&
+			(i == 0 || l.deliveries[i-1].name < p.name)
+	}
+	if r.short || !sound {
+		return eventLog{}, errors.New("a typed.Log is damaged")
+	}
+	return l, nil
+}
