@@ -24,6 +24,7 @@ import (
 //	400  the request is no valid JSON, its argument can't be encoded, or its group's name is invalid
 //	404  the cluster has no such group
 //	409  the command or query has itself returned the error, or a session has expired
+//	410  a feed can't continue from the cursor
 //	413  the request or the command is too large
 //	422  another request has run with the idempotency key
 //	501  the command needs a version that not all members run yet
@@ -118,6 +119,8 @@ func classify(err error) (status int, changed, next string) {
 	switch {
 	case isOwn:
 		return own.status, "", ""
+	case errors.Is(err, typed.ErrCursor):
+		return http.StatusGone, "no", "read the state again, and follow from its cursor"
 	case errors.Is(err, typed.ErrRefused):
 		return http.StatusConflict, "", ""
 	case isLong:

@@ -1,0 +1,78 @@
+package service
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Events answers a request with the events of a feed whose keys begin with prefix, as server-sent
+// events. It returns when the client leaves, the service shuts down, or the feed can't go on.
+//
+//	mux.HandleFunc("GET /watch", func(w http.ResponseWriter, r *http.Request) {
+//		service.Events(w, r, changes, n, r.FormValue("prefix"))
+//	})
+//
+// The data of each event is a [typed.Event] as JSON, and its id is the cursor. The stream begins
+// after the cursor in the header Last-Event-ID, or else in the parameter "after", or else at the
+// end of the feed. So a client that reconnects to any member misses nothing. While nothing happens,
+// a bare id comes every few seconds.
+//
+// A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later
+// one ends the stream with an event of the type "error", whose data is that same JSON.
+func Events[T any](
+	w http.ResponseWriter, r *http.Request, feed *typed.FeedOf[T], to typed.Target, prefix string,
+) {
+	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after")))
+	ctx, begun := StreamContext(r), false
+	for batch, err := range feed.Follow(ctx, to, prefix, after) {
+		var text []byte
+		if err == nil {
+			text, err = eventsText(batch)
+		}
+		switch {
+		case err != nil && !begun:
+			fail(w, err)
+			return
+		case err != nil && ctx.Err() != nil:
+			return
+		case err != nil:
+			_, changed, next := classify(err)
+			data, _ := json.Marshal(failure{err.Error(), changed, next}) // strings can always be encoded
+			_, _ = fmt.Fprintf(w, "event: error\ndata: %s\n\n", data)
+			return
+		case !begun:
+			begun = true
+			w.Header().Set("Content-Type", "text/event-stream")
+			w.Header().Set("Cache-Control", "no-store")
+			w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
+		}
+		if r.Method == http.MethodHead {
+			return
+		}
+		if _, err := w.Write(text); err != nil || http.NewResponseController(w).Flush() != nil {
+			return // the client has gone
+		}
+	}
+}
+
+// eventsText returns a batch as a part of a stream. JSON has no line breaks, so no value can end
+// its event early.
+func eventsText[T any](batch typed.Batch[T]) (text []byte, err error) {
+	var last typed.Cursor
+	for _, e := range batch.Events {
+		data, err := json.Marshal(e)
+		if err != nil {
+			// Not wrapped, or it could pass for a mistake in the request's JSON.
+			return nil, fmt.Errorf("service: event %s can't be written as JSON: %v", e.Cursor, err)
+		}
+		text, last = fmt.Appendf(text, "id: %s\ndata: %s\n\n", e.Cursor, data), e.Cursor
+	}
+	if last != batch.Cursor {
+		text = fmt.Appendf(text, "id: %s\n\n", batch.Cursor)
+	}
+	return text, nil
+}
