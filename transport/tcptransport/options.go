@@ -15,7 +15,10 @@ type Option func(*options)
 
 type options struct{ shared *mesh.Options }
 
-func shared(opt mesh.Option) Option { return func(o *options) { opt(o.shared) } }
+// Apply is for [mesh.Convert].
+func (o *options) Apply(opt mesh.Option) { opt(o.shared) }
+
+func shared(opt mesh.Option) Option { return mesh.Convert[Option](opt) }
 
 // Defaults.
 const (

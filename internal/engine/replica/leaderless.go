@@ -145,7 +145,7 @@ func (r *Replica) whyNoLeader(s *View) string {
 		case heard:
 			fmt.Fprintf(&b, "was last heard %v ago", (now - at).Round(time.Second))
 		default:
-			b.WriteString("does not answer")
+			b.WriteString("does not answer, or its answers don't reach this member")
 		}
 	}
 	switch {

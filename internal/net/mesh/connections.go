@@ -211,10 +211,12 @@ func (c *Conn) Write(b []byte) (int, error) {
 }
 
 // ConnFrom returns the open incoming connection whose RemoteAddr returned a, or nil.
-func (t *Transport) ConnFrom(a net.Addr) *Conn {
-	t.connections.mu.Lock()
-	defer t.connections.mu.Unlock()
-	return t.connections.open[a]
+func (t *Transport) ConnFrom(a net.Addr) *Conn { return t.connections.lookup(a) }
+
+func (t *connTable) lookup(a net.Addr) *Conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open[a]
 }
 
 // setMember notes that a member has authenticated over the connection, which may then have

@@ -26,3 +26,11 @@ func (t *Transport) Connections() int {
 	defer t.connections.mu.Unlock()
 	return len(t.connections.open)
 }
+
+// DistrustsSource reports whether the address that a peer connects from has led to another process.
+func (t *Transport) DistrustsSource(addr string) bool {
+	s := &t.peer(addr).source
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wrong != nil
+}

@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Header has the fields of a handshake. Both sides send their wire version and their cluster, and
-// the one that dialed also sends its own address. Unknown fields are ignored.
+// Header has the fields of a handshake. Both sides send their wire version, their cluster and their
+// own address. Unknown fields are ignored.
 type Header map[string][]string
 
 // Greeting is what the other end has shown in a handshake. Nothing in it has been checked.
@@ -105,6 +105,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 	conn.setMember(t.o.maxPendingBytes())
 	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
 		if r.peer = t.peer(addr); r.peer != nil {
+			r.peer.source.note(conn, r.lane)
 			r.peer.retryNow() // it is up
 		}
 	}
@@ -126,7 +127,7 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 
 // Welcome returns the header that answers that of an authenticated peer.
 func (t *Transport) Welcome(r *Remote) Header {
-	h := newHello(r.cluster, "")
+	h := newHello(r.cluster, t.Addr())
 	if r.ids != nil {
 		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))
 	}

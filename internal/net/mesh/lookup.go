@@ -5,6 +5,20 @@ import (
 	"net"
 )
 
+// WithLookup has f asked for the addresses of a host before the name servers. They are asked only
+// if f fails, and does not say that the name is not found.
+func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) Option {
+	return func(o *Options) {
+		next := o.lookup
+		o.lookup = func(ctx context.Context, host string) ([]net.IPAddr, error) {
+			if addrs, err := f(ctx, host); err == nil || isGone(err) {
+				return addrs, err
+			}
+			return next(ctx, host)
+		}
+	}
+}
+
 // lookupIP resolves a host. Its error says IsNotFound only if the name servers have denied the name
 // in every domain of the search list.
 //

@@ -39,6 +39,11 @@ type Options struct {
 	errs            []error // of wrong options; Listen returns them
 }
 
+// Convert returns an option as that of a public transport, for options that users don't get.
+func Convert[O ~func(T), T interface{ Apply(Option) }](opt Option) O {
+	return func(options T) { options.Apply(opt) }
+}
+
 // Require adds an error unless ok.
 func (o *Options) Require(ok bool, problem string) {
 	if !ok {

@@ -119,6 +119,9 @@ func (s *outbound) open() error {
 	if err := verifyHello(g.Header, cluster); err != nil {
 		return err
 	}
+	if err := s.l.peer.source.check(g.Header, s.l.peer.addr); err != nil {
+		return err
+	}
 	s.peer, err = t.o.identify(g.TLS, cluster)
 	s.revision = min(revisionOf(g.Header), t.o.revision)
 	s.expires = firstExpiry(g.Header, &s.peer)

@@ -18,6 +18,7 @@ type peer struct {
 	bulk     *lane
 	calls    *calls
 	resolver resolver
+	source   source
 	suspects suspects
 	keepers  atomic.Int32 // see Transport.KeepConnected
 	counters counters

@@ -38,7 +38,7 @@ func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
 	addrs, err := p.resolver.resolve(ctx, p.t, host)
-	if err != nil {
+	if addrs = p.source.after(addrs); len(addrs) == 0 {
 		return nil, err
 	}
 	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
