@@ -102,7 +102,7 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 		err = o.validate(&member)
 	}
 	if err != nil {
-		return nil, err
+		return nil, bridge.Setting(err)
 	}
 	member.Group = cmp.Or(member.Group, "default")
 	p := &Pilot{
@@ -222,6 +222,34 @@ func (p *Pilot) Stop(ctx context.Context) error {
 	return p.node.Stop(ctx)
 }
 
+// Leave asks the leader to remove this member, and returns when it is out. Call [Pilot.Stop] then.
+// A voter stays until a stable learner can take its vote, so several members may leave at once. If
+// the machine starts again, with or without its data, it joins like a new one.
+//
+// Leave needs seeds, and a leader of a release that has it. If ctx ends first, the member goes on
+// asking until it stops.
+func (p *Pilot) Leave(ctx context.Context) error {
+	n := p.Node()
+	if p.joiner == nil || n == nil {
+		return fmt.Errorf("autopilot: %w: only a running member with seeds can leave",
+			errors.ErrUnsupported)
+	}
+	p.joiner.leave()
+	for {
+		// A machine that has just applied may yet be added, so it first waits for a round.
+		select {
+		case <-time.After(p.watch.Interval):
+		case <-n.Done():
+			return fmt.Errorf("autopilot: the member has not left: %w", cmp.Or(n.Err(), raft.ErrStopped))
+		case <-ctx.Done():
+			return fmt.Errorf("autopilot: the member has not left yet: %w", ctx.Err())
+		}
+		if s := n.Status(); s.Removed || s.Configuration.Index == 0 {
+			return nil
+		}
+	}
+}
+
 func (p *Pilot) repeat(ctx context.Context, f func(context.Context)) {
 	for {
 		f(ctx)
@@ -245,6 +273,7 @@ func (p *Pilot) steer(ctx context.Context) {
 	}
 	if p.joiner != nil {
 		g.Applicants = p.joiner.applicants()
+		p.joiner.markLeavers(g.Members)
 	}
 	for i := range g.Members {
 		if m := &g.Members[i]; bridge.Drained(&p.drainsHandle, m.ID) {

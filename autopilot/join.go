@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -338,6 +339,21 @@ func (j *joiner) noteDead(dead []raft.Peer, index raft.Index) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.agent.NoteDead(dead, index)
+}
+
+// markLeavers sets Leaving in the members that have asked to be removed.
+func (j *joiner) markLeavers(members []policy.Member) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := range members {
+		members[i].Leaving = j.agent.Leaves(members[i].ID)
+	}
+}
+
+func (j *joiner) leave() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.agent.Leave()
 }
 
 func (j *joiner) applicants() []raft.Peer {

@@ -72,6 +72,9 @@ type Agent struct {
 	keptOut bool // says the leader that has answered last
 	// added has the directories that this leader has added, and that may not know it yet.
 	added map[uint64]raft.Index
+
+	leaving bool
+	leavers map[raft.PeerID]int // members that have asked to be removed, and in which round
 }
 
 // caller is a machine that has sent its card lately. Replies make no callers: the transport proves
@@ -196,6 +199,7 @@ func (a *Agent) card() Card {
 		// A member that was imported has no life until it has led, and not every leader reads origins.
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
+		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
 	}
 	return c
 }
@@ -221,6 +225,7 @@ func (a *Agent) listed(p raft.Peer) bool {
 func (a *Agent) Begin(seeds []string) (Card, []string) {
 	a.round++
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.round-c.round > memory })
+	maps.DeleteFunc(a.leavers, func(_ raft.PeerID, round int) bool { return a.round-round > memory })
 	a.seeds = seeds
 	to := a.audience()
 	a.named = nil
@@ -237,7 +242,7 @@ func (a *Agent) audience() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.named)
 	switch {
 	case m == nil:
-	case a.Idle() && a.record.Joined < m.Configuration.Index:
+	case a.Idle() && a.leaving, a.Idle() && a.record.Joined < m.Configuration.Index:
 		return []string{m.Leader.Addr} // see removal.go
 	case a.Idle() || a.leads() && a.round%announceEvery != 0:
 		return nil
@@ -338,6 +343,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	} else if len(a.callers) < maxCallers && !a.listed(c.Peer()) {
 		a.callers = append(a.callers, caller{c, a.round, applies})
 	}
+	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
 		_ = a.remember(a.departuresOf(&c), 0) // a full disk must not keep the reply back

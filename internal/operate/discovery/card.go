@@ -80,6 +80,7 @@ type Card struct {
 	To    string `json:"to,omitempty"` // of a request: the address that was dialed
 
 	Running bool   `json:"running,omitempty"` // its member has started, and may be added
+	Leaving bool   `json:"leaving,omitempty"` // see removal.go
 	HasLog  bool   `json:"has_log,omitempty"`
 	Leader  string `json:"leader,omitempty"` // an address
 

@@ -15,6 +15,31 @@ import (
 // leader once per configuration, and both keep the departures of both. If those are lost all the
 // same, a machine stays out that could have returned.
 
+// A member may also ask to be removed, in a card to the leader in each round. That is recorded like
+// a death, so the machine may return when it runs again.
+
+// Leave has the member ask for its removal from now on. It never applies again.
+func (a *Agent) Leave() { a.leaving = true }
+
+// Leaves reports whether a member has lately asked to be removed.
+func (a *Agent) Leaves(id raft.PeerID) bool {
+	_, asked := a.leavers[id]
+	return asked || id == a.o.Self.ID && a.leaving
+}
+
+// noteLeaving believes only a member at its listed address, and not a copy of it elsewhere.
+func (a *Agent) noteLeaving(c *Card) {
+	switch {
+	case !a.listed(c.Peer()):
+	case !c.Leaving:
+		delete(a.leavers, c.ID)
+	case a.leavers == nil:
+		a.leavers = map[raft.PeerID]int{c.ID: a.round}
+	default:
+		a.leavers[c.ID] = a.round
+	}
+}
+
 // Departure says that the autopilot took a member of the configuration at Index for dead.
 type Departure struct {
 	ID    raft.PeerID `json:"id"`

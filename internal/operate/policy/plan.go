@@ -36,6 +36,7 @@ type Member struct {
 	Zone       string
 	Rank       int
 	Ineligible bool          // it must not be promoted
+	Leaving    bool          // it has asked to be removed
 	HealthyFor time.Duration // 0: it is not healthy
 	AilingFor  time.Duration // 0: it is healthy
 	SilentFor  time.Duration // 0: it is heard
@@ -83,7 +84,7 @@ func (p Policy) Plan(g *Group) Step {
 	pl := planner{Policy: p, Group: g}
 	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
 	pl.candidates = filter(g.Members, func(m Member) bool {
-		return !m.Voter && !m.Ineligible && pl.stable(m)
+		return !m.Voter && !m.Ineligible && !m.Leaving && pl.stable(m)
 	})
 	for _, rule := range []func() []Step{
 		pl.replace, pl.relieve, pl.grow, pl.prune, pl.follow, pl.admit, pl.retreat, pl.shrink,
@@ -99,6 +100,7 @@ func (p Policy) Plan(g *Group) Step {
 
 func (p *planner) stable(m Member) bool { return m.HealthyFor > 0 && m.HealthyFor >= p.StableAfter }
 func (p *planner) dead(m Member) bool   { return p.DeadAfter > 0 && m.SilentFor >= p.DeadAfter }
+func (p *planner) gone(m Member) bool   { return m.Leaving || p.dead(m) }
 
 // unfit reports whether a member's vote is better held by another one, or by nobody. A leader that
 // is of no use makes way by itself first.
@@ -109,11 +111,11 @@ func (p *planner) unfit(m Member) bool {
 // calm reports whether changes that can wait may be made.
 func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
 
-// replace gives the vote of a dead member to a learner, in one change.
+// replace gives the vote of a dead or leaving member to a learner, in one change.
 func (p *planner) replace() (steps []Step) {
-	for _, out := range filter(p.voters, p.dead) {
+	for _, out := range filter(p.voters, p.gone) {
 		for _, in := range p.candidates {
-			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: silence(out)})
+			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: absence(out)})
 		}
 	}
 	return steps
@@ -209,11 +211,11 @@ func (p *planner) admit() (steps []Step) {
 	return steps
 }
 
-// prune removes dead members that nobody replaces.
+// prune removes dead and leaving members that nobody replaces.
 func (p *planner) prune() (steps []Step) {
-	for _, m := range filter(p.Members, p.dead) {
+	for _, m := range filter(p.Members, p.gone) {
 		if !m.Voter || len(p.voters) > fewestVoters {
-			steps = append(steps, Step{Remove: peers(m), Why: silence(m)})
+			steps = append(steps, Step{Remove: peers(m), Why: absence(m)})
 		}
 	}
 	return steps
@@ -266,6 +268,8 @@ func (p *planner) waiting() string {
 		switch {
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
+		case m.Leaving:
+			return fmt.Sprintf("voter %s is leaving, and waits for a stable learner to replace it", m.ID)
 		case p.unfit(m):
 			return fmt.Sprintf("voter %s is %s, and no stable learner can take its vote: repair it, or "+
 				"start another member", m.ID, condition(m))
@@ -308,6 +312,13 @@ func (p *planner) census() string {
 }
 
 func silence(m Member) string { return fmt.Sprintf("%s has been silent for %v", m.ID, m.SilentFor) }
+
+func absence(m Member) string {
+	if m.Leaving {
+		return fmt.Sprintf("%s is leaving", m.ID)
+	}
+	return silence(m)
+}
 
 func ailment(m Member) string {
 	return fmt.Sprintf("%s has been %s for %v", m.ID, condition(m), cmp.Or(m.SilentFor, m.AilingFor))

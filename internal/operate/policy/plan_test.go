@@ -35,6 +35,8 @@ func group(text string) *Group {
 				m.HealthyFor = time.Second
 			case "reader":
 				m.Ineligible = true
+			case "leaving":
+				m.Leaving = true
 			case "meek":
 				m.Priority = raft.NeverLeader
 			case "last":
@@ -93,6 +95,12 @@ func TestPlan(t *testing.T) {
 		{3, "A B C,east d,west", "^promote d, demote B: zone"},
 		{3, "A B C,east,new d,west", "^$"},
 		{3, "A B C,east,meek d,west,meek", "^$"}, // only one could lead
+		{3, "A B C d,leaving", "^remove d: d is leaving"},
+		{3, "A,leaving B C d,leaving e", "^promote e, remove A:"},
+		{3, "A B C,leaving,west d", "^promote d, remove C:"},
+		{3, "A B C,leaving d,new", "^voter C is leaving, and waits"},
+		{3, "A B,gone C d,leaving", "^remove d:"},
+		{5, "A B C D,leaving E,leaving", "^voter D is leaving"},
 		{3, "A,last B C d", "^promote d, demote A:"},
 		{3, "A B C,last,west d", "^$"},
 	} {

@@ -1,0 +1,63 @@
+package autopilot_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// leave has machines leave at the same time, and stops each as soon as it is out.
+func (s *site) leave(ids string) error {
+	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Second)
+	defer cancel()
+	var leavers sync.WaitGroup
+	errs := make([]error, len(ids))
+	for i, id := range ids {
+		leavers.Go(func() {
+			if errs[i] = s.pilots[id-'0'].Leave(ctx); errs[i] == nil {
+				s.stop(string(id))
+			}
+		})
+	}
+	leavers.Wait()
+	return errors.Join(errs...)
+}
+
+func TestMembersLeaveAtOnceAndReturn(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.DeadAfter = 0
+		s.start("012")
+		s.await("012", "")
+		s.start("345")
+		s.await("012", "345")
+		s.lead('1')
+		require.NoError(s, s.leave("125"), "the leader, another voter, and a learner")
+		s.await("034", "")
+		s.write('0')
+
+		s.wipe("2")
+		s.start("125")
+		s.await("012", "345")
+	})
+}
+
+func TestAVoterLeavesOnlyForASuccessor(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.start("012")
+		s.await("012", "")
+		s.lead('0')
+		require.ErrorIs(s, s.leave("2"), context.DeadlineExceeded)
+		require.Contains(s, s.await("012", "").Doing(), "voter 2 is leaving")
+
+		s.stop("2")
+		s.start("2") // it no longer wants to leave
+		time.Sleep(7 * time.Second)
+		s.start("3")
+		time.Sleep(5 * time.Second)
+		s.await("012", "3")
+	})
+}
