@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/repair"
@@ -60,7 +61,7 @@ func Start[S any](
 	ctx context.Context, host node.HostOptions, app *typed.App[S], o Options,
 ) (*Cluster, error) {
 	o = o.withDefaults()
-	err := errors.Join(host.Validate(), o.validate(), ctx.Err())
+	err := errors.Join(bridge.Setting(errors.Join(host.Validate(), o.validate())), ctx.Err())
 	if app == nil {
 		err = errors.Join(err, errors.New("cluster: the application is nil; see typed.New"))
 	}

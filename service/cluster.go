@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -38,22 +39,24 @@ func RunCluster[S any](
 	c := *config
 	c.Node.Version = app.Version()
 	if err := c.checkCluster(); err != nil {
-		return err
+		return bridge.Setting(err)
 	}
-	return c.run(ctx, func(ctx context.Context, s *Server, mux *http.ServeMux) (Backend, error) {
+	launch := func(ctx context.Context, s *Server) (*running, error) {
 		host, opts := c.clusterOptions()
 		for _, f := range adjust {
 			f(&host, &opts)
 		}
-		running, err := cluster.Start(ctx, host, app, opts)
+		process, err := cluster.Start(ctx, host, app, opts)
 		if err != nil {
 			return nil, err
 		}
 		s.HandleAdmin(func(o ...admin.Option) http.Handler {
-			return admin.ClusterHandler(running, o...)
+			return admin.ClusterHandler(process, o...)
 		})
-		routes(running, mux)
-		return running, nil
+		return runProcess(process, host.Dir), nil
+	}
+	return c.run(ctx, launch, func(b Backend, mux *http.ServeMux) {
+		routes(b.(*cluster.Cluster), mux)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
@@ -59,6 +60,12 @@ type Config struct {
 	// Authorize decides on those requests instead of Password, see [admin.WithAuthorize].
 	Authorize func(*http.Request) error
 
+	// Metrics, if set, returns what serves /raft/metrics, which is guarded like the other routes
+	// there. It is called with nil when the port opens, and again with the *node.Node, the
+	// *cluster.Cluster or the Backend of [Server.Serve]. The function Handler of the module
+	// contrib/prometheus fits.
+	Metrics func(Backend) http.Handler
+
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
 	// ends with an error when the group has no quorum. For a stream, use [StreamContext]. With 0 there
 	// is no limit, unless a handler sets one; [Flags] sets 10s.
@@ -95,7 +102,7 @@ type Config struct {
 // It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set.
 func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transport, error) {
 	if err := errors.Join(c.check(), c.checkRaft()); err != nil {
-		return nil, err
+		return nil, bridge.Setting(err)
 	}
 	own := []tcptransport.Option{
 		tcptransport.WithCluster(c.cluster()), tcptransport.WithLogger(c.log()),

@@ -42,7 +42,8 @@ import (
 //
 // Each flag may also be given by an environment variable that begins with the Name: for the service
 // "queue", --dead-after is QUEUE_DEAD_AFTER. The command line wins, and an empty variable counts as
-// unset. The password has no flag, because other users can see command lines: it is QUEUE_PASSWORD.
+// unset. The password has no flag, because other users can see command lines: it is QUEUE_PASSWORD,
+// or else in the file that JRAFT_PASSWORD_FILE names, whatever the service is called.
 // Spaces, line ends and quotes around a value are dropped. If a variable can't be read, or a stray
 // word has kept flags from being parsed, [Run] and the methods of Config fail.
 //
@@ -50,7 +51,7 @@ import (
 func Flags(set *flag.FlagSet, defaults Config) *Config {
 	c := &defaults
 	c.Node.Labels = maps.Clone(c.Node.Labels)
-	c.Password = cmp.Or(os.Getenv(c.variable("password")), c.Password)
+	c.readPassword()
 	c.Autopilot.Expect = cmp.Or(c.Autopilot.Expect, 3)
 	if c.Autopilot.Admit == nil {
 		c.Autopilot.Admit = autopilot.AdmitAll
@@ -73,6 +74,22 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 		}
 	})
 	return c
+}
+
+const passwordFileVariable = "JRAFT_PASSWORD_FILE"
+
+func (c *Config) readPassword() {
+	password, file := os.Getenv(c.variable("password")), clean(os.Getenv(passwordFileVariable))
+	if password == "" && file != "" {
+		text, err := os.ReadFile(file)
+		if password = string(text); err == nil && clean(password) == "" {
+			err = fmt.Errorf("%s is empty", file)
+		}
+		if err != nil {
+			c.environment = fmt.Errorf("service: %s: %w", passwordFileVariable, err)
+		}
+	}
+	c.Password = cmp.Or(password, c.Password)
 }
 
 func (c *Config) defineProcess(f *flag.FlagSet) {

@@ -15,18 +15,23 @@ import (
 	"github.com/jraft-go/jraft/internal/net/owner"
 )
 
-// guard returns the options that decide who may use the admin routes.
-func (s *Server) guard() []admin.Option {
+// guard decides who may use the routes below /raft/.
+type guard struct {
+	authorize func(*http.Request) error
+	local     bool // it asks for no secret
+}
+
+func (s *Server) newGuard() guard {
 	c := &s.config
 	switch {
 	case c.Authorize != nil:
-		return []admin.Option{admin.WithAuthorize(c.Authorize)}
+		return guard{authorize: c.Authorize}
 	case c.Password != "":
 		if p := clean(c.Password); comment.MatchString(p) || strings.ContainsFunc(p, unicode.IsControl) {
 			c.log().Warn("service: " + c.variable("password") + " seems to hold a comment or a second " +
 				"line, which counts as a part of the password")
 		}
-		return []admin.Option{admin.WithAuthorize(c.checkPassword)}
+		return guard{authorize: c.checkPassword}
 	}
 	// All addresses are on loopback. A proxy on this machine need not say that it is one.
 	check := c.checkUser
@@ -40,7 +45,7 @@ func (s *Server) guard() []admin.Option {
 			"includes the clients of a proxy that runs as this user: set "+c.variable("password")+
 			" before you put one in front", "uid", os.Geteuid())
 	}
-	return []admin.Option{admin.WithAuthorize(check), admin.WithHosts()}
+	return guard{authorize: check, local: true}
 }
 
 // checkPassword also takes the password without the newline or the quotes that a file has added.

@@ -10,11 +10,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -22,7 +24,11 @@ import (
 
 // Run runs one member of a service until ctx ends, or the process gets SIGINT or SIGTERM. It then
 // shuts down as [Server.Serve] does, and returns nil; a second signal ends the process at once. It
-// returns an error if the member can't start, or fails.
+// returns an error if the member can't start, or fails; see [Fatal]. It ignores SIGHUP.
+//
+// Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits
+// for the other pods before it stops, and leaves the group when the pods are scaled down. See
+// docs/PRODUCTION.md.
 //
 // When the member runs, Run calls routes, which registers the program's handlers and returns. Until
 // then they answer 503. Paths below /raft/ belong to package admin.
@@ -45,25 +51,35 @@ func RunMachine(
 ) error {
 	c := *config
 	c.Node.StateMachine = m
-	return c.run(ctx, func(ctx context.Context, s *Server, mux *http.ServeMux) (Backend, error) {
-		running, err := c.start(ctx, s)
-		if err == nil {
-			routes(running.Node, mux)
-		}
-		return running, err
-	})
+	return c.run(ctx, c.launch, func(b Backend, mux *http.ServeMux) { routes(b.(*node.Node), mux) })
 }
 
-// run completes c, opens the ports, and serves what start has started until it is told to stop.
+// running is a member, or a process of a cluster, that has been launched.
+type running struct {
+	pilot *autopilot.Pilot            // nil without seeds
+	wait  func() (Backend, error)     // until there is something to serve
+	leave func(context.Context) error // hands over what it has, for good
+	stop  func(context.Context) error
+}
+
+// run completes c, opens the ports, and serves what launch has started until it is told to stop.
 func (c *Config) run(
-	ctx context.Context, start func(context.Context, *Server, *http.ServeMux) (Backend, error),
+	ctx context.Context, launch func(context.Context, *Server) (*running, error),
+	routes func(Backend, *http.ServeMux),
 ) error {
 	if err := c.complete(); err != nil {
-		return err
+		return bridge.Setting(err)
+	}
+	pod, transportOptions, err := c.openPod()
+	if err != nil {
+		return bridge.Setting(err)
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
 	context.AfterFunc(ctx, release)
+	hangups := make(chan os.Signal, 1) // unlike signal.Ignore, this leaves the program's handler
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 
 	server, err := c.ListenHTTP()
 	if err != nil {
@@ -71,7 +87,7 @@ func (c *Config) run(
 	}
 	defer server.Close()
 	if c.Node.Transport == nil {
-		t, err := c.ListenRaft()
+		t, err := c.ListenRaft(transportOptions...)
 		if err != nil {
 			return err
 		}
@@ -86,15 +102,55 @@ func (c *Config) run(
 	c.log().Info("service: listening", "id", c.Node.ID, "addr", c.Node.Transport.Addr(),
 		"dir", c.Node.Dir, "admin", server.AdminURL()+"/")
 
-	mux := http.NewServeMux()
-	running, err := start(ctx, server, mux)
-	if err != nil {
-		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-			return nil // told to stop while it waited for a group
-		}
-		return err
+	r, err := launch(ctx, server)
+	if err == nil {
+		err = r.serve(ctx, server, pod, routes)
 	}
-	return server.Serve(ctx, running, mux)
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil // told to stop while it waited for a group
+	}
+	return err
+}
+
+// serve serves until ctx has ended and the platform's other members allow a stop. pod may be nil.
+func (r *running) serve(
+	ctx context.Context, s *Server, pod *pod, routes func(Backend, *http.ServeMux),
+) error {
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	helpers.Go(func() { newNotifier().run(life, s) })
+	if pod != nil && pod.facts.Self == 0 {
+		helpers.Go(func() { pod.bootstrap(life, r.pilot) })
+	}
+	b, err := r.wait()
+	if err != nil {
+		return errors.Join(err, stop(r.stop))
+	}
+	mux := http.NewServeMux()
+	routes(b, mux)
+	if pod == nil {
+		return s.serve(ctx, b, mux, func() error { return stop(r.stop) })
+	}
+
+	serving, endServing := context.WithCancel(life)
+	decided := make(chan struct{})
+	go func() {
+		defer close(decided)
+		defer endServing()
+		select {
+		case <-ctx.Done():
+			pod.awaitTurn(serving, r.pilot)
+		case <-serving.Done():
+		}
+	}()
+	return s.serve(serving, b, mux, func() error {
+		endServing()
+		<-decided
+		pod.leave(r)
+		return stop(r.stop)
+	})
 }
 
 // isAlone reports whether the member is to bootstrap a group of one.
@@ -150,37 +206,27 @@ func (c *Config) describe(s *Server) {
 	}
 }
 
-// member is the [Backend] of Run.
-type member struct {
-	*node.Node
-	pilot *autopilot.Pilot // nil without seeds
-}
-
-// Stop implements [Backend].
-func (m member) Stop(ctx context.Context) error {
-	if m.pilot != nil {
-		return m.pilot.Stop(ctx)
-	}
-	return m.Node.Stop(ctx)
-}
-
-// start returns when the member runs. It mounts the admin routes as early as it can.
-func (c *Config) start(ctx context.Context, s *Server) (m member, err error) {
-	if !c.hasSeeds() {
-		if c.isAlone() {
-			c.Node.Peers = []raft.Peer{{ID: c.Node.ID, Addr: c.Node.Transport.Addr()}}
+// launch starts a member, and mounts the admin routes as early as it can.
+func (c *Config) launch(ctx context.Context, s *Server) (*running, error) {
+	if c.hasSeeds() {
+		p, err := autopilot.Launch(ctx, c.Node, c.Autopilot)
+		if err != nil {
+			return nil, err
 		}
-		if m.Node, err = node.Start(c.Node); err == nil {
-			s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(m.Node, o...) })
-		}
-		return m, err
+		s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.PilotHandler(p, o...) })
+		wait := func() (Backend, error) { return p.Wait() }
+		return &running{pilot: p, wait: wait, leave: p.Leave, stop: p.Stop}, nil
 	}
-	if m.pilot, err = autopilot.Launch(ctx, c.Node, c.Autopilot); err != nil {
-		return m, err
+	if c.isAlone() {
+		c.Node.Peers = []raft.Peer{{ID: c.Node.ID, Addr: c.Node.Transport.Addr()}}
 	}
-	s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.PilotHandler(m.pilot, o...) })
-	if m.Node, err = m.pilot.Wait(); err != nil {
-		err = errors.Join(err, stop(m.Stop))
+	if err := c.Node.Validate(); err != nil {
+		return nil, bridge.Setting(err)
 	}
-	return m, err
+	n, err := node.Start(c.Node)
+	if err != nil {
+		return nil, err
+	}
+	s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(n, o...) })
+	return &running{wait: func() (Backend, error) { return n, nil }, stop: n.Stop}, nil
 }

@@ -10,10 +10,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 )
 
@@ -51,7 +53,10 @@ type Server struct {
 	http     *http.Server
 	listener net.Listener
 
+	guard func() guard // of the routes below /raft/
+
 	admin, routes atomic.Pointer[http.Handler] // nil until they are set
+	metrics       atomic.Pointer[http.Handler] // nil without Config.Metrics
 	draining      atomic.Bool
 	streams       context.Context // ends when the server takes no more requests
 	endStreams    context.CancelFunc
@@ -66,7 +71,7 @@ type Server struct {
 // Beyond loopback it refuses to start without a password, or without TLS unless PlainHTTP is set.
 func (c *Config) ListenHTTP() (_ *Server, err error) {
 	if err := errors.Join(c.check(), c.checkHTTP()); err != nil {
-		return nil, err
+		return nil, bridge.Setting(err)
 	}
 	s := &Server{config: *c, ended: make(chan struct{})}
 	s.streams, s.endStreams = context.WithCancel(context.Background())
@@ -92,6 +97,8 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 	}
 	_, port, _ := net.SplitHostPort(s.listener.Addr().String())
 	s.url.Host = net.JoinHostPort(c.httpHost(), port)
+	s.guard = sync.OnceValue(s.newGuard)
+	s.handleMetrics(nil)
 	go func() {
 		defer close(s.ended)
 		s.cause = serve(s.listener)
@@ -117,7 +124,10 @@ func (s *Server) AdminURL() string { return s.url.String() }
 //
 //	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
 func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
-	opts := append(s.guard(), admin.WithReady(s.ready))
+	opts := []admin.Option{admin.WithAuthorize(s.guard().authorize), admin.WithReady(s.ready)}
+	if s.guard().local {
+		opts = append(opts, admin.WithHosts())
+	}
 	s.admin.Store(new(http.StripPrefix(adminPath, f(opts...))))
 }
 
@@ -148,7 +158,9 @@ func (s *Server) handler() http.Handler {
 }
 
 func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
-	switch h := s.admin.Load(); {
+	switch h, metrics := s.admin.Load(), s.metrics.Load(); {
+	case metrics != nil && r.URL.Path == metricsPath:
+		(*metrics).ServeHTTP(w, r)
 	case h != nil:
 		(*h).ServeHTTP(w, r)
 	case r.URL.Path == adminPath+"/healthz":
@@ -195,7 +207,15 @@ func (c *Config) requestContext(ctx context.Context) (context.Context, context.C
 //
 // If the backend or the listener fails first, Serve skips the first step, and returns the cause.
 // After a graceful shutdown it returns nil. Call it once.
-func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) (err error) {
+func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) error {
+	return s.serve(ctx, b, routes, func() error { return stop(b.Stop) })
+}
+
+// serve is Serve with another last step.
+func (s *Server) serve(
+	ctx context.Context, b Backend, routes http.Handler, stop func() error,
+) (err error) {
+	s.handleMetrics(b)
 	s.routes.Store(&routes)
 	if err = s.await(ctx, b); err == nil {
 		s.config.log().Info("service: shutting down", "drain", s.config.Drain)
@@ -212,7 +232,7 @@ func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) (err
 		s.config.log().Warn("service: requests that are still open are cut off", "error", late)
 	}
 	_ = s.Close() // Shutdown has closed the listener
-	return errors.Join(err, stop(b.Stop))
+	return errors.Join(err, stop())
 }
 
 // await returns nil when ctx ends, or else why serving can't go on.

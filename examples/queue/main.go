@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"flag"
-	"log"
 	"net/http"
 	"strconv"
 	"time"
@@ -17,7 +16,7 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "queue"})
 	flag.Parse()
 	if err := service.Run(context.Background(), config, app, routes); err != nil {
-		log.Fatal(err)
+		service.Fatal(err)
 	}
 }
 

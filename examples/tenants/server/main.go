@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"flag"
-	"log"
 	"net/http"
 	"strconv"
 	"time"
@@ -19,7 +18,7 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "tenants"})
 	flag.Parse()
 	if err := service.RunCluster(context.Background(), config, app, routes); err != nil {
-		log.Fatal(err)
+		service.Fatal(err)
 	}
 }
 

@@ -128,7 +128,8 @@ var mayImport = map[string][]string{
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
-		"internal/net/owner",
+		"internal/net/owner", "internal/vfs", "internal/operate/statefulset",
+		"internal/operate/adminjson", "internal/operate/health", "internal/operate/oversee",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither
 		"transport", "rafttest", // only in tests
@@ -164,7 +165,8 @@ var mayImport = map[string][]string{
 		"internal/operate/adminjson", "internal/operate/oversee", "internal/operate/relay",
 		"transport/tcptransport", // only in tests
 	},
-	"internal/operate/relay": {"raft"},
+	"internal/operate/relay":       {"raft"},
+	"internal/operate/statefulset": {"raft"},
 	"internal/operate/oversee": {
 		"raft", "node", "autopilot", "internal/operate/adminjson", "internal/operate/directory",
 		"internal/operate/health", "internal/operate/relay",

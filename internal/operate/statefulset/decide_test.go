@@ -1,0 +1,113 @@
+package statefulset
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+
+// pods reads a word for each ordinal: "up", "down" or "none", with a digit if it was deleted in
+// that second.
+func pods(text string) map[int]Pod {
+	all := map[int]Pod{}
+	for i, word := range strings.Fields(text) {
+		p := Pod{Ready: strings.HasPrefix(word, "up")}
+		if last := word[len(word)-1]; last <= '9' {
+			p.Deleted, p.Grace = noon.Add(time.Duration(last-'0')*time.Second), time.Hour
+		}
+		if word != "none" {
+			all[i] = p
+		}
+	}
+	return all
+}
+
+func TestDecide(t *testing.T) {
+	for _, c := range []struct {
+		replicas, self int
+		pods           string
+		want           Action
+		why            string
+	}{
+		{3, 0, "up1 up up", Stop, "all other pods are ready"},
+		{3, 0, "up1 down up", Wait, "pod 1 is not ready"},
+		{3, 0, "up1 up none", Wait, "pod 2 does not exist"},
+		{3, 0, "up2 up1 up", Wait, "pod 1 stops first"},
+		{3, 1, "up2 up1 up", Stop, "all other"},
+		{3, 0, "up1 up1 up1", Wait, "pod 1 stops first"},
+		{3, 2, "up1 up1 up1", Stop, "all other"},
+		{3, 0, "down1 down up", Stop, "this pod is not ready"},
+		{3, 0, "up down up", Stop, "does not wait"},
+		{3, 0, "none down up", Stop, "does not wait"},
+		{0, 4, "up1 up1 up1 up1 up1", Stop, "scaled to zero"},
+		{3, 3, "up down up up1 up1", Leave, "scaled down"},
+		{3, 4, "up up up up1 down1", Leave, "scaled down"},
+		{3, 2, "up up up1 up2", Wait, "pod 3 is leaving"},
+		{2, 2, "up up up1", Stop, "all other"}, // nobody could take its vote
+		{1, 1, "up up1 none", Wait, "pod 2 does not exist"},
+	} {
+		got, why := Decide(&Facts{View: View{c.replicas, pods(c.pods)}, Self: c.self, Voters: 3})
+		require.Contains(t, why, c.why, c)
+		require.Equal(t, c.want, got, c)
+	}
+}
+
+func TestWhatElseDecides(t *testing.T) {
+	for want, change := range map[Action]func(*Facts){
+		Wait:  func(f *Facts) { f.Trouble = "1 is silent" },
+		Leave: func(f *Facts) { f.Leaving = true },
+		Stop:  func(f *Facts) { f.Trouble, f.Leaving, f.Needs = "1 is silent", true, time.Hour },
+	} {
+		f := Facts{View: View{3, pods("up1 up up")}, Voters: 3}
+		change(&f)
+		got, _ := Decide(&f)
+		require.Equal(t, want, got)
+	}
+}
+
+// Pods are deleted at random, and Kubernetes is slow to see that one has begun to stop.
+func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		n := 3 + random.IntN(4)
+		v := View{n, pods(strings.Repeat("up ", n))}
+		away := -1 // has decided to stop, and its successor is not ready yet
+		for tick := range 1000 {
+			now := noon.Add(time.Duration(tick) * 200 * time.Millisecond)
+			i := random.IntN(n)
+			p, exists := v.Pods[i]
+			switch {
+			case i == away && !p.Deleted.IsZero():
+				delete(v.Pods, i)
+			case i == away:
+				if v.Pods[i] = (Pod{Ready: exists}); exists {
+					away = -1
+				}
+			case p.Deleted.IsZero():
+				if tick < 300 && random.IntN(2) == 0 {
+					v.Pods[i] = Pod{true, now.Truncate(time.Second), time.Hour}
+				}
+			case now.Sub(p.Deleted) >= time.Second:
+				if action, _ := Decide(&Facts{View: v, Self: i, Voters: 3}); action == Stop {
+					require.Equal(t, -1, away, "seed %d: pod %d stops, too", seed, i)
+					away = i
+				}
+			}
+		}
+		require.Equal(t, pods(strings.Repeat("up ", n)), v.Pods, "seed %d", seed)
+	}
+}
+
+func TestOnlyTheTicketThatHasClaimedBootstraps(t *testing.T) {
+	require.Equal(t, Claim, Permit{}.Next(""))
+	require.Equal(t, Claim, Permit{}.Next("a"))
+	require.Equal(t, Bootstrap, Permit{Ticket: "a"}.Next("a"))
+	require.Equal(t, Join, Permit{Ticket: "a"}.Next("b"))
+	require.Equal(t, Join, Permit{Ticket: "a"}.Next(""))
+	require.Equal(t, Join, Permit{Withheld: true}.Next(""))
+}

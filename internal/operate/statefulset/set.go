@@ -1,0 +1,241 @@
+package statefulset
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// AccountDir is where Kubernetes puts the files of a pod's service account.
+	AccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+	maxPods        = 256 // the limit of a cluster's processes
+	requestTime    = 5 * time.Second
+	maxAnswerBytes = 32 << 20
+)
+
+var (
+	errNotFound = errors.New("not found")
+	errDenied   = errors.New("denied")
+)
+
+// Set is a StatefulSet, as one of its pods reaches it. Its methods may be called concurrently.
+type Set struct {
+	Self int // the ordinal of this pod
+
+	name, namespace string
+	domain          string // that follows a pod's name in its host name
+	server, account string
+	client          http.Client
+}
+
+// Open returns the StatefulSet of the pod with a host name such as queue-0.queue-members. server is
+// the host:port of the API server, and account is usually [AccountDir].
+func Open(host, server, account string) (*Set, error) {
+	pod, domain, _ := strings.Cut(host, ".")
+	s := &Set{
+		name: pod[:max(0, strings.LastIndex(pod, "-"))], domain: "." + domain,
+		server: server, account: account,
+	}
+	var ok bool
+	if s.Self, ok = s.ordinal(pod); !ok || domain == "" {
+		return nil, fmt.Errorf("%q is not the host name of one of the first %d pods of a StatefulSet",
+			host, maxPods)
+	}
+	namespace, err := os.ReadFile(filepath.Join(account, "namespace"))
+	if err != nil {
+		return nil, err
+	}
+	authority, err := os.ReadFile(filepath.Join(account, "ca.crt"))
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority) // without any, each request says what is wrong
+	s.namespace = strings.TrimSpace(string(namespace))
+	s.client = http.Client{Timeout: requestTime, Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: roots}, IdleConnTimeout: time.Minute,
+	}}
+	return s, nil
+}
+
+func (s *Set) podName(ordinal int) string { return s.name + "-" + strconv.Itoa(ordinal) }
+
+func (s *Set) ordinal(pod string) (int, bool) {
+	i, err := strconv.Atoi(strings.TrimPrefix(pod, s.name+"-"))
+	return i, err == nil && i >= 0 && i < maxPods && pod == s.podName(i)
+}
+
+// Members returns the pods for whose host names a peer's certificate is valid. One certificate for
+// *.DOMAIN therefore serves any number of pods.
+func (s *Set) Members(state tls.ConnectionState) (ids []raft.PeerID, _ error) {
+	if len(state.VerifiedChains) == 0 {
+		return nil, errors.New("it is not verified")
+	}
+	for i := range maxPods {
+		if pod := s.podName(i); state.PeerCertificates[0].VerifyHostname(pod+s.domain) == nil {
+			ids = append(ids, raft.PeerID(pod))
+		}
+	}
+	if len(ids) == 0 {
+		return nil, fmt.Errorf("need the DNS name *%s, has %v", s.domain,
+			state.PeerCertificates[0].DNSNames)
+	}
+	return ids, nil
+}
+
+// The parts of Kubernetes' objects that matter here.
+type (
+	metadata struct {
+		Name                       string    `json:"name,omitempty"`
+		ResourceVersion            string    `json:"resourceVersion"`
+		DeletionTimestamp          time.Time `json:"deletionTimestamp,omitzero"` // the end of the grace
+		DeletionGracePeriodSeconds int       `json:"deletionGracePeriodSeconds,omitempty"`
+	}
+	statefulSet struct {
+		Metadata metadata
+		Spec     struct {
+			Replicas int
+			Selector struct{ MatchLabels map[string]string }
+		}
+	}
+	pod struct {
+		Metadata metadata
+		Status   struct {
+			PodIP      string
+			Conditions []struct{ Type, Status string }
+		}
+	}
+	podList   struct{ Items []pod }
+	configMap struct {
+		Metadata metadata `json:"metadata"`
+		Data     struct {
+			Ticket   string `json:"ticket,omitempty"`
+			Withheld string `json:"withheld,omitempty"`
+		} `json:"data"`
+	}
+)
+
+// View returns the present state of the set. A denial counts as its end, because the pod's rights
+// are deleted together with it.
+func (s *Set) View(ctx context.Context) (View, error) {
+	set, err := call[statefulSet](ctx, s, http.MethodGet, "apis/apps", "statefulsets/"+s.name, nil)
+	if errors.Is(err, errNotFound) || errors.Is(err, errDenied) {
+		return View{}, nil
+	}
+	if err != nil || !set.Metadata.DeletionTimestamp.IsZero() {
+		return View{}, err
+	}
+	var labels []string
+	for key, value := range set.Spec.Selector.MatchLabels {
+		labels = append(labels, key+"="+value)
+	}
+	list, err := call[podList](ctx, s, http.MethodGet, "api",
+		"pods?labelSelector="+url.QueryEscape(strings.Join(labels, ",")), nil)
+	v := View{Replicas: set.Spec.Replicas, Pods: map[int]Pod{}}
+	for _, p := range list.Items {
+		if i, ok := s.ordinal(p.Metadata.Name); ok {
+			v.Pods[i] = p.view()
+		}
+	}
+	return v, err
+}
+
+func (p *pod) view() (v Pod) {
+	for _, c := range p.Status.Conditions {
+		v.Ready = v.Ready || c.Type == "Ready" && c.Status == "True"
+	}
+	if m := &p.Metadata; !m.DeletionTimestamp.IsZero() {
+		v.Grace = time.Duration(m.DeletionGracePeriodSeconds) * time.Second
+		v.Deleted = m.DeletionTimestamp.Add(-v.Grace)
+	}
+	return v
+}
+
+// LookupIP returns the address that the pod with a host name has now, which DNS caches learn only
+// half a minute later. Its error is a [net.DNSError] with IsNotFound if there is no such pod.
+func (s *Set) LookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
+	name := strings.TrimSuffix(host, s.domain)
+	if _, ok := s.ordinal(name); !ok {
+		return nil, fmt.Errorf("%s is no pod of %s", host, s.name)
+	}
+	p, err := call[pod](ctx, s, http.MethodGet, "api", "pods/"+name, nil)
+	if ip := net.ParseIP(p.Status.PodIP); err == nil && ip != nil {
+		return []net.IPAddr{{IP: ip}}, nil
+	}
+	if err == nil || errors.Is(err, errNotFound) {
+		err = &net.DNSError{Name: host, Err: "the pod does not run", IsNotFound: true}
+	}
+	return nil, err
+}
+
+func (s *Set) permitPath() string { return "configmaps/" + s.name + "-bootstrap" }
+
+// Permit returns the permit to bootstrap. One that does not exist is withheld.
+func (s *Set) Permit(ctx context.Context) (Permit, error) {
+	m, err := call[configMap](ctx, s, http.MethodGet, "api", s.permitPath(), nil)
+	if errors.Is(err, errNotFound) {
+		return Permit{Withheld: true}, nil
+	}
+	return Permit{m.Data.Ticket, m.Data.Withheld != "", m.Metadata.ResourceVersion}, err
+}
+
+// Claim enters a ticket in the permit. It fails if the permit has changed since it was read.
+func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
+	var m configMap
+	m.Metadata.ResourceVersion, m.Data.Ticket = p.version, ticket
+	patch, _ := json.Marshal(m) // never fails
+	_, err := call[configMap](ctx, s, http.MethodPatch, "api", s.permitPath(), patch)
+	return err
+}
+
+// call sends one request about an object of the pod's namespace.
+func call[T any](ctx context.Context, s *Set, method, api, path string, patch []byte) (T, error) {
+	var answer T
+	token, err := os.ReadFile(filepath.Join(s.account, "token")) // it is replaced every hour
+	if err != nil {
+		return answer, err
+	}
+	r, err := http.NewRequestWithContext(ctx, method,
+		"https://"+s.server+"/"+api+"/v1/namespaces/"+s.namespace+"/"+path, bytes.NewReader(patch))
+	if err != nil {
+		return answer, err
+	}
+	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	r.Header.Set("Content-Type", "application/merge-patch+json")
+	response, err := s.client.Do(r)
+	if err != nil {
+		return answer, err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		err = json.NewDecoder(io.LimitReader(response.Body, maxAnswerBytes)).Decode(&answer)
+	case http.StatusNotFound:
+		err = errNotFound
+	case http.StatusUnauthorized, http.StatusForbidden:
+		err = errDenied
+	default:
+		err = errors.New(response.Status)
+	}
+	if err != nil {
+		err = fmt.Errorf("the API server of Kubernetes: %s %s: %w", method, path, err)
+	}
+	return answer, err
+}

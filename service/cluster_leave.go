@@ -1,0 +1,83 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/oversee"
+)
+
+// drainedFile, in a process's directory, says that the process has drained itself. Unlike an
+// operator's drain, that ends when it runs again.
+const drainedFile = "drained"
+
+// runProcess lets a process of a cluster leave, and take replicas again if it has left before.
+func runProcess(process *cluster.Cluster, dir string) *running {
+	c := oversee.Unwrap(process)
+	ctx, cancel := context.WithCancel(context.Background())
+	var undrain sync.WaitGroup
+	undrain.Go(func() { undrainSelf(ctx, c, dir) })
+	endUndrain := func() { cancel(); undrain.Wait() }
+	return &running{
+		pilot: c.Pilot(),
+		wait:  func() (Backend, error) { return process, nil },
+		leave: func(ctx context.Context) error {
+			if endUndrain(); c.Pilot().Node() == nil {
+				return nil // it has never joined
+			}
+			if err := drainSelf(ctx, c, dir); err != nil {
+				return err
+			}
+			return c.Pilot().Leave(ctx)
+		},
+		stop: func(ctx context.Context) error { endUndrain(); return process.Stop(ctx) },
+	}
+}
+
+// drainSelf returns when the cluster has moved all replicas off this process.
+func drainSelf(ctx context.Context, c oversee.Cluster, dir string) error {
+	self := c.Host().ID()
+	drained := func(p adminjson.ClusterProcess) bool { return p.ID == self && p.Drained }
+	if !slices.ContainsFunc(c.Intent().Processes, drained) {
+		if err := writeFile(filepath.Join(dir, drainedFile), nil); err != nil {
+			return err
+		}
+	}
+	if err := c.Drain(ctx, self, false); err != nil {
+		return err
+	}
+	for {
+		// A group that is being created is listed before it is stored.
+		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
+		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), 0
+		for range c.Host().Stored() {
+			stored++
+		}
+		if !placed && stored == 0 {
+			return nil
+		}
+		if !pause(ctx) {
+			return fmt.Errorf("the process still has %d replicas", stored)
+		}
+	}
+}
+
+// undrainSelf undoes drainSelf, once the process has joined again.
+func undrainSelf(ctx context.Context, c oversee.Cluster, dir string) {
+	file := filepath.Join(dir, drainedFile)
+	if _, err := os.Stat(file); err != nil {
+		return
+	}
+	for pause(ctx) {
+		if c.Undrain(ctx, c.Host().ID()) == nil {
+			_ = os.Remove(file) // if it stays, the next start repeats this
+			return
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package service
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAWrongSettingHasItsOwnExitCode(t *testing.T) {
+	codes := func(args ...string) [2]int {
+		return [2]int{
+			exitCode(Run(t.Context(), onLoopback(t, args...), bank, bankRoutes)),
+			exitCode(RunCluster(t.Context(), onLoopback(t, args...), bank, accountRoutes)),
+		}
+	}
+	wrong := [2]int{exitConfig, exitConfig}
+	require.Equal(t, wrong, codes("--drain=-1s"))
+	require.Equal(t, wrong, codes("--election-timeout=-1s"))
+	require.Equal(t, wrong, codes("--id=n1", "--seeds=127.0.0.1:1", "--voters=2"))
+
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer busy.Close()
+	require.Equal(t, [2]int{1, 1}, codes("--addr", busy.Addr().String()))
+
+	t.Setenv(statefulSetVariable, "true")
+	require.Equal(t, wrong, codes())
+}
+
+func TestThePasswordMayBeInAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "password")
+	t.Setenv(passwordFileVariable, file)
+	require.ErrorIs(t, parse(t).complete(), os.ErrNotExist)
+	require.NoError(t, os.WriteFile(file, []byte("\n"), 0o600))
+	require.ErrorContains(t, parse(t).complete(), "is empty")
+
+	require.NoError(t, os.WriteFile(file, []byte("secret\n"), 0o600))
+	s, url := listen(t, *parse(t))
+	mountHost(t, s)
+	require.Equal(t, 401, ask("GET", url+"/raft/status").status)
+	require.Equal(t, 200, ask("GET", url+"/raft/status", "Authorization: Bearer secret").status)
+
+	t.Setenv("JOB_QUEUE_PASSWORD", "other")
+	require.Equal(t, "other", parse(t).Password)
+}

@@ -1,0 +1,235 @@
+package service
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/statefulset"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/transport/tcptransport"
+)
+
+const (
+	// statefulSetVariable is "true" in the pods of deploy/chart.
+	statefulSetVariable = "JRAFT_STATEFULSET"
+	// ticketFile, in the member's directory, has the ticket of a statefulset.Permit.
+	ticketFile = "bootstrap-ticket"
+
+	// askPause is the time before each question to Kubernetes. See statefulset.Facts for its minimum.
+	askPause = time.Second
+	// blindTime is for how long a stop waits for the first answer of Kubernetes.
+	blindTime = 15 * time.Second
+)
+
+// kubernetes is the part of a statefulset.Set that a pod needs while it runs.
+type kubernetes interface {
+	View(context.Context) (statefulset.View, error)
+	Permit(context.Context) (statefulset.Permit, error)
+	Claim(ctx context.Context, p statefulset.Permit, ticket string) error
+}
+
+// pod carries out the decisions of package statefulset.
+type pod struct {
+	kubernetes
+	log      *slog.Logger
+	dir      string
+	shutdown time.Duration // the longest that Server.Serve needs for it
+
+	// Only the goroutine that stops the process uses these.
+	facts statefulset.Facts
+	told  time.Time // to stop
+}
+
+// openPod returns nil outside a StatefulSet. Otherwise it also returns options for the transport.
+func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
+	if is, _ := truthOf(os.Getenv(statefulSetVariable)); !is {
+		return nil, nil, nil
+	}
+	host, _, _ := net.SplitHostPort(c.addr())
+	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"),
+		os.Getenv("KUBERNETES_SERVICE_PORT"))
+	set, err := statefulset.Open(host, server, statefulset.AccountDir)
+	if err == nil && !c.hasSeeds() {
+		err = errors.New("there are no seeds")
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("service: %s is set, but: %w", statefulSetVariable, err)
+	}
+	opts := []tcptransport.Option{mesh.Convert[tcptransport.Option](mesh.WithLookup(set.LookupIP))}
+	if c.TLS != "" {
+		opts = append(opts, tcptransport.WithIdentity(set.Members))
+	}
+	return c.newPod(set, set.Self), opts, nil
+}
+
+func (c *Config) newPod(k kubernetes, ordinal int) *pod {
+	return &pod{
+		kubernetes: k, log: c.log(), dir: c.Node.Dir,
+		shutdown: c.Drain + c.RequestTimeout + finishTime + stopTime,
+		facts:    statefulset.Facts{Self: ordinal, Voters: c.Autopilot.Voters},
+	}
+}
+
+// bootstrap has the first pod order the bootstrap, if it has the permit or can claim it.
+func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
+	for logged := false; ; logged = true {
+		err := p.tryBootstrap(ctx, pilot.Bootstrap)
+		if err == nil || !pause(ctx) {
+			return
+		}
+		if !logged {
+			p.log.Warn("service: can't tell yet whether the group is to be bootstrapped", "error", err)
+		}
+	}
+}
+
+func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) error) error {
+	file := filepath.Join(p.dir, ticketFile)
+	for {
+		permit, err := p.Permit(ctx)
+		if err != nil {
+			return err
+		}
+		stored, _ := os.ReadFile(file) // a ticket that is lost founds nothing
+		switch permit.Next(string(stored)) {
+		case statefulset.Join:
+			return nil
+		case statefulset.Bootstrap:
+			p.log.Info("service: this is the first installation, so this pod orders the bootstrap")
+			if err := order(ctx); err != nil {
+				return err
+			}
+			return os.Remove(file)
+		case statefulset.Claim:
+			// An earlier claim that got no answer may still succeed, so its ticket is kept.
+			if len(stored) == 0 {
+				stored = []byte(rand.Text())
+				err = writeFile(file, stored)
+			}
+			if err == nil {
+				err = p.Claim(ctx, permit, string(stored))
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// awaitTurn returns when a pod that was told to stop is to shut down, or ctx ends.
+func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
+	p.told = time.Now()
+	action := p.decideWhile(ctx, statefulset.Wait, pilot)
+	p.facts.Leaving = action == statefulset.Leave
+}
+
+// leave hands over what the process has, if awaitTurn has decided so.
+func (p *pod) leave(r *running) {
+	if !p.facts.Leaving {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		p.decideWhile(ctx, statefulset.Leave, r.pilot)
+		cancel()
+	}()
+	err := r.leave(ctx)
+	cancel()
+	<-watched
+	if err != nil {
+		p.log.Error("service: this pod stops before it has handed everything over. If raftctl members "+
+			"shows unavailable groups, scale up again: its volume has their data", "error", err)
+		return
+	}
+	p.log.Info("service: this pod has left, and its volume is no longer needed")
+}
+
+// decideWhile returns the first action that differs from the given one, or Stop when ctx ends.
+// While Kubernetes does not answer, it goes by the last answer.
+func (p *pod) decideWhile(
+	ctx context.Context, same statefulset.Action, pilot *autopilot.Pilot,
+) statefulset.Action {
+	for logged := ""; pause(ctx); {
+		f := &p.facts
+		view, err := p.View(ctx)
+		switch {
+		case ctx.Err() != nil:
+			continue
+		case err == nil:
+			f.View, f.Trouble = view, trouble(pilot.Node())
+		case f.Pods != nil:
+			f.Trouble = err.Error()
+		case time.Since(p.told) < blindTime:
+			continue
+		default:
+			p.log.Warn("service: stopping without regard for the other pods", "error", err)
+			return statefulset.Stop
+		}
+		f.Needs = time.Since(p.told) + p.shutdown
+		action, why := statefulset.Decide(f)
+		if why != logged && (action != statefulset.Leave || !f.Leaving) {
+			logged = why
+			p.log.Info("service: "+[...]string{"stopping", "waiting to stop", "leaving"}[action],
+				"because", why)
+		}
+		if action != same {
+			return action
+		}
+	}
+	return statefulset.Stop
+}
+
+// trouble returns a reason for which a member can't count on another one, or "".
+func trouble(n *node.Node) string {
+	if n == nil {
+		return ""
+	}
+	h, self := n.Health(), n.Status().ID
+	for _, f := range h.Problems {
+		if f.Member != self && f.Kind != health.Certificate && f.Kind != health.Mismatched {
+			return f.String()
+		}
+	}
+	if len(h.Unconfirmed) > 0 {
+		return fmt.Sprint(h.Unconfirmed[0], " has not been seen to work yet")
+	}
+	return ""
+}
+
+// pause reports whether askPause has passed before ctx has ended.
+func pause(ctx context.Context) bool {
+	select {
+	case <-time.After(askPause):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// writeFile returns when a file and its directory are durable.
+func writeFile(name string, text []byte) error {
+	files := vfs.OS()
+	if err := files.MkdirAll(filepath.Dir(name)); err != nil {
+		return err
+	}
+	_ = files.Remove(name) // if it stays, Create fails
+	f, err := files.Create(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(text, 0)
+	return errors.Join(err, f.Sync(), f.Close(), files.SyncDir(filepath.Dir(name)))
+}

@@ -1,0 +1,30 @@
+package service
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/jraft-go/jraft/admin"
+)
+
+const metricsPath = adminPath + "/metrics"
+
+// handleMetrics has Config.Metrics describe a backend, or only the process if that is nil.
+func (s *Server) handleMetrics(b Backend) {
+	if s.config.Metrics == nil {
+		return
+	}
+	metrics := s.config.Metrics(b)
+	guarded := func(w http.ResponseWriter, r *http.Request) {
+		switch err := s.guard().authorize(r); {
+		case errors.Is(err, admin.ErrPassword):
+			w.Header().Set("WWW-Authenticate", `Basic realm="raft"`)
+			fail(w, Error(http.StatusUnauthorized, err.Error()))
+		case err != nil:
+			fail(w, Error(http.StatusForbidden, err.Error()))
+		default:
+			metrics.ServeHTTP(w, r)
+		}
+	}
+	s.metrics.Store(new(http.StripPrefix(adminPath, http.HandlerFunc(guarded))))
+}

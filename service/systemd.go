@@ -1,0 +1,92 @@
+package service
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+)
+
+// notifyPause is the longest time between two looks at the probes.
+const notifyPause = 500 * time.Millisecond
+
+// notifier speaks the protocol of sd_notify(3): lines in datagrams.
+type notifier struct {
+	socket   string        // empty: no service manager listens
+	watchdog time.Duration // after which it kills a silent process; 0: never
+}
+
+func newNotifier() notifier {
+	n := notifier{socket: os.Getenv("NOTIFY_SOCKET")}
+	if pid := os.Getenv("WATCHDOG_PID"); pid == "" || pid == strconv.Itoa(os.Getpid()) {
+		micros, _ := strconv.ParseUint(os.Getenv("WATCHDOG_USEC"), 10, 50) // 0 if there is none
+		n.watchdog = time.Duration(micros) * time.Microsecond
+	}
+	return n
+}
+
+// run tells the service manager what the server's probes say, until ctx ends. The service has
+// started when it is first ready, so "systemctl restart" returns when the next machine may go.
+func (n notifier) run(ctx context.Context, s *Server) {
+	if n.socket == "" {
+		return
+	}
+	pause := notifyPause
+	if n.watchdog > 0 {
+		pause = min(pause, n.watchdog/4)
+	}
+	for last := ""; ; {
+		if n.watchdog > 0 && s.probe(ctx, "/healthz").OK {
+			_ = n.send("WATCHDOG=1") // the next one may be in time
+		}
+		state := "READY=1\nSTATUS=ready"
+		if s.draining.Load() {
+			state = "STOPPING=1\nSTATUS=shutting down"
+		} else if p := s.probe(ctx, "/readyz"); !p.OK {
+			state = "STATUS=not ready: " + strings.ReplaceAll(p.Error, "\n", "; ")
+		}
+		if state != last && n.send(state) == nil {
+			last = state
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (n notifier) send(lines string) error {
+	conn, err := net.Dial("unixgram", n.socket) // it knows the @ of an abstract socket
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(notifyPause))
+	_, err = conn.Write([]byte(lines))
+	return err
+}
+
+// probe returns the answer of a probe, without the network.
+func (s *Server) probe(ctx context.Context, path string) (p adminjson.Probe) {
+	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, adminPath+path, nil) // it is well-formed
+	var w recorder
+	s.serveAdmin(&w, r)
+	_ = json.Unmarshal([]byte(w.String()), &p) // anything else is not OK
+	return p
+}
+
+// recorder is a ResponseWriter that keeps only the body.
+type recorder struct{ strings.Builder }
+
+// Header implements http.ResponseWriter.
+func (*recorder) Header() http.Header { return http.Header{} }
+
+// WriteHeader implements http.ResponseWriter.
+func (*recorder) WriteHeader(int) {}
