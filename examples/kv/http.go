@@ -73,7 +73,10 @@ func status(err error) int {
 // authorize lets everybody see how the group is. To change it takes the password.
 func authorize(r *http.Request) error {
 	want := os.Getenv("KV_PASSWORD")
-	_, got, _ := r.BasicAuth()
+	got, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if !bearer {
+		_, got, _ = r.BasicAuth()
+	}
 	known := want != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) == 1
 	if r.Method == http.MethodGet || known {
 		return nil

@@ -135,6 +135,9 @@ func TestOnlyThePasswordChangesTheGroup(t *testing.T) {
 	require.NoError(t, try("GET", ""))
 	require.NoError(t, try("POST", "secret"))
 	require.ErrorIs(t, try("POST", "guess"), admin.ErrPassword)
+	bearer := httptest.NewRequest("POST", "/bootstrap", nil)
+	bearer.Header.Set("Authorization", "Bearer secret")
+	require.NoError(t, authorize(bearer))
 	t.Setenv("KV_PASSWORD", "")
 	require.ErrorIs(t, try("POST", ""), admin.ErrPassword)
 }
