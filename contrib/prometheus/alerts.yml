@@ -1,5 +1,4 @@
 # Rules for Prometheus. The limits suit a group with the default options: adapt them to yours.
-# Alert on "up == 0" as well: a process that does not run has no metrics.
 # The labels cluster, namespace, job, raft_cluster and group tell groups apart. If yours differ only
 # in another label, add it to each "by": otherwise a healthy group hides a broken one.
 groups:
@@ -208,4 +207,24 @@ groups:
         annotations:
           summary: Repair has been paused for hours.
           description: If the maintenance is over, run "raftctl resume".
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  # Members that don't run, or that wait for a group, have no metrics, and a pod that does not exist
+  # has no "up". So this remembers for a day what there was. The last part is for the upgrade from a
+  # release without the label raft_cluster.
+  - name: jraft-absence
+    rules:
+      - alert: RaftAllMembersGone
+        expr: |
+          count by (cluster, namespace, job, raft_cluster) (last_over_time(jraft_problem{problem="failed"}[1d]))
+          unless
+          count by (cluster, namespace, job, raft_cluster) (jraft_problem{problem="failed"})
+          unless
+          count by (cluster, namespace, job) (jraft_problem{problem="failed"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No member of {{ $labels.raft_cluster }} reports any longer.
+          description: Start the members, or mend the scraping. If you have removed the service, silence this for a day.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
