@@ -1,0 +1,230 @@
+# Rules for Prometheus. The limits suit a group with the default options: adapt them to yours.
+# The labels cluster, namespace, job, raft_cluster and group tell groups apart. If yours differ only
+# in another label, add it to each "by": otherwise a healthy group hides a broken one.
+groups:
+  - name: jraft
+    rules:
+      # Members that follow a leader are left out: during an upgrade, only some have raft_cluster.
+      - alert: RaftNoLeader
+        expr: |
+          sum by (cluster, namespace, job, raft_cluster, group) (jraft_leader) == 0
+          unless
+          max by (cluster, namespace, job, raft_cluster, group) (
+            jraft_no_leader_seconds == 0 unless ignoring (problem) jraft_problem{problem="failed"} == 1
+          )
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} has no leader, and accepts no commands.
+          description: Start members until a majority of the voters runs.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftCannotCommit
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_can_commit) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} has a leader, but commits no commands.
+          description: Run "raftctl members". It names the disks or connections that are in the way.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      # The second part is for leaders of a release without jraft_finding.
+      - alert: RaftMemberDown
+        expr: |
+          max by (cluster, namespace, job, raft_cluster, group, follower) (label_replace(
+            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener"},
+            "follower", "$1", "member", "(.*)"
+          ))
+          or
+          max by (cluster, namespace, job, raft_cluster, group, follower) (
+            (jraft_follower_silence_seconds > 10 or jraft_follower_lag_entries > 100000)
+            unless ignoring (follower) jraft_healthy
+          )
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.follower }} of {{ $labels.group }} is down, stalled or behind.
+          description: Run "raftctl members" for the cause. One more failure may stop the group.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftStateDiverged
+        expr: max by (cluster, namespace, job, raft_cluster, group, member) (jraft_finding{kind="diverged"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Members of group {{ $labels.group }} have different states after the same commands.
+          description: Run "raftctl verify" to see which. Rebuild a member that has diverged, and keep its data.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClock
+        expr: max by (cluster, namespace, job, raft_cluster, group, member, kind) (jraft_finding{kind=~"clock|time-ahead"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A clock in group {{ $labels.group }} is wrong, or was ahead.
+          description: Run "raftctl members" to see which and by how much. Synchronize the clocks.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftIdempotencyKeys
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{kind=~"keys-high|keys-full"})
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The table of idempotency keys of group {{ $labels.group }} is full, or nearly so.
+          description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      # The room is half of the free space: this fires with less than 512 MiB free.
+      - alert: RaftDisk
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, namespace, job, raft_cluster, group, peer, le) (
+            rate(jraft_sync_duration_seconds_bucket[5m])
+          )) > 0.25
+          or
+          min by (cluster, namespace, job, raft_cluster, group, peer) (jraft_log_room_bytes) < 268435456
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.peer }} of {{ $labels.group }} is slow or nearly full.
+          description: Make room, or find out what else uses the disk. A full one takes no commands.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      # By default a snapshot is due when as much was applied as the last one is large, or 64 MiB.
+      - alert: RaftNoSnapshot
+        expr: jraft_since_snapshot_bytes > 5 * clamp_min(jraft_snapshot_bytes, 67108864)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.peer }} of {{ $labels.group }} takes no snapshots. Its log grows.
+          description: Look for "snapshot failed" in what it logs. The message has the reason.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftCertificate
+        expr: max by (cluster, namespace, job, raft_cluster, group, peer) (jraft_problem{problem="certificate"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of {{ $labels.peer }} of {{ $labels.group }} expires soon.
+          description: Renew it. Peers refuse a member whose certificate has expired.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftCommandsFail
+        expr: |
+          sum by (cluster, namespace, job, raft_cluster, group) (
+            rate(jraft_failed_commands_total{cause=~"busy|disk-full|no-leader|timeout"}[5m])
+          ) > 0.01 * sum by (cluster, namespace, job, raft_cluster, group) (rate(jraft_commit_duration_seconds_count[5m]))
+          or
+          histogram_quantile(0.99, sum by (cluster, namespace, job, raft_cluster, group, le) (
+            rate(jraft_commit_duration_seconds_bucket[5m])
+          )) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Commands of group {{ $labels.group }} fail, or take more than a second.
+          description: The causes and the durations in the dashboard show what has changed.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
+  # RaftCertificate, RaftIdempotencyKeys and RaftCommandsFail cover them, too: once for all groups, with group="*".
+  - name: jraft-host
+    rules:
+      - alert: RaftGroupsUnavailable
+        expr: max by (cluster, namespace, job, raft_cluster, peer) (jraft_host_groups{state="unavailable"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} groups take no commands on {{ $labels.peer }}.'
+          description: Run "raftctl members" for the causes, and "raftctl groups --problems" for the groups.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftGroupsLeftOver
+        expr: max by (cluster, namespace, job, raft_cluster, peer, state) (jraft_host_groups{state=~"unstarted|removed"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} stores {{ $value }} groups that are {{ $labels.state }}.'
+          description: Have the program start them, or delete them. "raftctl groups --problems" lists them.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftHostFailed
+        expr: max by (cluster, namespace, job, raft_cluster, peer) (jraft_problem{group="*",problem="failed"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: All groups of {{ $labels.peer }} have ended, because what they share has failed.
+          description: Run "raftctl members" for the cause. Check the disk, then restart the process.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  - name: jraft-cluster
+    rules:
+      - alert: RaftClusterUnhealthy
+        expr: min by (cluster, namespace, job, raft_cluster) (jraft_cluster_healthy) == 0
+        for: 20m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster has had a problem for longer than its repair should take.
+          description: Run "raftctl members" for the problem, and for why repair waits.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterGroupsUnavailable
+        expr: min by (cluster, namespace, job, raft_cluster) (jraft_cluster_groups{state="unavailable"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} groups of the cluster take no commands.'
+          description: Run "raftctl members" for the causes, and "raftctl groups --state unavailable" for the groups.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterNoDirectory
+        expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_directory_quorum) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The directory has no quorum, so no group is created, deleted or repaired.
+          description: Run "raftctl members", and start the directory's voters.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftClusterPaused
+        expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_paused) == 1
+        for: 4h
+        labels:
+          severity: warning
+        annotations:
+          summary: Repair has been paused for hours.
+          description: If the maintenance is over, run "raftctl resume".
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  # Members that don't run, or that wait for a group, have no metrics, and a pod that does not exist
+  # has no "up". So this remembers for a day what there was. The last part is for the upgrade from a
+  # release without the label raft_cluster.
+  - name: jraft-absence
+    rules:
+      - alert: RaftAllMembersGone
+        expr: |
+          count by (cluster, namespace, job, raft_cluster) (last_over_time(jraft_problem{problem="failed"}[1d]))
+          unless
+          count by (cluster, namespace, job, raft_cluster) (jraft_problem{problem="failed"})
+          unless
+          count by (cluster, namespace, job) (jraft_problem{problem="failed"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No member of {{ $labels.raft_cluster }} reports any longer.
+          description: Start the members, or mend the scraping. If you have removed the service, silence this for a day.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md

@@ -1,0 +1,32 @@
+{{- $labels := merge (include "jraft.labels" . | fromYaml) .Values.monitoring.labels }}
+{{- if .Values.monitoring.scrape }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels: {{ include "jraft.labels" . }}
+  podMetricsEndpoints:
+    - port: https
+      scheme: https
+      path: /raft/metrics
+      authorization:
+        credentials: {name: {{ include "jraft.passwordSecret" . }}, key: password}
+      tlsConfig:
+        serverName: {{ .Release.Name }}-0.{{ include "jraft.domain" . }}
+        ca:
+          secret: {name: {{ include "jraft.tlsSecret" . }}, key: ca.crt}
+{{- end }}
+{{- if .Values.monitoring.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ toJson $labels }}
+spec:
+  {{- .Files.Get "alerts.yml" | nindent 2 }}
+{{- end }}

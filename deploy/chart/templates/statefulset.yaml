@@ -1,0 +1,119 @@
+{{- include "jraft.check" . }}
+{{- $name := .Release.Name }}
+{{- $domain := include "jraft.domain" . }}
+{{- $seeds := list }}
+{{- range until (int .Values.voters) }}
+  {{- $seeds = append $seeds (printf "%s-%d.%s:7000" $name . $domain) }}
+{{- end -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{ include "jraft.labels" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "jraft.labels" . }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ include "jraft.labels" . }}
+spec:
+  serviceName: {{ $name }}-members
+  replicas: {{ .Values.replicas }}
+  # No pod is ready before a majority runs. Under this policy a rolling update may tell a pod to stop
+  # while another is down, so the pods wait for each other.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ include "jraft.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "jraft.labels" . }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      serviceAccountName: {{ $name }}
+      enableServiceLinks: false # their variables could be taken for the program's settings
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "jraft.labels" $ }}
+        {{- end }}
+      containers:
+        - name: service
+          image: {{ .Values.image | quote }}
+          args:
+            - --id=$(POD_NAME)
+            - --cluster={{ $name }}
+            - --addr=$(POD_NAME).{{ $domain }}:7000
+            - --listen=:7000
+            - --http=:8080
+            - --dir=/data/raft
+            - --tls=/secrets/tls
+            - --seeds={{ join "," $seeds }}
+            - --voters={{ .Values.voters }}
+            - --label=zone=$(POD_ZONE)
+            - --drain=7s # longer than the readiness probe needs to fail
+            {{- range .Values.args }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - name: POD_ZONE # empty unless Kubernetes copies the node's label to the pod
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - {name: JRAFT_STATEFULSET, value: "true"}
+            - {name: JRAFT_PASSWORD_FILE, value: /secrets/password/password}
+            # For: kubectl exec POD -- raftctl
+            - name: RAFTCTL_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ include "jraft.passwordSecret" . }}, key: password}}
+            - {name: RAFTCTL_HEADER, value: "Authorization: Bearer $(RAFTCTL_PASSWORD)"}
+            - {name: RAFTCTL_ADDR, value: "https://$(POD_NAME).{{ $domain }}:8080/raft"}
+            - {name: RAFTCTL_CA, value: /secrets/tls/ca.crt}
+            {{- range .Values.env }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: raft, containerPort: 7000}
+            - {name: https, containerPort: 8080}
+          livenessProbe: # it passes from the first moment, also while a large state is loaded
+            httpGet: {path: /raft/healthz, port: https, scheme: HTTPS}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /raft/readyz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 2
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /secrets/tls}
+            - {name: password, mountPath: /secrets/password}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tls, secret: {secretName: {{ include "jraft.tlsSecret" . }}}}
+        - {name: password, secret: {secretName: {{ include "jraft.passwordSecret" . }}}}
+        - {name: tmp, emptyDir: {}}
+  # Volumes are kept when their pods go: one that has not finished its handover still has data.
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}

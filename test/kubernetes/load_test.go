@@ -1,0 +1,132 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const writePause = 50 * time.Millisecond
+
+// load is a client of the Service. It enqueues jobs with keys, in turn over a kept connection and a
+// new one. A write whose first attempt fails counts as failed, and is repeated until it succeeds.
+type load struct {
+	*testing.T
+	url     string
+	queues  []string // their paths
+	clients [2]http.Client
+
+	mu           sync.Mutex
+	ids          map[string][]int // that were acknowledged, by queue
+	sent, failed int
+	slowest      time.Duration
+}
+
+func newLoad(t *testing.T, url string, config *tls.Config, queues []string) *load {
+	l := &load{T: t, url: url, queues: queues, ids: map[string][]int{}}
+	for i := range l.clients {
+		l.clients[i] = http.Client{Timeout: 12 * time.Second, Transport: &http.Transport{
+			DisableKeepAlives: i == 1, TLSClientConfig: config,
+		}}
+	}
+	return l
+}
+
+func (l *load) try(client int, method, path, key string) ([]byte, error) {
+	r, err := http.NewRequestWithContext(l.Context(), method, l.url+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Idempotency-Key", key)
+	response, err := l.clients[client].Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return body, err
+}
+
+// do repeats a request until it succeeds. It returns nil if that takes five minutes.
+func (l *load) do(client int, method, path string) []byte {
+	key, began := rand.Text(), time.Now()
+	body, err := l.try(client, method, path, key)
+	l.mu.Lock()
+	l.sent++
+	if l.slowest = max(l.slowest, time.Since(began)); err != nil {
+		if l.failed++; l.failed <= 5 {
+			l.Log(began.Format(time.TimeOnly), method, path, "failed:", err)
+		}
+	}
+	l.mu.Unlock()
+	for err != nil {
+		if time.Since(began) > 5*time.Minute || l.Context().Err() != nil {
+			l.Errorf("%s %s never succeeds: %v", method, path, err)
+			return nil
+		}
+		time.Sleep(2 * time.Second)
+		body, err = l.try(client, method, path, key)
+	}
+	return body
+}
+
+func (l *load) enqueue(client int, queue string) {
+	var job struct{ ID int }
+	_ = json.Unmarshal(l.do(client, http.MethodPost, queue+"/jobs?payload=x"), &job) // see check
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ids[queue] = append(l.ids[queue], job.ID)
+}
+
+// forAll calls f for each queue, a few at a time.
+func (l *load) forAll(f func(queue string)) {
+	var workers sync.WaitGroup
+	for part := range slices.Chunk(l.queues, len(l.queues)/8+1) {
+		workers.Go(func() {
+			for i := 0; i < len(part) && !l.Failed(); i++ {
+				f(part[i])
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// during writes while f runs, and returns when all writes are acknowledged.
+func (l *load) during(f func()) {
+	ctx, cancel := context.WithCancel(l.Context())
+	var writes sync.WaitGroup
+	defer writes.Wait()
+	defer cancel()
+	writes.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			writes.Go(func() { l.enqueue(i%2, l.queues[i*7%len(l.queues)]) })
+			time.Sleep(writePause)
+		}
+	})
+	f()
+}
+
+// check fails unless every acknowledged write was applied once, and is still there. A queue numbers
+// its jobs from 1, so a write that was lost would give its number to the next one.
+func (l *load) check() {
+	l.forAll(func(queue string) { l.enqueue(0, queue) })
+	for queue, ids := range l.ids {
+		slices.Sort(ids)
+		for i, id := range ids {
+			require.Equal(l, i+1, id, "the numbers of the %d jobs of %q", len(ids), queue)
+		}
+	}
+}
