@@ -86,9 +86,12 @@ step_386() {
     export GOARCH=386
     go -C tools build -o "$WORK/probe386" ./testlog
     "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
-    gotest -short ./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox \
-        ./internal/{vfs,core,core/forward,member,member/apply,message,engine/replica} ./node
+    gotest -short "${portable[@]}"
 }
+
+# The packages whose short tests also run on other processors.
+portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbox
+    ./internal/{vfs,core,core/forward,member,member/apply,message,engine/replica} ./node)
 
 # The commands at the root don't see the nested modules.
 step_modules() {
@@ -143,6 +146,27 @@ step_crossbuild() {
         GOOS=${target%/*} GOARCH=${target#*/} go build ./...
         GOOS=${target%/*} GOARCH=${target#*/} go vet ./...
     done
+}
+
+# The emulator has amd64's order of memory accesses, which is stronger than ARM's.
+step_arm64() {
+    command -v qemu-aarch64-static >/dev/null || install_in_ci qemu-user-static
+    command -v qemu-aarch64-static >/dev/null || skip 'qemu-aarch64-static is not installed'
+    GOARCH=arm64 CGO_ENABLED=0 gotest -short -timeout 2h -exec qemu-aarch64-static ${ARM64_PACKAGES:-"${portable[@]}"}
+}
+
+# The Helm chart on a Kubernetes from packages, which has namespaces of its own and no route out.
+step_kubernetes() {
+    local kube=test/kubernetes/kube.sh lacks
+    export K=$WORK/kubernetes
+    lacks=$($kube lacks | paste -s -d , -)
+    [[ -z $lacks ]] || skip "its Kubernetes needs $lacks"
+    $kube install >"$WORK/kube.log" 2>&1 || { tail "$WORK/kube.log"; skip 'the packages of its Kubernetes could not be fetched'; }
+    PATH=$K/conda/bin:$K/deb/usr/bin:$PATH gotest ./test/deploy
+    trap "$kube down" EXIT
+    trap 'exit 1' TERM INT
+    $kube up || { tail "$K/run/up.log"; skip 'its Kubernetes does not start on this machine'; }
+    test/kubernetes/run.sh
 }
 
 # Seeds count from 1, so that the same tree always gets the same answer.
