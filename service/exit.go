@@ -2,8 +2,6 @@ package service
 
 import (
 	"errors"
-	"log"
-	"os"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
@@ -12,16 +10,14 @@ import (
 // exitConfig is EX_CONFIG of sysexits.h.
 const exitConfig = 78
 
-// Fatal is [log.Fatal] for an error of [Run], with an exit code that tells a supervisor whether to
-// restart the process: 78 if a setting is wrong, so that a restart would fail again, and otherwise
-// 1.
-func Fatal(err error) {
-	log.Print(err)
-	os.Exit(exitCode(err))
-}
-
-func exitCode(err error) int {
-	if errors.As(err, new(bridge.WrongSetting)) || errors.Is(err, raft.ErrWrongCluster) {
+// ExitCode returns the exit code for the result of [Run], which tells a supervisor whether to
+// restart the process: 78 if a setting is wrong, so that a restart would fail again, 1 for any
+// other error, and 0 for nil.
+func ExitCode(err error) int {
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, new(bridge.WrongSetting)), errors.Is(err, raft.ErrWrongCluster):
 		return exitConfig
 	}
 	return 1

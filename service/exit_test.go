@@ -12,8 +12,8 @@ import (
 func TestAWrongSettingHasItsOwnExitCode(t *testing.T) {
 	codes := func(args ...string) [2]int {
 		return [2]int{
-			exitCode(Run(t.Context(), onLoopback(t, args...), bank, bankRoutes)),
-			exitCode(RunCluster(t.Context(), onLoopback(t, args...), bank, accountRoutes)),
+			ExitCode(Run(t.Context(), onLoopback(t, args...), bank, bankRoutes)),
+			ExitCode(RunCluster(t.Context(), onLoopback(t, args...), bank, accountRoutes)),
 		}
 	}
 	wrong := [2]int{exitConfig, exitConfig}

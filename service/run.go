@@ -24,7 +24,7 @@ import (
 
 // Run runs one member of a service until ctx ends, or the process gets SIGINT or SIGTERM. It then
 // shuts down as [Server.Serve] does, and returns nil; a second signal ends the process at once. It
-// returns an error if the member can't start, or fails; see [Fatal]. It ignores SIGHUP.
+// returns an error if the member can't start, or fails; see [ExitCode]. It ignores SIGHUP.
 //
 // Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits
 // for the other pods before it stops, and leaves the group when the pods are scaled down. See

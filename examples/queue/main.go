@@ -4,7 +4,9 @@ package main
 import (
 	"context"
 	"flag"
+	"log"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
@@ -16,7 +18,8 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "queue"})
 	flag.Parse()
 	if err := service.Run(context.Background(), config, app, routes); err != nil {
-		service.Fatal(err)
+		log.Print(err)
+		os.Exit(service.ExitCode(err))
 	}
 }
 

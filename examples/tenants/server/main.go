@@ -5,7 +5,9 @@ package main
 import (
 	"context"
 	"flag"
+	"log"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
@@ -18,7 +20,8 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "tenants"})
 	flag.Parse()
 	if err := service.RunCluster(context.Background(), config, app, routes); err != nil {
-		service.Fatal(err)
+		log.Print(err)
+		os.Exit(service.ExitCode(err))
 	}
 }
 

@@ -135,7 +135,7 @@ func TestACertificateIsForThePodsThatItNames(t *testing.T) {
 }
 
 func TestOpenRefusesOtherHosts(t *testing.T) {
-	for _, host := range []string{"", "q-1", "q.members", "q-01.members", "q-256.members", "10.0.0.1"} {
+	for _, host := range []string{"", "q-1", "q.members", "q-01.members", "q-256.members", "::1"} {
 		_, err := Open(host, "", "")
 		require.ErrorContains(t, err, "is not the host name", host)
 	}
