@@ -16,12 +16,12 @@ import (
 // Group is a [typed.Target] that works on any process. Its methods may be called concurrently.
 //
 // Commands go to the group's leader, through another process if the link to it is cut. A query runs
-// on this process's replica if it can, and otherwise on the leader, or on any voter with [node.Stale]
-// or [node.MaxStale]. It passes over programs that don't know it as this one does, and fails with
-// [raft.ErrVersion] if none does. Calls wait for a leader until their context ends, and follow it when
-// it moves. They need no quorum of the directory, unless this
-// process does not know the name. A Stale query waits, too, once the replica has heard neither from
-// the directory nor from its group's leader for ten election timeouts.
+// on this process's replica if it can, and otherwise on the leader, or with [node.Stale] or
+// [node.MaxStale] on any voter. It passes over programs that don't know it as this one does, and
+// fails with [raft.ErrVersion] if none does. Calls wait for a leader until their context ends, and
+// follow it when it moves. They need no quorum of the directory, unless this process does not know
+// the name. A Stale query waits, too, once the replica has heard neither from the directory nor
+// from its group's leader for ten election timeouts.
 //
 // A command is sent again only if it is known not to be in the log, or if it has a [typed.Key].
 // Without a key, it fails with the outcome [raft.Unknown] when the leader's process falls silent.

@@ -160,9 +160,11 @@ var (
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
 )
 
-// choose returns the most promising hop that was not tried in this round, and whose first process is
-// not silent.
-func (c *Cluster) choose(call *groupCall, replicas []raft.PeerID, s *search) (hop, raft.Peer, bool) {
+// choose returns the most promising hop that was not tried in this round, and whose first process
+// is not silent.
+func (c *Cluster) choose(
+	call *groupCall, replicas []raft.PeerID, s *search,
+) (hop, raft.Peer, bool) {
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
 		// This process's replica runs the caller's program, and a query that ends it ends no other.

@@ -11,8 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file decides whom a call asks next, and when it gives up. It sends nothing, and reads no
-// clock.
+// This file decides whom a call asks next, and when it gives up. It has no I/O and no clock.
 
 const (
 	// readTimeouts is for how many election timeouts a replica may first wait to be fresh enough for a
@@ -23,8 +22,6 @@ const (
 	// roundsPerTimeout is how often a call asks all replicas in an election timeout, once it has
 	// slowed down.
 	roundsPerTimeout = 20
-	// helperRounds is for how many rounds a helper is kept. It needs one to check its own link.
-	helperRounds = 4
 	// suspectTimeouts is for how long a query is suspected of having ended a process.
 	suspectTimeouts = 60
 	// watchTimeouts is for how long a watch or a poll looks for a replica. Their contexts may never
@@ -44,7 +41,6 @@ type search struct {
 	namedBy raft.PeerID // whose refusal that was, unless it was this process's
 	helper  raft.PeerID // through which to ask all replicas, if none could be reached
 	refusal error       // the last one
-	rounds  int
 	pause   time.Duration
 	waited  time.Duration // all pauses
 
@@ -159,8 +155,7 @@ func (s *search) follow(h hop, leader raft.Peer) {
 }
 
 // suspects reports whether a query must end, now that a process has not answered it. No recover
-// catches an overflowed stack or exhausted memory, so the query could end one replica after
-// another.
+// catches an overflowed stack or exhausted memory, so the query could end each replica in turn.
 //
 // A process that has not even acknowledged the query was probably gone before. And a watch mostly
 // waits, so it is there at every crash. Those two get another attempt.
@@ -197,12 +192,10 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 // endRound prepares the next round, and sets the pause before it. It returns an error if no replica
 // knows the query.
 func (s *search) endRound(anyOther func() raft.PeerID) error {
-	if slices.ContainsFunc(s.answered, func(h hop) bool { return h.via == "" && h.to != s.self }) {
-		s.helper = ""
-	} else if s.helper == "" || s.rounds%helperRounds == 0 {
+	straight := func(h hop) bool { return h.via == "" && h.to != s.self }
+	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) {
 		s.helper = anyOther()
 	}
-	s.rounds++
 	if !s.hopeful || s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {
 			return s.mismatch

@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Watches have a service of their own, so that they take no room from commands and queries. One group
-// gets half of each limit at most, see shares.
+// Watches have a service of their own, so that they take no room from commands and queries. One
+// group gets half of each limit at most, see shares.
 const (
 	groupService = "group"
 	watchService = "watch"
