@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -42,6 +44,34 @@ var caught = map[string]catch{
 	"a cluster moves replicas without its zones": {"cluster", "spare is kept", 2},
 	"a process that was down misses deletions":   {"cluster", "no trace is left", 12},
 	"a new directory leader drops old creations": {crashes, "everything ends", 3},
+
+	"repair deletes the other side of a recovery":    {"cluster", "the last copies are kept", 1},
+	"a deletion counts the replicas that are listed": {"cluster", "done is true", 1},
+	"a stale copy serves a name without a bound":     {"cluster", "done is true", 1},
+	"a stale copy denies a group":                    {"cluster", "no is true", 1},
+	"a failed replica is not rebuilt":                {"cluster", "everything ends", 1},
+	"a new directory takes in no groups":             {"cluster", "no is true", 1},
+	"routes are ordered by index alone":              {"cluster", "every machine serves", 1},
+	"a deletion waits for processes that are lost":   {"cluster", "everything ends", 1},
+	"the probe counts only the stored replicas":      {"cluster", "the probe is true", 1},
+}
+
+// aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
+// small chance of the one that matters, and the search would take minutes.
+var aimed = map[string]string{
+	"a repeated creation starts over":                "create by name",
+	"a routed command never has an open outcome":     "garble messages,split the network",
+	"a cluster moves replicas without its zones":     "add a machine,drain",
+	"a process that was down misses deletions":       "miss the reuse of a name",
+	"repair deletes the other side of a recovery":    "lose a majority",
+	"a deletion counts the replicas that are listed": "strike a move",
+	"a stale copy serves a name without a bound":     "miss the reuse of a name",
+	"a stale copy denies a group":                    "miss the reuse of a name",
+	"a failed replica is not rebuilt":                "fail a replica",
+	"a new directory takes in no groups":             "lose the directory",
+	"routes are ordered by index alone":              "lose a majority",
+	"a deletion waits for processes that are lost":   "lose a majority",
+	"the probe counts only the stored replicas":      "replace all by the probe",
 }
 
 // crashes stands for the histories that kill the directory's leader at each step of a creation.
@@ -89,7 +119,7 @@ var historyMutants = []mutant{
 	{"the autopilot stores no new address", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.prune, pl.follow,", "pl.prune,"}}},
 	{"each founder founds a group of its own", "cluster/tend.go", [][2]string{
-		{"o.Bootstrap = node.BootstrapIfEmpty", "o.Bootstrap = node.BootstrapIfEmpty; " +
+		{"node.BootstrapIfEmpty, g.First", "node.BootstrapIfEmpty, g.First; " +
 			"o.Peers = []raft.Peer{{ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr()}}"}}},
 	{"a repeated creation starts over", "cluster/groups.go", [][2]string{
 		{"outcome, err := c.create(ctx, name)",
@@ -107,6 +137,25 @@ var historyMutants = []mutant{
 			"p, began := placer{Cluster: c, member: member}, member.Status().Applied"},
 		{"due, unfinished := p.due(s, works)", "due, unfinished := p.due(s, works); " +
 			"if len(due) > 0 && due[0].Created <= began { due = due[1:] }"}}},
+	{"repair deletes the other side of a recovery", "internal/operate/balance/split.go", [][2]string{
+		{"c.Recovery.Term, c.Recovery.Index)", "0, 0)"}}},
+	{"a deletion counts the replicas that are listed", "cluster/groups.go", [][2]string{
+		{"Created: created, ByLog: true", "Created: created"}}},
+	{"a stale copy serves a name without a bound", "cluster/sync.go", [][2]string{
+		{"o.MaxStale = limit", "_ = limit"}}},
+	{"a stale copy denies a group", "cluster/group.go", [][2]string{
+		{"r.c.upgraded() && r.c.trusted()", "true"}}},
+	{"a failed replica is not rebuilt", "internal/operate/balance/mend.go", [][2]string{
+		{"case goal.Unusable[Voter{g.ID, m.ID}],", "case false,"}}},
+	{"a new directory takes in no groups", "cluster/tend.go", [][2]string{
+		{"case st.claimable &&", "case false &&"}}},
+	{"routes are ordered by index alone", "internal/operate/directory/command.go", [][2]string{
+		{"return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})", "return known.Index < a.Conf"}}},
+	{"a deletion waits for processes that are lost", "cluster/ending.go", [][2]string{
+		{"poll.Lost = append(poll.Lost, p.ID)", ""}}},
+	{"the probe counts only the stored replicas", "internal/operate/repair/readiness.go", [][2]string{
+		{"leader := leaderOf(views[g])",
+			"if replica.Condition == Lacking { continue }; leader := leaderOf(views[g])"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,
@@ -118,6 +167,12 @@ func catchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list),
 		func(m mutant) bool { return caught[m.name].seed == 0 })
 	programs := plant(t, "../test/history", list, "-test.run", "TestHistories", "-histories", "1")
+	raftctl := filepath.Join(t.TempDir(), "raftctl.exe")
+	if slices.ContainsFunc(list, func(m mutant) bool { return caught[m.name].system == "cluster" }) {
+		out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", raftctl,
+			"../../cmd/raftctl").CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
@@ -125,6 +180,7 @@ func catchAll(t *testing.T, list []mutant) {
 			broken := regexp.MustCompile(`BROKEN in \w+ \d+: ` + c.checker + `: .*`)
 			for seed := c.seed; seed < c.seed+mutantHistories; seed++ {
 				args, replay := c.arguments(seed)
+				args = append(args, "-only", aimed[m.name], "-raftctl", raftctl)
 				out, _ := runPlanted(program, m.name, args...)
 				if finding := broken.FindString(out); finding != "" {
 					t.Log(finding)
@@ -142,6 +198,9 @@ func TestCaughtMutantsExist(t *testing.T) {
 	for name := range caught {
 		m := mutant{name: name}
 		require.True(t, m.isIn(everyMutant()) || m.isIn(historyMutants), "no mutant is called %q", name)
+	}
+	for name := range aimed {
+		require.Contains(t, caught, name)
 	}
 	for _, m := range historyMutants {
 		require.Contains(t, caught, m.name)
