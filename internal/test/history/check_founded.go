@@ -32,5 +32,5 @@ func (r *run) noteServed(c *call) {
 	for _, earlier := range filter(r.groups, func(g *group) bool { return g.alias == c.name }) {
 		earlier.deleted = true
 	}
-	g.alias, g.doomed, g.deleted = c.name, false, false
+	g.alias, g.doomed, g.deleted, g.missed = c.name, false, false, false
 }

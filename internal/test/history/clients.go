@@ -54,10 +54,7 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
 	c, mode := r.open(k, name, m.ID), pick(r.choices, []node.ReadMode{node.ReadIndex, node.Lease})
-	survivors := filter(r.groups, func(g *group) bool {
-		holds := func(m *machine) bool { return r.system.Holds(m.ID, g.name) }
-		return g.missed && g.doomed && g.alias == name && slices.ContainsFunc(r.machines, holds)
-	})
+	survivors := r.survivors(name)
 	var items []int
 	var err error
 	if k == write {
@@ -80,6 +77,18 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 		r.noteServed(c)
 	}
 	return c
+}
+
+// survivors returns the groups of a name that may have missed their deletion. Soon after the last
+// fault they must have heard of it.
+func (r *run) survivors(name raft.GroupID) []*group {
+	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > lateness {
+		return nil
+	}
+	return filter(r.groups, func(g *group) bool {
+		holds := func(m *machine) bool { return r.system.Holds(m.ID, g.name) }
+		return g.missed && g.alias == name && slices.ContainsFunc(r.machines, holds)
+	})
 }
 
 // askAll makes a call for each of some names through each of some machines, all at once.
