@@ -39,7 +39,7 @@ var (
 )
 
 // defaultSeeds keeps go test quick; .ci/run plays more.
-const defaultSeeds = 48
+const defaultSeeds = 24
 
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
