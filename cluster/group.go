@@ -95,8 +95,8 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the record of the group that calls go to, which is Ready or Deleting. A name from a
-// copy that is not trusted is only a place to try: it may belong to a later group by now.
+// record returns the record of the group that calls go to, which is Ready or Deleting. A name from
+// a copy that is not trusted is only a place to try: it may belong to a later group by now.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if r.pinned() == "" {
 		trusted := r.c.upgraded() && r.c.trusted() // version 1 does not reserve names

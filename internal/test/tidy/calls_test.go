@@ -14,6 +14,7 @@ var mayPanic = allowance{
 	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
 	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
 	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
+	"internal/test/history/program.go:state.Apply":    "a history asks for it",
 	"admin/cluster.go:clusterHandler.relay":           "how net/http is told to break a connection",
 	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",

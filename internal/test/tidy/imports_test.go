@@ -199,7 +199,7 @@ var mayImport = map[string][]string{
 	"internal/sim/mistakes": {
 		"internal/operate/discovery", "internal/operate/policy", "internal/operate/health",
 		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
-		"internal/member/membertest",
+		"internal/member/membertest", "internal/sim/witness", // for its list of excuses
 	},
 	"internal/sim/storage": {
 		"internal/engine/shard",
