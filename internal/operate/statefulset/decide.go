@@ -57,7 +57,7 @@ func Decide(f *Facts) (_ Action, why string) {
 	stay := max(f.Replicas, f.Voters) // fewer could not take over
 	switch {
 	case f.Replicas == 0:
-		return Stop, "the StatefulSet is deleted, or scaled to zero"
+		return Stop, "the StatefulSet is scaled to zero or deleted, or this pod may not read it"
 	case self.Deleted.IsZero():
 		return Stop, "Kubernetes does not wait for this pod"
 	case f.Needs >= self.Grace:
