@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"net"
@@ -91,12 +92,15 @@ func (r *release) operate() {
 			})
 		}
 	})
-	r.loaded("3 to 5", 5, func() { r.follow(upgrade + " --set replicas=5 --wait"); r.awaitUse() })
+	r.loaded("3 to 5", 5, func() {
+		r.follow(upgrade + " --set replicas=5 --wait")
+		r.awaitUse(300)
+	})
 	r.loaded("5 to 3", 3, func() { r.run("kubectl scale statefulset queue --replicas=3") })
 	r.loaded("3 to 5, with an old and a new volume", 5, func() {
 		r.run("kubectl delete pvc data-queue-4")
 		r.run("kubectl scale statefulset queue --replicas=5")
-		r.awaitUse()
+		r.awaitUse(50)
 	})
 	r.loaded("a renewed certificate", 5, func() {
 		old := r.certificate(r.ip + ":443")
@@ -148,7 +152,8 @@ func (r *release) loseAllVolumes() {
 	require.NotContains(r, r.run("kubectl logs queue-0"), "settled on a group")
 }
 
-// loaded runs a step under load, until that many pods are ready and the verdict is good.
+// loaded runs a step under load, until that many pods are ready. With three, the verdict must become
+// good, too. With five, a cluster is still balancing during the next step.
 func (r *release) loaded(name string, replicas int, f func()) {
 	r.step(name, func() {
 		r.load.during(func() {
@@ -159,10 +164,12 @@ func (r *release) loaded(name string, replicas int, f func()) {
 					`{.metadata.deletionTimestamp}{.status.conditions[?(@.type=="Ready")].status},{end}'`)
 				return out == strings.Repeat("True,", replicas)
 			})
-			r.await("the verdict is good", func() bool {
-				_, err := r.try("kubectl exec queue-0 -- raftctl members --check")
-				return err == nil
-			})
+			if replicas == 3 {
+				r.await("the verdict is good", func() bool {
+					_, err := r.try("kubectl exec queue-0 -- raftctl members --check")
+					return err == nil
+				})
+			}
 		})
 	})
 }
@@ -182,16 +189,23 @@ func (r *release) step(name string, f func()) {
 	l.check()
 }
 
-// awaitUse waits until the fourth and the fifth pod are members, and have replicas in a cluster.
-func (r *release) awaitUse() {
-	want := `"id": "queue-[34]"`
-	if len(r.load.queues) > 1 {
-		want = `"replicas": [0-9]{3},`
-	}
-	r.await("the new pods are used", func() bool {
-		_, err := r.try("test $(kubectl exec queue-0 -- raftctl members --json | grep -cE '" + want +
-			"') -ge " + map[bool]string{true: "5", false: "2"}[len(r.load.queues) > 1])
-		return err == nil
+// awaitUse waits until each of a cluster's five processes has that many replicas. A group's member
+// is ready only once it has joined.
+func (r *release) awaitUse(replicas int) {
+	r.await("the new pods have replicas", func() bool {
+		if len(r.load.queues) == 1 {
+			return true
+		}
+		out, _ := r.try("kubectl exec queue-0 -- raftctl members --json 2>/dev/null")
+		var view struct{ Processes []struct{ Replicas int } }
+		_ = json.Unmarshal([]byte(out), &view) // ask again
+		used := 0
+		for _, p := range view.Processes {
+			if p.Replicas >= replicas {
+				used++
+			}
+		}
+		return used == 5
 	})
 }
 
