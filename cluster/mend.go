@@ -20,6 +20,7 @@ func (c *Cluster) startMender() error {
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
 		Host: c.host, Member: c.pilot.Node, Start: c.run,
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
+		Answers: c.answersThrough,
 	})
 	c.mender.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)

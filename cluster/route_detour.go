@@ -45,6 +45,17 @@ func (c *Cluster) ping(ctx context.Context, to raft.Peer) error {
 	return nil
 }
 
+// answersThrough reports whether a process answers on a detour. It asks for a group that none has.
+func (c *Cluster) answersThrough(ctx context.Context, id, via raft.PeerID) bool {
+	helper, err := c.reach(via, raft.Peer{})
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
+		defer cancel()
+		_, err = c.send(ctx, hop{id, via}, helper, &groupCall{op: opQuery, group: directory.GroupID})
+	}
+	return errors.Is(err, raft.ErrNotLeader)
+}
+
 // anyOther returns a process at random, or nothing if the choice falls on this one.
 func (c *Cluster) anyOther() (id raft.PeerID) {
 	c.dir.read(func(s *directory.State) {

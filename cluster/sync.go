@@ -68,6 +68,9 @@ func (c *Cluster) sync(ctx context.Context) error {
 			}
 		})
 		err := c.readOwn(ctx, n)
+		if errors.Is(err, raft.ErrRemoved) { // a leader that can't reach it has taken it for dead
+			<-ctx.Done()
+		}
 		if cancel(); !second.Stop() && <-fetched == nil {
 			return nil
 		}

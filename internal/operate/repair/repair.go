@@ -29,6 +29,9 @@ type Options struct {
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
+	// Answers reports whether a process answers through another one.
+	Answers func(ctx context.Context, id, via raft.PeerID) bool
+
 	Host   *node.Host
 	Member func() *node.Node // of the directory; nil until it runs
 	Start  uint64            // the directory.Process.Run of this process

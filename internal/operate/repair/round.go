@@ -118,15 +118,22 @@ func unseen(groups records, processes balance.Cluster) (skips []balance.Skip) {
 	return skips
 }
 
+// answersOthers asks one other process, which is enough for one link that is cut.
+func (r *round) answersOthers(ctx context.Context, id raft.PeerID) bool {
+	heard := r.decision.Heard
+	other := slices.IndexFunc(heard, func(p raft.PeerID) bool { return p != r.Host.ID() })
+	return other >= 0 && r.Answers(ctx, id, heard[other])
+}
+
 // forget removes the dead processes on which no group counts. The routes speak for the groups that
-// no answer has shown.
+// no answer has shown. One that only the leader can't reach stays, or nobody would take its calls.
 func (r *round) forget(ctx context.Context, processes balance.Cluster) error {
 	for _, id := range r.decision.Dead {
 		needed := len(processes.Remaining(id)) > 0
 		for _, g := range r.readyGroups() {
 			needed = needed || g.Lists(id)
 		}
-		if needed || r.closing.Load() {
+		if needed || r.closing.Load() || r.answersOthers(ctx, id) {
 			continue
 		}
 		if err := r.Propose(ctx, directory.Command{Forget: id}); err != nil {
