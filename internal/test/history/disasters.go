@@ -64,6 +64,7 @@ func (r *run) loseMajority(d dice) bool {
 		r.replaceLostGroup(g, d)
 	}
 	if ended(); !d.oneIn(3) && r.settle() {
+		r.checkServed(filter(r.machines, (*machine).serves))
 		r.returnGivenUp(lost, recovered, before)
 	}
 	return true
