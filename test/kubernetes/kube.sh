@@ -176,7 +176,7 @@ up() {
 	) </dev/null >"$K/run/up.log" 2>&1 &
 	sleep 2 && pgrep -P $! >"$K/run/pid"
 	for _ in $(seq 200); do [ -e "$K/run/started" ] || ! [ -d "/proc/$(cat "$K/run/pid")" ] && break; sleep 2; done
-	enter kubectl wait --for=create node/node --timeout=40s && enter kubectl wait --for=condition=Ready node/node --timeout=40s
+	enter kubectl wait --for=create node/node --timeout=5m && enter kubectl wait --for=condition=Ready node/node --timeout=5m
 }
 
 enter() { nsenter -t "$(cat "$K/run/pid")" --net --mount --pid --uts --wd="$PWD" "${inner[@]}" "$@"; }
