@@ -23,6 +23,9 @@ type coder[T any] struct {
 func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
 	rules := pack.Rules{Lasting: lasting, Foreign: own != nil}
 	packed, err := pack.Compile(reflect.TypeFor[T](), rules)
+	if err == nil && own != nil {
+		packed.SetCodec(own.marshal, own.unmarshal)
+	}
 	return coder[T]{own, packed}, err
 }
 

@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,7 +179,7 @@ func (c *CommandOf[A, R]) encode(arg *A, key string) (cmd []byte, err error) {
 	head := e.append(make([]byte, 0, 256))
 	if cmd, err = c.args.append(head, arg); err == nil {
 		// In the log, an argument that can't be decoded would stop every member.
-		err = c.args.check(cmd[len(head):])
+		err = cmp.Or(c.args.check(cmd[len(head):]), c.args.packed.CheckCodec(arg))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", bridge.ErrArgument, err)

@@ -10,7 +10,8 @@ import (
 )
 
 // TypedSchema is for rafttest.Schema. It returns all that another release can notice of the
-// application, as a value for each path: "state.Jobs.ID" is "uint64".
+// application, as a value for each path: "state.Jobs.ID" is "uint64". A value that
+// ends with "!" is that of a field which an argument has even if it is zero.
 func (m *machine[S]) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
@@ -91,6 +92,9 @@ func (l listing) typeText(path string, s *pack.Shape) string {
 			at := path + "." + quoteUnlessPlain(f.Name)
 			if l.values[at] = l.typeText(at, f.Shape); l.ownCodec && f.Tag != "" {
 				l.values[at] += " " + strconv.Quote(string(f.Tag)) // it may hold the stored name
+			}
+			if f.Shape.Always {
+				l.values[at] += "!"
 			}
 		}
 	}

@@ -130,7 +130,9 @@ func Rebuild[S any](f func(*S)) Option {
 // earlier release would silently apply something else than the others.
 //
 // Types are checked as for MessagePack. But those with a method MarshalText, MarshalJSON, GobEncode
-// or ProtoReflect are left to the codec, and so are fields with the name "-" in any tag.
+// or ProtoReflect are left to the codec, and so are fields with the name "-" in any tag. If the
+// codec ignores a type's methods, and so loses its value, a command with such an argument fails,
+// and a member with such a state warns.
 func Codec(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Option {
 	return Option{"Codec", []usage{forNew}, func(o *options) error {
 		if marshal == nil || unmarshal == nil {

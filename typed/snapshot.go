@@ -162,6 +162,9 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 			return nil, keys, err
 		}
 	}
+	if _, checksItself := any(state).(fsm.BackupChecker); check && err == nil && !checksItself {
+		err = m.app.state.tryDerive(state)
+	}
 	switch {
 	case stream.err != nil:
 		return nil, keys, stream.err

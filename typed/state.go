@@ -91,6 +91,18 @@ func (t *stateType[S]) empty() *S {
 	return s
 }
 
+// tryDerive is derive for a backup. Once that is in the log, a panic would fail every member.
+func (t *stateType[S]) tryDerive(s *S) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the function of typed.Rebuild panics: %v", p)
+		}
+	}()
+	t.makeMaps(s)
+	t.derive(s)
+	return nil
+}
+
 // derive makes the fields that are not stored.
 func (t *stateType[S]) derive(s *S) {
 	if t.rebuild != nil {

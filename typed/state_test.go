@@ -3,8 +3,10 @@ package typed_test
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"log/slog"
 	"math/big"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -141,6 +143,31 @@ func TestRebuild(t *testing.T) {
 		"the function of Rebuild is a func(*typed_test.users), not a func(*typed_test.user)")
 }
 
+func TestABackupForWhichRebuildPanicsIsRefused(t *testing.T) {
+	earlier, add := newShop[*user]()
+	d := newDirect(t, earlier.NewMachine())
+	must(add.Do(t.Context(), d, nil))
+	later := typed.New[shop[*user]](typed.Rebuild(func(s *shop[*user]) {
+		(&users{All: s.Orders}).index()
+	}))
+	err := later.NewMachine().(fsm.BackupChecker).CheckBackup(streamOf(snapshotOf(d.machines[0])))
+	require.ErrorContains(t, err, "the function of typed.Rebuild panics")
+}
+
+func TestWhatACodecLosesIsNamed(t *testing.T) {
+	type site struct{ Home url.URL }
+	app := typed.New[site](typed.Codec(json.Marshal, json.Unmarshal))
+	move := typed.Command(app, "move", func(s *site, _ raft.Entry, to url.URL) (none, error) {
+		s.Home, s.Home.User = to, url.User("ann")
+		return none{}, nil
+	})
+	d := newDirect(t, app.NewMachine())
+	_, err := move.Do(t.Context(), d, url.URL{User: url.User("bob")})
+	requireFails(t, err, bridge.ErrArgument, raft.NotAppended)
+	must(move.Do(t.Context(), d, url.URL{Host: "a"}))
+	require.Contains(t, d.machines[0].(bridge.Inspected).Losses()[0], "site.Home is lost")
+}
+
 // readme:begin
 
 // Amount stores a big.Int, whose fields are not exported.
@@ -157,12 +184,17 @@ func (a *Amount) UnmarshalBinary(b []byte) error {
 
 // readme:end
 
+// price is like the usual decimals, whose zero value is 0.
+type price struct{ Amount }
+
+func (p price) String() string { return string(must(p.MarshalBinary())) }
+
 type (
 	plainOrder    struct{ Item string }
 	shop[O any]   struct{ Orders []O }
 	discountOrder struct {
 		Item     string
-		Discount Amount
+		Discount price
 	}
 )
 

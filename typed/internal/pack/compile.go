@@ -23,6 +23,8 @@ type Type struct {
 	rules  Rules
 	trusts bool // see ReadsBack
 	zeros  bool // see WriteZeros
+
+	copy func(to, from any) error // through its codec, see SetCodec
 }
 
 // ReadsBack reports whether all that [Type.Append] writes can be decoded. That is not certain if

@@ -12,7 +12,8 @@ import (
 // values that marshal themselves.
 type Inspection struct {
 	foreign bool
-	budget  int // how many more values may be visited; negative: the search was given up
+	dropped string // one of the losses, if the codec causes any
+	budget  int    // how many more values may be visited; negative: the search was given up
 	depth   int
 	spans   []span // of all pointers, maps and slices
 	losses  map[string]bool
@@ -36,7 +37,7 @@ type spot struct {
 const (
 	maxLosses    = 5    // that are reported
 	maxFound     = 1000 // from which those are chosen
-	maxKeysTried = 1000 // at each spot, because a key is tried by decoding it
+	maxKeysTried = 1000 // at each spot, because a key or a value is tried by decoding it
 )
 
 // Inspect visits up to limit parts of what v points to. It returns nil if there are more, or if the
@@ -116,6 +117,7 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 		if t.own.wrapsTime {
 			in.zone(at, timeIn(v), true)
 		}
+		in.tryCodec(at, v)
 	case formPointer:
 		in.value(at.enter(0), v.Elem())
 	case formList:

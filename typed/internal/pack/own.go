@@ -14,8 +14,9 @@ type ownType struct {
 	zero        []byte // what its zero value marshals to; nil: that fails
 	zeroReturns bool   // that unmarshals to the zero value, so any value with these bytes is zero
 	zeroFails   bool   // UnmarshalBinary refuses that, as for a null uuid.NullUUID
-	makesMap    bool   // UnmarshalBinary makes a map for that, without which methods may panic
+	zeroDiffers bool   // UnmarshalBinary makes something else of that, which commands may rely on
 	wrapsTime   bool   // it is a time.Time by another name, and is encoded as one
+	hides       bool   // another codec needs its methods to reach all of it
 }
 
 // foreignMethods are those with which another codec may write a value.
@@ -48,9 +49,11 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
 		first := slices.IndexFunc(methods, func(m string) bool { return hasMethod(t, m) })
 		err = c.checkInherited(p, t, at, methods[first], "")
+		p.own.hides = c.hides(t)
 	}
 	k := t.Kind()
-	p.inert = !p.own.wrapsTime && p.lost == nil && k != reflect.Map && k != reflect.Slice
+	p.inert = !p.own.hides && !p.own.wrapsTime && p.lost == nil && k != reflect.Map &&
+		k != reflect.Slice
 	return p, err
 }
 
@@ -60,7 +63,8 @@ func probe(t reflect.Type) (own ownType) {
 	if b, err := marshal(v); err == nil {
 		own.zero = append([]byte{}, b...)
 		own.zeroFails = unmarshal(v, own.zero) != nil
-		own.zeroReturns, own.makesMap = !own.zeroFails && v.IsZero(), !own.zeroFails && hasMap(v)
+		own.zeroReturns = !own.zeroFails && v.IsZero()
+		own.zeroDiffers = !own.zeroFails && !own.zeroReturns && (hasMap(v) || !printsAsZero(v))
 	}
 	if isOnlyTime(t) {
 		sample := time.Unix(1e9, 1).In(time.FixedZone("", 3600))
@@ -70,6 +74,14 @@ func probe(t reflect.Type) (own ownType) {
 		own.wrapsTime = bytes.Equal(got, want)
 	}
 	return own
+}
+
+// printsAsZero reports whether v and the zero value have the same String. A type that is made to be
+// used while it is zero, such as a decimal, shows that in this way.
+func printsAsZero(v reflect.Value) (same bool) {
+	defer func() { _ = recover() }()
+	zero, ok := reflect.New(v.Type()).Interface().(fmt.Stringer)
+	return ok && zero.String() == v.Addr().Interface().(fmt.Stringer).String()
 }
 
 // hasMap reports whether v or one of its fields is a map that is not nil.
@@ -135,8 +147,8 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// The receiver of an argument or a result has always got the map, and may rely on it.
-	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.makesMap
+	// The receiver of an argument or a result has always got the map or the pointer, and may use it.
+	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
 

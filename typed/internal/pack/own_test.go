@@ -1,6 +1,7 @@
 package pack_test
 
 import (
+	"encoding/json"
 	"errors"
 	"math/big"
 	"net/url"
@@ -27,6 +28,20 @@ func (d decimal) MarshalBinary() ([]byte, error) {
 func (d *decimal) UnmarshalBinary(b []byte) error {
 	d.n = new(big.Int)
 	return d.n.UnmarshalText(b)
+}
+
+func (d decimal) String() string {
+	b, _ := d.MarshalBinary()
+	return string(b)
+}
+
+// money is like a decimal, but its zero value can't be used.
+type money struct{ n *big.Int }
+
+func (m money) MarshalBinary() ([]byte, error) { return m.n.GobEncode() }
+func (m *money) UnmarshalBinary(b []byte) error {
+	m.n = new(big.Int)
+	return m.n.GobDecode(b)
 }
 
 // nullID is like uuid.NullUUID: it refuses what it writes for its zero value.
@@ -87,6 +102,44 @@ func TestAZeroFieldIsNotWrittenWhateverItsMethodsDo(t *testing.T) {
 	var arg tagged
 	require.NoError(t, decode(encode(t, tagged{}), &arg))
 	require.NotNil(t, arg.Tags.has)
+}
+
+func TestAnArgumentGetsThePointerThatItAlwaysGot(t *testing.T) {
+	type payment struct {
+		Tip   money
+		Parts [1]money
+	}
+	var arg payment
+	require.NoError(t, decode(encode(t, payment{}), &arg))
+	require.NotNil(t, arg.Tip.n)
+	require.NotNil(t, arg.Parts[0].n)
+	released, err := typeOf[payment]().AppendWith(nil, &payment{}, pack.KeepZero)
+	require.NoError(t, err)
+	require.Equal(t, released, encode(t, payment{}))
+}
+
+func TestACodecThatIgnoresMethodsIsFoundOut(t *testing.T) {
+	type account struct {
+		Balances map[string]money
+		Limit    *big.Int
+		Home     url.URL // its exported fields are all there is, unless it has a user
+		Opened   day
+	}
+	typ, err := pack.Compile(reflect.TypeFor[account](), pack.Rules{Foreign: true})
+	require.NoError(t, err)
+	typ.SetCodec(json.Marshal, json.Unmarshal)
+	a := account{map[string]money{"ann": {}}, big.NewInt(7), url.URL{Host: "a"}, day{time.Now()}}
+	require.NoError(t, typ.CheckCodec(&a))
+	require.Empty(t, typ.Inspect(&a, 100).Losses())
+
+	a.Home.User = url.User("ann")
+	require.ErrorContains(t, typ.CheckCodec(&a), "account.Home is lost or changed by the codec")
+	a.Balances["bob"] = money{big.NewInt(5)}
+	require.Contains(t, typ.Inspect(&a, 100).Losses()[0],
+		"account.Balances[] is lost or changed by the codec, which may not call its MarshalBinary")
+
+	typ.SetCodec(func(any) ([]byte, error) { panic("only whole states") }, json.Unmarshal)
+	require.NoError(t, typ.CheckCodec(&a))
 }
 
 func TestAZeroValueThatIsRefusedByItsOwnMethod(t *testing.T) {

@@ -21,6 +21,8 @@ type Shape struct {
 	Key    *Shape       `json:",omitempty"` // of a map
 	Elem   *Shape       `json:",omitempty"` // of a pointer, list or map
 	Fields []FieldShape `json:",omitempty"` // of a struct, sorted by name
+	// Always says that an argument has a field of this shape even if that is zero.
+	Always bool `json:"-"`
 }
 
 // FieldShape is a stored field. Those of an embedded struct are fields of the outer one.
@@ -77,12 +79,15 @@ func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
 		if s.Bits = goType.Bits(); goType.Kind() == reflect.Int || goType.Kind() == reflect.Uint {
 			s.Bits = 64
 		}
+	case KindOwn:
+		s.Always = t.own.zeroDiffers
 	case KindBytes, KindList:
 		if s.Array = goType.Kind() == reflect.Array; s.Array {
 			s.Len = goType.Len()
 		}
 		if s.Kind == KindList {
 			s.Elem = t.elem.shape(goType.Elem(), around)
+			s.Always = s.Array && s.Elem.Always
 		}
 	case KindPointer:
 		s.Elem = t.elem.shape(goType.Elem(), around)
@@ -94,6 +99,7 @@ func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
 			s.Fields = append(s.Fields,
 				FieldShape{f.name, goField.Name, f.typ.shape(goField.Type, around), goField.Tag})
 		}
+		s.Always = slices.ContainsFunc(s.Fields, func(f FieldShape) bool { return f.Shape.Always })
 	}
 	return s
 }

@@ -1,0 +1,92 @@
+package pack
+
+import (
+	"bytes"
+	"encoding"
+	"errors"
+	"math"
+	"reflect"
+)
+
+// Another codec may ignore the methods with which a type encodes itself, as encoding/json ignores
+// MarshalBinary. No type says so, and often the exported fields are all there is. So values are
+// passed through the codec, and compared by what their own method writes.
+
+// hides reports whether t has a field that could not be stored without methods.
+func (c *compiler) hides(t reflect.Type) bool {
+	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
+		if f := t.Field(i); !c.skips(f) && !isData(f) {
+			return true
+		}
+	}
+	return false
+}
+
+// SetCodec gives a foreign type the functions of its codec, for [Type.Inspect] to try.
+func (t *Type) SetCodec(encode func(any) ([]byte, error), decode func([]byte, any) error) {
+	t.copy = func(to, from any) (err error) {
+		defer catch(&err)
+		b, err := encode(from)
+		if err != nil {
+			return err
+		}
+		return decode(b, to)
+	}
+}
+
+// CheckCodec returns an error if the codec of a foreign type loses a part of what v points to.
+func (t *Type) CheckCodec(v any) error {
+	if t.copy == nil || !t.trusts {
+		return nil
+	}
+	if in := t.Inspect(v, math.MaxInt); in != nil && in.dropped != "" {
+		return errors.New(in.dropped)
+	}
+	return nil
+}
+
+// tryCodec notes a value that marshals itself, and that the codec does not bring back. A codec that
+// fails for it may take only whole states and arguments.
+func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
+	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
+		return
+	}
+	at.keysTried++
+	root := at
+	for root.outer != nil {
+		root = root.outer
+	}
+	from, to := v.Addr(), reflect.New(v.Type())
+	if root.typ.copy == nil || root.typ.copy(to.Interface(), from.Interface()) != nil ||
+		reflect.DeepEqual(from.Interface(), to.Interface()) {
+		return
+	}
+	method, was, err := ownBytes(from)
+	if _, is, _ := ownBytes(to); err == nil && !bytes.Equal(was, is) {
+		text := " is lost or changed by the codec, which may not call its " + method + ": give it, " +
+			"or a wrapper, the methods that the codec calls, such as MarshalText and UnmarshalText"
+		in.lose(at, text)
+		in.dropped = at.path + text
+	}
+}
+
+// ownBytes returns what a value's own method writes. Those for text come first, because they have
+// the least of what may change, such as the name of a zone.
+func ownBytes(pointer reflect.Value) (method string, b []byte, err error) {
+	defer catch(&err)
+	var write func() ([]byte, error)
+	switch v := pointer.Interface().(type) {
+	case interface{ MarshalJSON() ([]byte, error) }:
+		method, write = "MarshalJSON", v.MarshalJSON
+	case encoding.TextMarshaler:
+		method, write = "MarshalText", v.MarshalText
+	case encoding.BinaryMarshaler:
+		method, write = "MarshalBinary", v.MarshalBinary
+	case interface{ GobEncode() ([]byte, error) }:
+		method, write = "GobEncode", v.GobEncode
+	default:
+		return "", nil, errors.ErrUnsupported
+	}
+	b, err = write()
+	return method, b, err
+}
