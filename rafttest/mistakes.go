@@ -198,7 +198,7 @@ func (c *checker) lossAdvice(cut int) string {
 		return strings.Join(typed.Losses(), "\n")
 	}
 	return "The snapshot lacks a part of the state: store every field that commands and queries " +
-		"use, or derive it with typed.Rebuild"
+		"use, or derive it with typed.Rebuild. If it may be lost, say what matters with WithState"
 }
 
 func (c *checker) keepsState(first *trial) string {

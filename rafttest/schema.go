@@ -52,12 +52,16 @@ func checkSchema(now schema, file string) error {
 			return roleOf(path) == inState && was[path] == ""
 		})
 	}
+	always := map[string]bool{} // that is no part of a type, so the file does not have it
+	for path, value := range now {
+		now[path], always[path] = strings.CutSuffix(value, "!")
+	}
 	if maps.Equal(was, now) {
 		return nil
 	}
 	var breaks, safe []string
 	if len(was) > 0 {
-		breaks, safe = compareSchemas(was, now)
+		breaks, safe = compareSchemas(was, now, always)
 	}
 	if len(breaks) > 0 {
 		return fmt.Errorf("the application is not compatible with the release in %s:\n%sIf the "+

@@ -54,12 +54,13 @@ func parentOf(path string) string {
 // comparison sorts the edits between two releases.
 type comparison struct {
 	was, now     schema
+	always       map[string]bool // the fields that an argument has even if they are zero
 	breaks, safe []string
 }
 
 // compareSchemas says in the user's words which edits break something, and which are safe.
-func compareSchemas(was, now schema) (breaks, safe []string) {
-	c := comparison{was: was, now: now}
+func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []string) {
+	c := comparison{was: was, now: now, always: always}
 	for _, path := range was.paths() {
 		switch {
 		case !c.corresponds(parentOf(path)), was[path] == now[path]:
@@ -74,6 +75,9 @@ func compareSchemas(was, now schema) (breaks, safe []string) {
 	}
 	return c.breaks, c.safe
 }
+
+// ownCodec reports whether the members can't check what they encode for each other.
+func (c *comparison) ownCodec() bool { return strings.HasPrefix(c.now["codec"], "own") }
 
 // corresponds reports whether both releases have a path, and its type is still the same.
 func (c *comparison) corresponds(path string) bool {
@@ -118,6 +122,9 @@ var (
 const queryNote = "In a cluster, a call during the upgrade may fail with raft.ErrVersion, if it " +
 	"reaches no replica whose program has the query as the caller knows it."
 
+const ungated = "With your own codec, nothing keeps such a call from the earlier release, whose " +
+	"members then stop, or apply something else."
+
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
 	case isCommand:
@@ -129,7 +136,7 @@ func (c *comparison) removed(path string) {
 		c.allow("%s is gone. In a retry of a command from before the upgrade, errors.Is fails for it.",
 			path)
 	default:
-		if successor := c.successorOf(path); successor != "" {
+		if successor := c.successorOf(path); successor != "" && !c.ownCodec() {
 			name := strings.Trim(lastField.FindStringSubmatch(path)[1], `"`)
 			c.refuse("%s is gone, and %s is new. %s To rename a field, keep its stored name with the tag "+
 				"`codec:\"%s\"`.", path, successor, harm[r], name)
@@ -160,6 +167,11 @@ func (c *comparison) changed(path string) {
 		c.allow("%s %s", edit, queryNote)
 	case r == isCommand:
 		c.refuse("%s typed.Since names the version that added the command, and never changes.", edit)
+	case holds(now, was) && r == inArgument && c.ownCodec():
+		c.refuse("%s %s %s", edit, ungated, cure[r])
+	case typeName.ReplaceAllString(was, "#") == typeName.ReplaceAllString(now, "#"):
+		c.refuse("%s If the type was only renamed or moved, and writes the same bytes, change its name "+
+			"in the file. If not: %s %s", edit, harm[r], cure[r])
 	case holds(now, was):
 		c.allow("%s Use the wider range only in new commands: the earlier release can't read it.", edit)
 	default:
@@ -196,14 +208,14 @@ func (c *comparison) raisesVersion() bool {
 	return now > was
 }
 
+const gated = "until all members run this release. After that there is no rollback"
+
 func (c *comparison) added(path string) {
-	const gated = "until all members run this release. After that there is no rollback"
 	switch roleOf(path) {
 	case isCommand:
 		c.allow("%s is new. It is refused %s.", path, gated)
 	case inArgument:
-		c.allow("%s is new. A call that sets it is refused %s. While it is zero, the command must do "+
-			"what it did before.", path, gated)
+		c.addedToArgument(path)
 	case inState:
 		c.addedToState(path)
 	case inQuery:
@@ -216,6 +228,19 @@ func (c *comparison) added(path string) {
 	}
 }
 
+func (c *comparison) addedToArgument(path string) {
+	switch {
+	case c.ownCodec():
+		c.refuse("%s is new. %s %s", path, ungated, cure[inArgument])
+	case c.always[path]:
+		c.refuse("%s is new, and is sent even while it is zero. So every call from this release is "+
+			"refused until all members run it. Make the field a pointer.", path)
+	default:
+		c.allow("%s is new. A call that sets it is refused %s. While it is zero, the command must do "+
+			"what it did before.", path, gated)
+	}
+}
+
 // addedToState refuses a field that only an old command could set.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
@@ -224,6 +249,10 @@ func (c *comparison) addedToState(path string) {
 	})
 	switch {
 	case renamed:
+	case c.ownCodec() && !strings.Contains(c.now[path], "omit"):
+		c.refuse("%s is new. If your codec writes it while it is zero, the members seem to diverge "+
+			"during the upgrade, and the earlier release can't read the snapshots. Give it a tag such as "+
+			"`json:\",omitzero\"`.", path)
 	case c.raisesVersion() || slices.ContainsFunc(additions, func(other string) bool {
 		return roleOf(other) == isCommand || roleOf(other) == inArgument
 	}):
@@ -236,6 +265,9 @@ func (c *comparison) addedToState(path string) {
 			path)
 	}
 }
+
+// typeName is that of a type that encodes itself.
+var typeName = regexp.MustCompile(`\w+\.\w+`)
 
 var number = regexp.MustCompile(`\b(u?int|float)(8|16|32|64)\b`)
 

@@ -57,6 +57,15 @@ type (
 func (*savedShelf) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
 func (*savedShelf) Restore(fsm.SnapshotReader) error { return nil }
 
+// tagSet is not zero once it is decoded.
+type tagSet struct{ has map[string]bool }
+
+func (tagSet) MarshalBinary() ([]byte, error) { return nil, nil }
+func (s *tagSet) UnmarshalBinary([]byte) error {
+	s.has = map[string]bool{}
+	return nil
+}
+
 type schemaFailures struct {
 	testing.TB
 	text string
@@ -73,6 +82,7 @@ func schemaSays(t *testing.T, app application, file string) string {
 func TestSchemaNamesEachEdit(t *testing.T) {
 	type first = shelf[item]
 	const harmless, safe, breaks = "harmless", "safe", "breaks"
+	asJSON := typed.Codec(json.Marshal, json.Unmarshal)
 	for name, c := range map[string]struct {
 		from, to      application
 		verdict, says string
@@ -127,6 +137,28 @@ func TestSchemaNamesEachEdit(t *testing.T) {
 				Count int32
 				Name  string `json:"title"`
 			}], item, item](typed.Codec(json.Marshal, json.Unmarshal)), breaks, "Items.Name has changed"},
+		"with another codec, an argument gets a field": {release[first, item, item](asJSON),
+			release[first, datedItem, item](asJSON), breaks, "nothing keeps such a call"},
+		"with another codec, an argument is widened": {release[first, int8, item](asJSON),
+			release[first, int16, item](asJSON), breaks, "nothing keeps such a call"},
+		"with another codec, the state gets a field": {release[first, item, item](asJSON),
+			withCommand[item, item](release[shelf[datedItem], item, item](asJSON), "date"), breaks,
+			"omitzero"},
+		"that field is left out while it is zero": {release[first, item, item](asJSON),
+			withCommand[item, item](release[shelf[struct {
+				item
+				Day int `json:",omitzero"`
+			}], item, item](asJSON), "date"), safe, "state.Items.Day is new"},
+		"an argument gets a field that is always sent": {nil, release[first, struct {
+			item
+			Extra struct{ Tags tagSet }
+		}, item](), breaks, "argument.Extra is new, and is sent even while it is zero"},
+		"it gets a pointer to that": {nil, release[first, struct {
+			item
+			Extra *struct{ Tags tagSet }
+		}, item](), safe, "A call that sets it is refused"},
+		"a type with its own encoding gets another name": {release[shelf[netip.Addr], item, item](),
+			release[shelf[tagSet], item, item](), breaks, "change its name in the file"},
 		"a sentinel is reworded": {release[first, item, item](typed.Errors(os.ErrClosed)),
 			release[first, item, item](typed.Errors(os.ErrExist)), safe, `"file already closed" is gone`},
 		"the state begins to save itself": {nil, release[savedShelf, item, item](), breaks,
