@@ -80,6 +80,19 @@ groups:
           description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+      - alert: RaftApplication
+        expr: |
+          max by (cluster, namespace, job, raft_cluster, group, kind) (
+            jraft_finding{kind=~"lossy-state|no-snapshot|alarm-late|delivery-behind|background-failed"}
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The application of group {{ $labels.group }} has the warning {{ $labels.kind }}.
+          description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
       # The room is half of the free space: this fires with less than 512 MiB free.
       - alert: RaftDisk
         expr: |
@@ -135,7 +148,8 @@ groups:
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
   # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
-  # RaftCertificate, RaftIdempotencyKeys and RaftCommandsFail cover them, too: once for all groups, with group="*".
+  # RaftCertificate, RaftIdempotencyKeys, RaftApplication and RaftCommandsFail cover them, too:
+  # once for all groups, with group="*".
   - name: jraft-host
     rules:
       - alert: RaftGroupsUnavailable

@@ -54,3 +54,19 @@ tests:
               summary: Group g has no leader, and accepts no commands.
               description: Start members until a majority of the voters runs.
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+  - name: the states of two members would change at a restart
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{job="j", group="g", peer="n1", member="n1", kind="lossy-state"}', values: 1x9}
+      - {series: 'jraft_finding{job="j", group="g", peer="n2", member="n2", kind="lossy-state"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: RaftApplication, eval_time: 4m}
+      - alertname: RaftApplication
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, group: g, kind: lossy-state}
+            exp_annotations:
+              summary: The application of group g has the warning lossy-state.
+              description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md

@@ -58,6 +58,11 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
 	fires("many keys", values{`jraft_finding{kind="keys-high"}`: 1}, "RaftIdempotencyKeys")
 	fires("too many keys", values{`jraft_finding{group="*",kind="keys-full"}`: 1}, "RaftIdempotencyKeys")
+	for _, kind := range []string{
+		"lossy-state", "no-snapshot", "alarm-late", "delivery-behind", "background-failed",
+	} {
+		fires(kind, values{`jraft_finding{group="*",kind="` + kind + `"}`: 1}, "RaftApplication")
+	}
 	fires("a diverged state", values{`jraft_finding{member="n2",kind="diverged"}`: 1},
 		"RaftStateDiverged")
 	fires("a member of another library", values{`jraft_finding{member="n2",kind="unreported"}`: 1})
