@@ -1,0 +1,117 @@
+// Coord is a small coordination service: keys with revisions and compare-and-swap, leases and locks
+// that expire, a watch that resumes, and a webhook. docs/TIMERS_AND_FEEDS.md explains its means.
+//
+//	go run ./examples/coord
+//	curl -N 'localhost:8080/watch?prefix=locks/' &
+//	curl -d ttl=30s localhost:8080/leases                      # {"id":3,...}
+//	curl -d '{"if":0,"lease":3}' localhost:8080/keys/locks/db  # takes the lock, or fails with 412
+//	curl -X POST localhost:8080/leases/3                       # keeps it for another 30 s
+//
+// With --tenants each tenant has a group. PUT /tenants/NAME creates one, and its routes are there.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/typed"
+)
+
+var (
+	config  = service.Flags(flag.CommandLine, service.Config{Name: "coord"})
+	tenants = flag.Bool("tenants", false, "run one group for each tenant")
+	webhook = flag.String("webhook", "", "a URL to which all changes are posted")
+)
+
+func main() {
+	flag.Parse()
+	if err := run(context.Background()); err != nil {
+		log.Print(err)
+		os.Exit(service.ExitCode(err))
+	}
+}
+
+func run(ctx context.Context) error {
+	if *webhook != "" {
+		changes.Deliver("webhook", post)
+	}
+	if !*tenants {
+		return service.Run(ctx, config, app, func(n *node.Node, mux *http.ServeMux) {
+			routes(mux, "", func(*http.Request) typed.Target { return n })
+		})
+	}
+	return service.RunCluster(ctx, config, app, func(c *cluster.Cluster, mux *http.ServeMux) {
+		mux.HandleFunc("PUT /tenants/{name}", func(w http.ResponseWriter, r *http.Request) {
+			service.Reply(w, "created", c.Create(r.Context(), r.PathValue("name")))
+		})
+		routes(mux, "/tenants/{name}", func(r *http.Request) typed.Target {
+			return c.Group(r.PathValue("name"))
+		})
+	})
+}
+
+func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Target) {
+	mux.HandleFunc("POST "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
+		arg := Write{Key: r.PathValue("key")}
+		if err := json.NewDecoder(r.Body).Decode(&arg); err != nil {
+			http.Error(w, "need a JSON object: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		item, err := write.Do(r.Context(), group(r), arg, service.Key(r, ""))
+		service.Reply(w, item, err)
+	})
+	mux.HandleFunc("GET "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
+		item, err := get.Do(r.Context(), group(r), r.PathValue("key"))
+		service.Reply(w, item, err)
+	})
+	mux.HandleFunc("GET "+base+"/keys", func(w http.ResponseWriter, r *http.Request) {
+		listing, err := list.Do(r.Context(), group(r), r.FormValue("prefix"))
+		service.Reply(w, listing, err)
+	})
+	mux.HandleFunc("POST "+base+"/leases", func(w http.ResponseWriter, r *http.Request) {
+		ttl, _ := time.ParseDuration(r.FormValue("ttl")) // Grant refuses 0
+		lease, err := grant.Do(r.Context(), group(r), ttl, service.Key(r, ""))
+		service.Reply(w, lease, err)
+	})
+	mux.HandleFunc("POST "+base+"/leases/{id}", func(w http.ResponseWriter, r *http.Request) {
+		id, _ := strconv.ParseUint(r.PathValue("id"), 10, 64) // no lease has the ID 0
+		lease, err := renew.Do(r.Context(), group(r), id)
+		service.Reply(w, lease, err)
+	})
+	mux.HandleFunc("GET "+base+"/watch", func(w http.ResponseWriter, r *http.Request) {
+		service.Events(w, r, changes, group(r), r.FormValue("prefix"))
+	})
+}
+
+// post sends changes to the webhook. After an error it is called with them again.
+func post(ctx context.Context, group string, events []typed.Event[Item]) error {
+	body, err := json.Marshal(map[string]any{"group": group, "events": events})
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, "POST", *webhook, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("the webhook has answered %s", response.Status)
+	}
+	return nil
+}
