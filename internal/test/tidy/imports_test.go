@@ -285,8 +285,8 @@ func forbidden(f *goFile, p string) string {
 	if !ok {
 		return ""
 	}
-	if f.test && ours == "internal/test/launch" {
-		return "" // it knows nothing of the library, so the tests of examples may use it, too
+	if f.test && (ours == "internal/test/launch" || ours == "internal/netproxy") {
+		return "" // they know nothing of the library, so the tests of examples may use them, too
 	}
 	example := f.test && strings.HasPrefix(path.Base(f.path), "example")
 	if example && f.public() && !strings.Contains(ours, "internal/") {
