@@ -23,7 +23,7 @@ import (
 //
 // Like a command, next must depend only on the state. Like a query, it must change nothing, and
 // should be quick. The alarm rings for as long as it is due, so ring may do a part of the work,
-// such as the first thousand things. If it stays due for a minute, the verdict warns.
+// such as the first thousand things. If it does not catch up for a minute, the verdict warns.
 //
 // The result is for tests: the command does nothing unless the alarm is due. The options, the name
 // and the panics are those of [Command].
@@ -60,7 +60,8 @@ type alarm struct {
 	next    func(state any) time.Time
 	command *CommandOf[struct{}, struct{}]
 
-	busySince time.Time // from when it has been due without a break; zero: it is not due
+	busySince time.Time // from when no command has handled all that was due; zero: it is not due
+	asked     time.Time // when the last command began, by the time of the group
 	rungFor   time.Time // what next had returned before the last command
 	first     time.Time // when the first command for that time began
 	last      time.Time // when the last command ended
@@ -88,10 +89,18 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		}
 		return min(wait, recheck), nil
 	}
-	if !due.Equal(a.rungFor) {
-		a.rungFor, a.first = due, time.Now()
-	} else if pause := ringPause(time.Since(a.first)) - time.Since(a.last); pause > 0 {
+	var pause time.Duration // none while it works off what is overdue
+	switch {
+	case due.Equal(a.rungFor):
+		pause = ringPause(time.Since(a.first))
+	case due.After(a.asked.Add(-settle)): // it keeps up, so let more become due for the next command
+		pause, a.busySince = settle, time.Time{}
+	}
+	if pause -= time.Since(a.last); pause > 0 {
 		return pause, nil
+	}
+	if a.asked = a.actor.now(); !due.Equal(a.rungFor) {
+		a.rungFor, a.first = due, time.Now()
 	}
 	if a.busySince.IsZero() {
 		a.busySince = time.Now()

@@ -74,7 +74,11 @@ func (w *worker) run() {
 		w.mu.Lock()
 		w.changed = false
 		w.mu.Unlock()
-		idle, err := w.attempt()
+		var idle time.Duration
+		err := w.guard(func() (err error) {
+			idle, err = w.step(w.ctx)
+			return err
+		})
 		if w.note(err); err != nil {
 			sleep(w.ctx, backoff)
 			backoff = min(2*backoff, maxBackoff)
@@ -87,8 +91,8 @@ func (w *worker) run() {
 	}
 }
 
-// attempt turns a panic of the user's function into an error: one group must not end the process.
-func (w *worker) attempt() (idle time.Duration, err error) {
+// guard turns a panic of the user's function into an error: one group must not end the process.
+func (w *worker) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("it has panicked: %v", p)
@@ -96,7 +100,7 @@ func (w *worker) attempt() (idle time.Duration, err error) {
 				"program", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 		}
 	}()
-	return w.step(w.ctx)
+	return f()
 }
 
 // retire reports whether the goroutine may end, because the state is as the last step has seen it.

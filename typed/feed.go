@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -59,14 +60,18 @@ type feed struct {
 // The name must never change. Events may be read long after they were written, so T may change only
 // as the state may. The options are those of the [Command] by which deliveries note their progress.
 //
-// Feed panics if T would not survive encoding, if the name is taken, or if the application has a
-// [Codec].
+// Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
+// application has a [Codec].
 func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Option) *FeedOf[T] {
 	values, err := eventType[T]()
 	if app.codec != nil {
 		err = errors.New("it needs the default codec")
 	} else if state := app.state.empty(); log(state) == nil || log(state) != log(state) {
 		err = errors.New("the function must return the address of a field of the state")
+	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
+		return f.name != name && f.log(state) == &log(state).events
+	}) { // each would end the deliveries of the other
+		err = errors.New("another feed has this Log; one feed serves all readers and deliveries")
 	}
 	if err != nil {
 		panic(fmt.Sprintf("typed.Feed %q: %v", name, err))

@@ -16,6 +16,9 @@ type sender func(ctx context.Context, group string, events []Event[[]byte]) erro
 // sendTimeout ends a call of a sender, whose connection may hang for good.
 const sendTimeout = time.Minute
 
+// sendGrace is how long a member that stops waits for a sender that ignores its context.
+const sendGrace = 5 * time.Second
+
 // receipt is the command by which a leader notes the progress of a delivery.
 type receipt struct {
 	Delivery string
@@ -90,27 +93,51 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case len(events) == 0:
+	case len(events) == 0 && (begun || !d.actor.upgraded()):
 		return untilChange, nil
 	case !d.current:
 		_, err = d.worker.member.Node().Read(ctx)
 		d.current = err == nil
 		return 0, err
-	case !begun: // first of all, have the log keep the events
-		d.owed = &receipt{Delivery: d.name}
-		return 0, nil
+	case !begun: // have the log keep the events, if possible before a burst of them exceeds its limit
+		err = apply(ctx, d.worker, d.feed.receipt, receipt{Delivery: d.name})
+		if len(events) == 0 && errors.Is(err, raft.ErrVersion) { // some member lacks the feed
+			return untilChange, nil
+		}
+		return 0, err
 	}
 	// A sender that handles one event at a time, and fails now and then, must still get through. So
 	// a failure, which may be a panic, halves the batch.
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
-	limited, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	if err := d.send(limited, d.actor.group(), events); err != nil {
+	if err := d.call(ctx, events); err != nil {
 		return 0, err
 	}
 	d.most, d.owed = more, &receipt{Delivery: d.name, UpTo: upTo.cursor()}
 	return 0, nil
+}
+
+// call calls the sender. One that hangs is left behind only when the term has ended, so a leader
+// has one call at a time.
+func (d *delivery) call(term context.Context, events []Event[[]byte]) error {
+	ctx, cancel := context.WithTimeout(term, sendTimeout)
+	defer cancel()
+	done := make(chan error, 1)
+	send := func() error { return d.send(ctx, d.actor.group(), events) }
+	go func() { done <- d.worker.guard(send) }()
+	select {
+	case err := <-done:
+		return err
+	case <-term.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(sendGrace):
+		d.worker.member.Logger().Error("typed: " + d.worker.name + " ignores the end of its context, " +
+			"and is left running; correct the program")
+		return term.Err()
+	}
 }
 
 // report tells the worker how far the delivery is behind.

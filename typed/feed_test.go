@@ -299,6 +299,7 @@ func TestFeedRefusesWhatWouldNotWork(t *testing.T) {
 	app := typed.New[State]()
 	feed := typed.Feed(app, "f", good)
 	refused("the name is taken", func() { typed.Feed(app, "f", good) })
+	refused("another feed has this Log", func() { typed.Feed(app, "g", good) })
 	feed.Deliver("d", nil)
 	refused("the name is taken", func() { feed.Deliver("d", nil) })
 	app.NewMachine()

@@ -51,6 +51,7 @@ const unknownVersion = math.MaxUint64
 func (m *machine[S]) OnConfiguration(c raft.Configuration) {
 	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
 	m.zeros = digestZeros(&c)
+	m.wakeWorkers()
 }
 
 // Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
