@@ -126,7 +126,9 @@ func (t *tool) downloadCluster(
 		if _, found := slices.BinarySearch(wanted, name); !found {
 			return errExcepted
 		}
-		if err := c.download(ctx, groups[name], flags.stale, io.MultiWriter(w, &m.bytes)); err != nil {
+		err := c.download(ctx, groups[name], flags.stale, c.turn(len(wanted)),
+			io.MultiWriter(w, &m.bytes))
+		if err != nil {
 			return inContext(err)
 		}
 		return nil
@@ -189,11 +191,23 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 	return err
 }
 
+// turn returns until when one of so many groups may keep the others waiting. A group that hangs in
+// its snapshot looks like a large one, so it gets half of the time that is left.
+func (c *client) turn(groups int) time.Time {
+	if groups == 1 {
+		return c.deadline
+	}
+	return time.Now().Add(time.Until(c.deadline) / 2)
+}
+
+var errTurn = errors.New("it has used half of the --timeout that was left; if it is merely " +
+	"large, give a longer one")
+
 // downloadTries is how often the backup of a group is begun, because its replicas may be moving.
 const downloadTries = 3
 
 func (c *clusterClient) download(
-	ctx context.Context, g adminjson.ClusterGroup, stale bool, w io.Writer,
+	ctx context.Context, g adminjson.ClusterGroup, stale bool, turn time.Time, w io.Writer,
 ) error {
 	if g.State == adminjson.Creating {
 		return errors.New("it is being restored")
@@ -203,6 +217,11 @@ func (c *clusterClient) download(
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer giveUp(nil)
+	defer time.AfterFunc(time.Until(turn.Add(graceTime)), func() {
+		if written.Load() == 0 && turn.Before(c.deadline) {
+			giveUp(errTurn)
+		}
+	}).Stop()
 	name := g.Name
 	watcher.Go(func() {
 		if err := c.awaitBreakdown(ctx, name, stale, &written); err != nil {

@@ -80,7 +80,7 @@ func (t *tool) restoreCluster(
 	}
 	if b.archive != nil {
 		return t.uploadAll(ctx, b, chosen, isNew || len(absent) > 0,
-			func(one *backupfile.Backup) error { return r.restore(ctx, uploadOnce(one)) })
+			func(one *backupfile.Backup) error { return r.restoreInTurn(ctx, one) })
 	}
 	return t.restoreOne(ctx, r, b)
 }
@@ -167,6 +167,19 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
+}
+
+// restoreInTurn restores a group of an archive, and leaves time for the others.
+func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
+	own := r.forGroup("", r.addrs)
+	if own.deadline = r.turn(len(r.names)); own.deadline.Before(r.deadline) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, own.deadline.Add(graceTime), errTurn)
+		defer cancel()
+	}
+	limited := *r
+	limited.clusterClient = &clusterClient{own, r.id}
+	return limited.restore(ctx, uploadOnce(one))
 }
 
 // restore restores one group.

@@ -311,3 +311,40 @@ func TestRestoreIntoAClusterOfAnEarlierRelease(t *testing.T) {
 		require.Equal(t, want, s.notes())
 	})
 }
+
+// holdRequests has the requests of a path fail for the group "a", and hang for the group "b".
+func (s *site) holdRequests(path string) {
+	s.before.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
+		name, _, _ := strings.Cut(r.URL.Query().Get("group"), ".")
+		if !strings.HasSuffix(r.URL.Path, path) || name != "a" && name != "b" {
+			return false
+		}
+		if _, _ = io.Copy(io.Discard, r.Body); name == "b" {
+			<-r.Context().Done()
+		}
+		panic(http.ErrAbortHandler)
+	}))
+}
+
+func TestGroupsThatFailOrHangHoldUpNoOthersBackupOrRestore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := virtualSite(t, "shop", 1, "n1")
+		want := s.fill(strings.Split("abcdefghijkl", "")...)
+		file := filepath.Join(t.TempDir(), "shop")
+		ctl(t, 0, "backup", file)
+		s.holdRequests("/backup")
+		out := ctl(t, exitDamage, "backup", file+"2", "--timeout", "20s")
+		require.Contains(t, out, "the backup lacks 2 groups (a, b).")
+		require.Contains(t, out, "half of the --timeout")
+
+		for name := range want {
+			s.overwrite(name, "a mistake")
+		}
+		s.holdRequests("/restore")
+		out = ctl(t, exitUnknown, "restore", file, "--yes", "--timeout", "20s")
+		require.Contains(t, out, "2 groups (a, b) failed")
+		require.Contains(t, out, "10 of 12 groups")
+		want["a"], want["b"] = "a mistake", "a mistake"
+		require.Equal(t, want, s.notes())
+	})
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -240,7 +242,8 @@ func (t *tool) verifyAll(
 	return nil
 }
 
-// uploadAll calls restore for the chosen groups. If prepared, the caller has changed something.
+// uploadAll calls restore for the chosen groups, also if it fails for some. If prepared, the caller
+// has changed something.
 func (t *tool) uploadAll(
 	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
 	restore func(*backupfile.Backup) error,
@@ -251,20 +254,34 @@ func (t *tool) uploadAll(
 		}
 		defer b.Close()
 	}
-	var changed atomic.Bool
+	var mu sync.Mutex
+	var changed bool
+	var first error
+	var left []raft.GroupID
 	done, err := t.eachBackup(ctx, b, to, "restored", func(one *backupfile.Backup) error {
 		err := restore(one)
-		if err == nil || inContext(err).Changed != "no" {
-			changed.Store(true)
+		mu.Lock()
+		defer mu.Unlock()
+		changed = changed || err == nil || inContext(err).Changed != "no"
+		if err == nil || ctx.Err() != nil {
+			return err
 		}
-		return err
+		if left = append(left, one.Group); first == nil {
+			first = fmt.Errorf("group %s: %w", one.Group, err)
+		}
+		fmt.Fprintf(t.messages, "the restore of %s has failed: %s\n", one.Group, printable(err.Error()))
+		return nil
 	})
+	done, err = done-len(left), cmp.Or(err, first)
 	if err == nil {
 		return t.print(map[string]any{"restored": true, "groups": done},
 			"done. Restored "+countGroups(done))
 	}
 	f := inContext(err)
-	if prepared || changed.Load() {
+	if slices.Sort(left); len(left) > 1 {
+		f.Text = verdicts.Some(left, len(left)) + " failed; " + f.Text
+	}
+	if prepared || changed {
 		f.Text += fmt.Sprintf(". Restored so far: %d of %s", done, countGroups(len(to)))
 		f.Changed, f.code = "maybe", exitUnknown
 		f.Next = "keep the writers stopped, remove the cause, and repeat the command; " +

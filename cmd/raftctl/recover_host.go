@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -207,8 +209,13 @@ func (r *hostRecovery) String() string {
 	add("\ndone. What to do next:")
 	add("1. Start each of these processes with its directory as it is now.")
 	add("2. Check your data. If all replicas of a group were lost, restore it from a backup.")
-	add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
-	add("   former number of voters, and raftctl drain for each lost process that is still a member.")
+	if _, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory")); err == nil {
+		add("3. Start new processes, with empty directories, and run raftctl drain ID --retire for each")
+		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/RUNBOOK.md.")
+	} else {
+		add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
+		add("   former number of voters, and raftctl drain for each lost process that is still a member.")
+	}
 	if lost != "" {
 		add("4. Remove the old directories of %s. Never start a process with one of them.", lost)
 	}
