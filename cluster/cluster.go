@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
@@ -42,8 +43,9 @@ type Cluster struct {
 	fetcher  fetcher
 	replicas replicas
 
-	router router
-	mender *repair.Loop
+	router  router
+	mender  *repair.Loop
+	filling atomic.Bool // see beginFilling
 
 	life    context.Context // ends when the process begins to stop
 	end     context.CancelFunc

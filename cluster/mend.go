@@ -2,6 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/jraft-go/jraft/admin"
@@ -9,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/operate/repair"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -18,7 +22,7 @@ import (
 func (c *Cluster) startMender() error {
 	c.mender = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
-		Host: c.host, Member: c.pilot.Node, Start: c.run,
+		Host: c.host, Member: c.pilot.Node, Start: c.run, Empty: c.beginFilling(),
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
 		Answers: c.answersThrough,
 	})
@@ -35,7 +39,34 @@ func (c operated) Ready(ctx context.Context) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped
 	}
-	return c.mender.Ready(ctx)
+	err := c.mender.Ready(ctx)
+	if err == nil && c.filling.Swap(false) {
+		_ = vfs.OS().Remove(c.fillingPath()) // if it stays, the next start is only more cautious
+	}
+	return err
+}
+
+func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
+
+// beginFilling reports whether the process has started without replicas, and has not been ready
+// since. A file remembers that, because the process may restart when it has only some of them.
+func (c *Cluster) beginFilling() bool {
+	files := vfs.OS()
+	empty := len(slices.Collect(c.host.Stored())) == 0
+	if _, err := os.Stat(c.fillingPath()); err != nil && !empty {
+		return false
+	} else if err != nil {
+		var f vfs.File
+		if f, err = files.Create(c.fillingPath()); err == nil {
+			err = errors.Join(f.Close(), files.SyncDir(c.hostOpts.Dir))
+		}
+		if err != nil {
+			c.log.Warn("cluster: can't note that this process is new, so after a restart it may be "+
+				"ready before it has its replicas", "error", err)
+		}
+	}
+	c.filling.Store(true)
+	return true
 }
 
 func (c *Cluster) drained(id raft.PeerID) (drained bool) {

@@ -90,6 +90,32 @@ func TestProcessesAreReplacedByTheProbeAlone(t *testing.T) {
 	}
 }
 
+func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		r.createWith("old", 1)
+		r.kill("n3")
+		r.start("n6")
+		r.awaitRegistered("n6")
+		time.Sleep(3 * time.Second)
+		require.Contains(t, r.holders(r.createWith("new", 1)), raft.PeerID("n6"))
+		restart := func() {
+			r.stop("n6")
+			r.start("n6")
+			time.Sleep(5 * time.Second)
+		}
+		restart()
+		require.Equal(t, []raft.PeerID{"n6"}, r.unready())
+
+		r.start("n3")
+		r.awaitUnready()
+		r.kill("n3")
+		restart()
+		require.Empty(t, r.unready(), "it is no longer new")
+	})
+}
+
 func TestOnlyTheProcessThatAGroupMissesIsUnready(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -301,7 +301,7 @@ func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 		return errDrained
 	case c[to].State == notice.Retired:
 		return errRetired
-	case g.recovered() && to != g.Incoming() && g.otherSide(c[to].view(g.ID)):
+	case g.Recovered() && to != g.Incoming() && g.otherSide(c[to].view(g.ID)):
 		return errOtherTarget
 	}
 	return nil

@@ -58,13 +58,14 @@ var ErrOtherSide = errors.New("a replica from the other side of a recovery, whic
 
 var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
 
-func (g *Group) recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
+// Recovered reports whether the group has gone on without a majority at some time.
+func (g *Group) Recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
 
 // otherSide reports whether a replica, which may be nil, has data, and does not say that it shares
 // the last recovery of the group.
 func (g *Group) otherSide(replica *Group) bool {
 	return replica != nil && !replica.Empty && g.Recovery != "" && replica.Recovery != g.Recovery &&
-		(g.recovered() || replica.recovered())
+		(g.Recovered() || replica.Recovered())
 }
 
 // Recovery returns the parameter that has the replica on a process check its side before it is

@@ -55,7 +55,7 @@ type Answers struct {
 type Readiness struct {
 	ID     raft.PeerID
 	Voters int  // that each group should have
-	Empty  bool // the process has started without replicas
+	Empty  bool // the process has started without replicas, and has not been ready since
 	// Patience is for how long a group may miss a process that has been ready, unless the replica is
 	// Broken. It covers creations, moves and elections.
 	Patience time.Duration
@@ -170,7 +170,8 @@ func (r *Readiness) whyMissed(
 		switch voters := votersOf(leader); {
 		case slices.Contains(voters, r.ID):
 			return [...]error{errLacking, errBroken, errBehind, errBehind}[own.Condition]
-		case r.awaits(voters, a), before && r.short(voters): // it is rebuilt in place
+		case r.awaits(voters, leader.Recovered(), a),
+			before && r.short(voters, false): // it is rebuilt in place
 			return errIncomplete
 		}
 		return nil
@@ -188,7 +189,7 @@ func (r *Readiness) whyMissed(
 			}
 		}
 		for _, v := range views {
-			if r.awaits(votersOf(v), a) {
+			if r.awaits(votersOf(v), v.Recovered(), a) {
 				return errIncomplete
 			}
 		}
@@ -211,16 +212,18 @@ func (r *Readiness) whyMissed(
 }
 
 // awaits reports whether this process is new, and waits for a group to get all its voters.
-func (r *Readiness) awaits(voters []raft.PeerID, a Answers) bool {
+func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool {
 	gone := func(id raft.PeerID) bool { return a.Reports[id] == nil }
 	return r.Empty && !r.wasReady && len(voters) > 0 && !slices.Contains(a.Drained, r.ID) &&
-		!slices.Contains(voters, r.ID) && (r.short(voters) || slices.ContainsFunc(voters, gone))
+		!slices.Contains(voters, r.ID) &&
+		(r.short(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
-// short reports whether a voter was removed. An odd number is a setting: this process may be the
-// first with a higher one, and the groups grow only when the directory's leader has that, too.
-func (r *Readiness) short(voters []raft.PeerID) bool {
-	return len(voters)%2 == 0 && len(voters) < r.Voters
+// short reports whether a voter was removed. Except after a recovery, an odd number is a setting:
+// this process may be the first with a higher one, and the groups grow only when the directory's
+// leader has that, too.
+func (r *Readiness) short(voters []raft.PeerID, recovered bool) bool {
+	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }
 
 func (r *Readiness) judgeDirectory(own Replica, a Answers) error {
@@ -228,7 +231,7 @@ func (r *Readiness) judgeDirectory(own Replica, a Answers) error {
 	case Lacking:
 		return errUnjoined
 	case Working:
-		if r.awaits(own.Voters, a) {
+		if r.awaits(own.Voters, false, a) {
 			return errFewVotes
 		}
 		return nil

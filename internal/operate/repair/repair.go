@@ -10,7 +10,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +34,7 @@ type Options struct {
 	Host   *node.Host
 	Member func() *node.Node // of the directory; nil until it runs
 	Start  uint64            // the directory.Process.Run of this process
+	Empty  bool              // see [Readiness]
 
 	Endpoint        *rpc.Endpoint
 	Logger          *slog.Logger
@@ -78,7 +78,7 @@ func New(o Options) *Loop {
 	m := &Loop{Options: o}
 	m.probe.began, m.probe.verdict = time.Now(), errUnjoined
 	m.probe.readiness = Readiness{ID: o.Host.ID(), Voters: o.Voters,
-		Empty: len(slices.Collect(o.Host.Stored())) == 0, Patience: health.Patience * o.ElectionTimeout}
+		Empty: o.Empty, Patience: health.Patience * o.ElectionTimeout}
 	return m
 }
 
