@@ -205,9 +205,13 @@ func (c *Cluster) delete(ctx context.Context, name string) (raft.Outcome, error)
 
 // Groups returns the sorted names of the groups. A group is listed from the end of its creation to
 // the end of its deletion. The list reflects every Create and Delete that has returned before, on
-// any process, so Groups waits for the directory until ctx ends.
+// any process, so Groups waits until ctx ends for the directory, and for a new one to have taken in
+// the groups that exist.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
-	if err := c.sync(ctx); err != nil {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	// No group has this name. So a new directory first takes in the groups that exist.
+	if _, err := c.lookUp(ctx, ""); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
 	}
 	var names []string

@@ -24,6 +24,7 @@ const maxTending = 32
 type replicas struct {
 	wake      chan struct{}
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
+	policies  sync.Map // by id, the node.SnapshotPolicy that holdSnapshots has replaced
 
 	mu        sync.Mutex
 	all       bool // look at every group

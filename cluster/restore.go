@@ -141,9 +141,27 @@ func (c operated) Delete(ctx context.Context, name string) error {
 	return c.Cluster.Delete(ctx, name)
 }
 
-// awaitsBackup reports whether a replica is of a group that was founded for a backup, and has got
-// none of it. It takes the place of the record when the directory is lost.
+// awaitsBackup reports whether a replica is of a group that was founded for a backup, and has not
+// got all of it. It takes the place of the record when the directory is lost.
 func (c *Cluster) awaitsBackup(n *node.Node) bool {
+	if n.Status().First <= 1 {
+		return false
+	}
 	used, err := c.hasData(n)
-	return n.Status().First > 1 && (!used || err != nil)
+	return !used || err != nil
+}
+
+// holdSnapshots keeps a replica from taking snapshots by itself until its group serves. One of the
+// empty state would pass for the backup.
+func (c *Cluster) holdSnapshots(id raft.GroupID, n *node.Node, g directory.Group) {
+	tuning := n.Tuning()
+	if g.Staged() || g.Phase != directory.Ready && c.awaitsBackup(n) {
+		c.replicas.policies.LoadOrStore(id, tuning.Snapshot)
+		tuning.Snapshot.Bytes, tuning.Snapshot.Entries, tuning.Snapshot.Every = -1, 0, 0
+	} else if policy, held := c.replicas.policies.LoadAndDelete(id); held {
+		tuning.Snapshot = policy.(node.SnapshotPolicy)
+	} else {
+		return
+	}
+	_ = n.Tune(tuning) // it fails only if the replica has ended
 }

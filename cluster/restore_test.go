@@ -21,8 +21,11 @@ import (
 )
 
 // backupOfSeven returns a backup with the sum 7 that fits a group.
-func (r *rig) backupOfSeven(g raft.GroupID) []byte {
-	n, err := node.Start(node.Options{ID: "solo", Group: g, Dir: r.t.TempDir(),
+func (r *rig) backupOfSeven(g raft.GroupID) []byte { return r.backupAfter(g, 0) }
+
+// backupAfter is backupOfSeven from a log that begins at an index.
+func (r *rig) backupAfter(g raft.GroupID, first raft.Index) []byte {
+	n, err := node.Start(node.Options{ID: "solo", Group: g, Dir: r.t.TempDir(), FirstIndex: first,
 		Peers: []raft.Peer{{ID: "solo", Addr: "solo:1"}}, StateMachine: tallyApp.NewMachine(),
 		Transport: transport.NewNetwork(1).Transport("solo:1"), Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(r.t, err)

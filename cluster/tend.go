@@ -42,6 +42,9 @@ func (c *Cluster) tend(id raft.GroupID) error {
 		}
 		n, err = c.runReplica(o)
 	}
+	if n != nil {
+		c.holdSnapshots(id, n, g)
+	}
 	task := noErrand
 	switch {
 	case st.claimable && current && (n != nil || stored):
@@ -70,6 +73,7 @@ func (c *Cluster) tend(id raft.GroupID) error {
 func (c *Cluster) remove(id raft.GroupID) error {
 	ctx, cancel := context.WithTimeout(c.life, c.timeout)
 	defer cancel()
+	c.replicas.policies.Delete(id)
 	err := c.host.Remove(ctx, id)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return node.ErrGroupInUse

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// HasData reports whether the member stores more than foundings and elections leave: a command,
-// committed or not, or a snapshot. It needs no leader.
+// HasData reports whether the member stores more than foundings and elections leave: a command or
+// a whole backup, committed or not, or a snapshot. It needs no leader.
 func (r *Replica) HasData() (bool, error) {
 	s := r.Status()
 	begun := raft.Index(1)
@@ -22,11 +22,19 @@ func (r *Replica) HasData() (bool, error) {
 			return false, err
 		}
 		for i := range entries {
-			if e := &entries[i]; e.Kind != raft.EntryConfiguration && len(e.Data) > 0 {
+			if changesState(&entries[i]) {
 				return true, nil
 			}
 		}
 		next += raft.Index(len(entries))
 	}
 	return false, nil
+}
+
+func changesState(e *raft.Entry) bool {
+	if e.Kind == raft.EntryRestore {
+		chunk, err := message.DecodeRestoreChunk(e.Data)
+		return err != nil || chunk.Last
+	}
+	return e.Kind != raft.EntryConfiguration && len(e.Data) > 0
 }

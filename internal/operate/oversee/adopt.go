@@ -29,8 +29,13 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 			continue
 		case directory.CheckName(g.Name) != nil: // its backup could not be restored
 			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
+		case taken && groups[string(holder)].State == adminjson.Unlisted:
+			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s: adopt one of them",
+				holder, id, g.Name)
 		case taken:
-			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s", holder, id, g.Name)
+			return nil, fmt.Errorf("the groups %s and %s can't both have the name %s. To serve "+
+				"%[2]s, stop that name's clients, back up the group that has it, run raftctl delete-group "+
+				"%[3]s, and repeat this", holder, id, g.Name)
 		case !led:
 			return nil, fmt.Errorf("group %s has no leader, or has replicas of another group of that "+
 				"name: start a majority of its voters as processes of the cluster, and no others", id)
