@@ -129,7 +129,7 @@ func (r *Replica) boot() error {
 	}
 	a := apply.New(r.opts.StateMachine, 0)
 	r.ledger = a.Ledger()
-	a.Version, a.Compare = r.opts.Version, r.beginDigest
+	a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
 	state, err := member.Recover(a, r.snapshots, &stored, r.passOver)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)

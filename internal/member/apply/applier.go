@@ -47,6 +47,8 @@ type Applier struct {
 	Try func(Trial) *Verdict
 	// Took, if set, is told how long each Apply of at least one entry took.
 	Took func(time.Duration)
+	// Pausing, if set, is called before Snapshot or Digest of the state machine, and end afterwards.
+	Pausing func(method string) (end func())
 	// Compare, if set, is told of each comparison of the members' states. Pin is nil if this member
 	// can't take part.
 	Compare func(at raft.Index, pin PinDigest)

@@ -28,7 +28,7 @@ func (a *Applier) offerDigest(exact bool) {
 	a.offered = at
 	var pin PinDigest
 	if d, ok := a.machine.(fsm.Digester); ok && exact && a.kept <= at {
-		pin = d.Digest
+		pin = func() (fsm.Saver, error) { return a.pause("Digest", d.Digest) }
 	}
 	a.Compare(at, pin)
 }

@@ -75,7 +75,7 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	mark := a.durable != nil && !withState && a.kept > 0 // 0: there is no state
 	var saver fsm.Saver = fsm.Bytes(nil)
 	if err == nil && !mark {
-		saver, err = a.machine.Snapshot()
+		saver, err = a.pause("Snapshot", a.machine.Snapshot)
 		if err != nil {
 			err = fmt.Errorf("apply: Snapshot of the state machine failed at index %d: %w", a.at, err)
 		} else if saver == nil {
@@ -88,6 +88,14 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}
 	return Cut{a.applied, a.members.Clone(), a.time, a.bytes, a.sessions.encode(), state, saver,
 		mark}, nil
+}
+
+// pause calls a method that pins the state. Nothing is applied meanwhile.
+func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver, error) {
+	if a.Pausing != nil {
+		defer a.Pausing(method)()
+	}
+	return pin()
 }
 
 // Restore replaces the state by that of a snapshot, which must cover more than what is applied. A
