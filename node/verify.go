@@ -10,8 +10,11 @@ import (
 )
 
 // Verify compares the states of all members at one index, and returns the result. It may be called
-// on any member, and does not hold up commands. Members that are down, or ten times slower than
-// the majority, are left out. The result is also in the configuration, and in [Node.Health].
+// on any member. Members that are down, or ten times slower than the majority, are left out. The
+// result is also in the configuration, and in [Node.Health].
+//
+// Commands wait on all members at once while Digest pins the state, as they do for a snapshot. A
+// typed state is copied for that, except for its fields of the type typed.Map.
 //
 // States that differ are a result, not an error: look at Diverged and Disputed. The error wraps
 // [errors.ErrUnsupported] if the state machine is no [fsm.Digester]. It is also an error if too few

@@ -95,6 +95,10 @@ func (w *textWriter) fields(path string, v reflect.Value) {
 			return
 		}
 	}
+	if v.Type().PkgPath() == typedPackage && strings.HasPrefix(v.Type().Name(), "Map[") {
+		w.orderedEntries(path, v)
+		return
+	}
 	if v.Type() == plainError {
 		w.add(path, fmt.Sprintf("error %q", v.Field(0).String()))
 		return
@@ -121,6 +125,22 @@ func (w *textWriter) entries(path string, v reflect.Value) {
 	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.key, b.key) })
 	for _, e := range all {
 		w.value(path+"["+e.key+"]", e.value)
+	}
+}
+
+const typedPackage = "github.com/jraft-go/jraft/typed"
+
+// orderedEntries describes a typed.Map, whose fields differ with the order of its changes.
+func (w *textWriter) orderedEntries(path string, v reflect.Value) {
+	m := reflect.New(v.Type())
+	switch {
+	case v.CanAddr(): // also if its field is not exported
+		m = reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
+	case v.CanInterface():
+		m.Elem().Set(v)
+	}
+	for key, value := range m.MethodByName("All").Call(nil)[0].Seq2() {
+		w.value(path+"["+text(key.Interface())+"]", value)
 	}
 }
 

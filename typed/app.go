@@ -63,10 +63,13 @@ type method struct {
 // New returns an application without commands and queries. Its state begins as the zero value of S,
 // except that maps which are fields of S are never nil.
 //
-// Commands wait while the state is encoded for a snapshot, for up to 100 ms at 10 MB. Beyond that,
-// give *S the methods Snapshot and Restore of [fsm.StateMachine], and for node.Node.Verify the
-// method Digest of [fsm.Digester]. S may then contain anything. Restore is called on a new S. If S
-// inherits these methods from an embedded field, they save nothing but that field.
+// Commands wait while the state is copied for a snapshot or a digest, so keep more than about
+// 100,000 entries in a [Map], which needs no copy.
+//
+// For a structure of your own, give *S the methods Snapshot and Restore of [fsm.StateMachine], and
+// for node.Node.Verify the method Digest of [fsm.Digester]. S may then contain anything but a Map.
+// Restore is called on a new S. If S inherits these methods from an embedded field, they save
+// nothing but that field.
 //
 // New panics if S would not survive a snapshot, or if an option is invalid.
 func New[S any](opts ...Option) *App[S] {

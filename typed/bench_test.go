@@ -117,24 +117,3 @@ func compareWrites(b *testing.B, clients int) {
 	b.ReportMetric(float64(took[0])/float64(took[1]), "typed/plain")
 	b.ReportMetric(float64(took[0])/float64(took[2]), "keyed/plain")
 }
-
-// BenchmarkSnapshot measures for how long commands wait while a state is encoded.
-func BenchmarkSnapshot(b *testing.B) {
-	for _, size := range []int{10_000, 100_000} {
-		app, q := typed.New[store](), newQueue()
-		putValue := typed.Command(app, "put", (*store).Put)
-		inMap, inSlice := app.NewMachine(), q.NewMachine()
-		for i := range size {
-			inMap.Apply(raft.Entry{Data: putValue.Encode(put{strconv.Itoa(i), make([]byte, 100)})})
-			inSlice.Apply(raft.Entry{Index: 1, Data: q.enqueue.Encode(string(make([]byte, 100)))})
-		}
-		for name, m := range map[string]fsm.StateMachine{"map": inMap, "slice": inSlice} {
-			b.Run(fmt.Sprint(name, "=", size), func(b *testing.B) {
-				b.SetBytes(int64(len(snapshotOf(m))))
-				for b.Loop() {
-					must(m.Snapshot())
-				}
-			})
-		}
-	}
-}

@@ -21,7 +21,7 @@ type coder[T any] struct {
 
 // newCoder returns why values of T would not survive, if so. See [pack.Rules] for lasting.
 func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
-	rules := pack.Rules{Lasting: lasting, Foreign: own != nil}
+	rules := pack.Rules{Lasting: lasting, Foreign: own != nil, Tables: lasting}
 	packed, err := pack.Compile(reflect.TypeFor[T](), rules)
 	if err == nil && own != nil {
 		packed.SetCodec(own.marshal, own.unmarshal)
@@ -30,12 +30,8 @@ func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
 }
 
 func (c coder[T]) append(b []byte, v *T) ([]byte, error) {
-	return c.appendWith(b, v, pack.OmitZero)
-}
-
-func (c coder[T]) appendWith(b []byte, v *T, z pack.Zeros) ([]byte, error) {
 	if c.own == nil {
-		return c.packed.AppendWith(b, v, z)
+		return c.packed.Append(b, v)
 	}
 	encoded, err := c.own.marshal(v)
 	return append(b, encoded...), err

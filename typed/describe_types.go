@@ -61,7 +61,7 @@ type listing struct {
 
 // addType leaves out a type that can't be stored. Only a state that saves itself has one.
 func (l listing) addType(path string, t reflect.Type) {
-	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec}); err == nil {
+	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec, Tables: true}); err == nil {
 		l.values[path] = l.typeText(path, compiled.Shape(t))
 	}
 }

@@ -31,6 +31,8 @@
 // and [Query] panic for a type that would not survive, such as one with an unexported field or an
 // interface, and say what to do.
 //
+// Keep a large collection in a [Map]: it is ordered, and its snapshots don't hold up commands.
+//
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
 // not stored, and [Rebuild] can derive it. Tags for JSON have no effect.
 //

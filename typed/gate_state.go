@@ -1,12 +1,14 @@
 package typed
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // A canary whose state has other types applies the same commands as the other members, but its
@@ -55,16 +57,16 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 // checkSaved returns why a state may be neither saved nor compared: half of the voters run earlier
 // programs that could not go on with it. Fewer don't count, or a member that is gone would keep the
 // others from compacting their logs. Nor do later programs, so a canary holds nobody back.
-func (o otherPrograms) checkSaved(state fsm.Saver, digest bool) error {
+func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
 	for _, p := range o.list {
 		if !p.earlier {
 			continue
 		}
-		err := p.checkState(o.own.flags, encoded.Bytes)
+		err := p.checkState(ctx, o.own.flags, encoded.draft)
 		// Even one member that can't encode this state would seem to have diverged.
-		incomparable := digest && err != nil && encoded.Bytes != nil
+		incomparable := digest && err != nil && encoded.draft != nil
 		if err == nil && o.own.flags&flagOwnSnapshot == 0 && !o.own.outline.Holds(nil, p.outline) {
 			err = errors.New("this program has removed a field of the state, or changed its type")
 		}
@@ -83,7 +85,7 @@ func (o otherPrograms) checkSaved(state fsm.Saver, digest bool) error {
 // checkBackup returns an error unless every member could restore a state.
 func (o otherPrograms) checkBackup(flags byte, state []byte) error {
 	for _, p := range o.list {
-		if err := p.checkState(flags, state); err != nil {
+		if err := p.checkState(context.Background(), flags, pack.Finished(state)); err != nil {
 			return fmt.Errorf("typed: %w: the program of %v could not restore the backup: %w",
 				raft.ErrVersion, p.members, err)
 		}
@@ -93,7 +95,7 @@ func (o otherPrograms) checkBackup(flags byte, state []byte) error {
 
 // checkState returns why a program with this schema could not restore a snapshot with those flags.
 // The state is nil if it has saved itself.
-func (s *schema) checkState(flags byte, state []byte) error {
+func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
 	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
 		return errors.New("its state has no method Restore")
@@ -102,5 +104,5 @@ func (s *schema) checkState(flags byte, state []byte) error {
 	case flags&flagOwnCodec != s.flags&flagOwnCodec:
 		return errOtherCodec
 	}
-	return s.outline.Check(nil, state)
+	return s.outline.CheckDraft(ctx, nil, state)
 }

@@ -3,6 +3,8 @@ package typed
 import (
 	"math"
 	"sync/atomic"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // No type says whether a state has two pointers to one value, or a time in a zone. So its values
@@ -24,24 +26,24 @@ func (m *machine[S]) inspectEarly(commands int) {
 	i := &m.inspections
 	if i.commands += uint64(commands); i.commands >= i.due {
 		i.due = 2 * i.commands
-		m.inspect(earlyLimit)()
+		i.noteLosses(m.app.state.inspected.Inspect(m.state, earlyLimit))
 	}
 }
 
-// inspectAll is inspect for a snapshot.
-func (m *machine[S]) inspectAll() (finish func()) {
+// inspectAll begins the inspection for a snapshot. Draft is that of the state, or nil.
+func (m *machine[S]) inspectAll(draft *pack.Draft) *pack.Inspection {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.inspect(math.MaxInt)
+	if draft != nil && m.app.codec == nil {
+		return draft.Inspect(m.state)
+	}
+	return m.app.state.inspected.Inspect(m.state, math.MaxInt)
 }
 
-// inspect visits the state, under the caller's lock. Finish does the rest, and needs no lock.
-func (m *machine[S]) inspect(limit int) (finish func()) {
-	found := m.app.state.inspected.Inspect(m.state, limit)
-	return func() {
-		if found != nil {
-			m.inspections.losses.Store(new(found.Losses()))
-		}
+// noteLosses finishes an inspection, unless that was given up. It needs no lock.
+func (i *inspections) noteLosses(found *pack.Inspection) {
+	if found != nil {
+		i.losses.Store(new(found.Losses()))
 	}
 }
 

@@ -22,7 +22,6 @@ type machine[S any] struct {
 	id      raft.PeerID   // of its member; empty: it has none
 	version uint64        // of the group
 	others  otherPrograms // in the group
-	encoded int           // the size of the state at the last snapshot
 
 	zeros pack.Zeros // of its digests
 

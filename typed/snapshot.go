@@ -2,6 +2,8 @@ package typed
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,44 +21,48 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 	if m.Ended() {
 		return nil, errEnded
 	}
-	finish := m.inspectAll()
 	if m.app.state.savesItself {
-		finish()
+		m.noteLosses(m.inspectAll(nil))
 		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
 	}
-	return m.encode(pack.OmitZero, func(b []byte) error {
-		finish()
-		return m.app.state.coder.check(b)
-	})
+	state, err := m.encode(pack.OmitZero)
+	if err != nil {
+		return nil, err
+	}
+	s := m.saver(state)
+	s.found = m.inspectAll(state.draft)
+	return s, nil
 }
 
-// encode encodes the state now. Check, unless it is nil, is called when that is saved.
-func (m *machine[S]) encode(z pack.Zeros, check func([]byte) error) (fsm.Saver, error) {
+// encode does the part of the encoding for which the state must not change.
+func (m *machine[S]) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	b, err := m.app.state.append(make([]byte, 0, m.encoded+m.encoded/8), m.state, z)
+	state, err := m.app.state.draft(m.state, z)
 	if err != nil {
-		return nil, fmt.Errorf("typed: the state can't be encoded: %w", err)
+		err = fmt.Errorf("typed: the state can't be encoded: %w", err)
 	}
-	m.encoded = len(b)
-	return m.saver(encodedState{b, check}), nil
+	return state, err
 }
 
 // encodedState is saved only if it can be decoded, which is not certain with the user's methods or
 // codec. A snapshot replaces the log, so one that can't be restored would lose the state.
 type encodedState struct {
-	fsm.Bytes
-	check func([]byte) error
+	draft *pack.Draft
+	check func(context.Context) error // nil: none is needed
 }
 
 func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 	if s.check != nil {
-		if err := s.check(s.Bytes); err != nil {
-			return fmt.Errorf("typed: the state is not saved, because it could not be restored: %w", err)
+		if err := s.check(ctx); err != nil {
+			return cmp.Or(ctx.Err(),
+				fmt.Errorf("typed: the state is not saved, because it could not be restored: %w", err))
 		}
 	}
-	return s.Bytes.Save(ctx, w)
+	return s.draft.Save(ctx, w)
 }
+
+func (encodedState) Release() {}
 
 // pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
 func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
@@ -83,12 +89,15 @@ type saver struct {
 
 	others otherPrograms
 	digest bool
+	found  *pack.Inspection // to be finished; nil: none
 	*inspections
 }
 
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
-	if err := s.others.checkSaved(s.state, s.digest); err != nil {
-		return err
+	s.noteLosses(s.found)
+	s.found = nil
+	if err := s.others.checkSaved(ctx, s.state, s.digest); err != nil {
+		return cmp.Or(ctx.Err(), err)
 	}
 	head := bufio.NewWriter(w)
 	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags)) // Flush has the error
@@ -109,7 +118,11 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
 		pinned, err = m.pin(func(s *S) (fsm.Saver, error) { return any(s).(fsm.Digester).Digest() })
 	} else {
-		pinned, err = m.encode(m.zeros, nil)
+		state, err := m.encode(m.zeros)
+		if err != nil {
+			return nil, err
+		}
+		pinned = m.saver(encodedState{draft: state.draft})
 	}
 	if s, ok := pinned.(*saver); ok {
 		s.keys.replies, s.digest = nil, true
@@ -145,11 +158,13 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
 	state := new(S)
-	var encoded []byte
+	var encoded bytes.Buffer // only to check it for other programs
 	switch {
 	case err != nil:
+	case flags&flagOwnSnapshot == 0 && check && len(m.others.list) > 0:
+		err = m.decodeState(io.TeeReader(rest, &encoded), flags, state)
 	case flags&flagOwnSnapshot == 0:
-		encoded, err = m.decodeState(rest, flags, state)
+		err = m.decodeState(rest, flags, state)
 	case !m.app.state.savesItself:
 		err = errors.New("it was written by a state with its own method Snapshot")
 	default:
@@ -172,7 +187,7 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 		return nil, keys, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; keep the "+
 			"data, and run a release that can", raft.ErrFormat, err)
 	case check:
-		return nil, keys, m.others.checkBackup(flags, encoded)
+		return nil, keys, m.others.checkBackup(flags, encoded.Bytes())
 	}
 	m.app.state.makeMaps(state)
 	return state, keys, nil
@@ -191,18 +206,18 @@ func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
 	return head[n+1], keys, err
 }
 
-func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) ([]byte, error) {
+func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) error {
 	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
-		return nil, errOtherCodec
+		return errOtherCodec
 	}
 	if err := m.app.state.unfit; err != nil {
-		return nil, fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
+		return fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
 	}
-	b, err := io.ReadAll(r)
+	err := m.app.state.decode(r, state)
 	if err != nil {
-		return nil, err
+		_, _ = io.Copy(io.Discard, r) // a checksum that follows may show that the disk is at fault
 	}
-	return b, m.app.state.coder.decode(b, state)
+	return err
 }
 
 // watchedReader keeps the error of a disk apart from those of the format.

@@ -1,8 +1,10 @@
 package typed
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 
@@ -54,6 +56,12 @@ func newStateType[S any](o *options) (t stateType[S], err error) {
 	t.savesItself, t.digests = saves, digests || !saves
 	t.maps = mapsOf(reflect.TypeFor[S](), nil)
 	if t.coder, t.unfit = newCoder[S](o.codec, !saves); saves {
+		for _, index := range t.maps {
+			if pack.IsTable(fieldOf(new(S), index).Type()) {
+				return t, errors.New("a state that saves itself can't pin a typed.Map: remove the methods " +
+					"Snapshot, Restore and Digest, which a Map does not need, or use another tree")
+			}
+		}
 		t.inspected, err = pack.CompileSaved(reflect.TypeFor[S](), "Snapshot", "Restore")
 		return t, err
 	}
@@ -61,12 +69,12 @@ func newStateType[S any](o *options) (t stateType[S], err error) {
 	return t, t.unfit
 }
 
-// mapsOf returns the exported maps in t, and in the structs that are part of it.
+// mapsOf returns the exported Go maps and Maps in t, and in the structs that are part of it.
 func mapsOf(t reflect.Type, at []int) (all [][]int) {
-	switch t.Kind() {
-	case reflect.Map:
+	switch {
+	case t.Kind() == reflect.Map, pack.IsTable(t):
 		return [][]int{at}
-	case reflect.Struct:
+	case t.Kind() == reflect.Struct:
 		for f := range t.Fields() {
 			if f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct {
 				all = append(all, mapsOf(f.Type, append(at[:len(at):len(at)], f.Index...))...)
@@ -112,25 +120,48 @@ func (t *stateType[S]) derive(s *S) {
 }
 
 // makeMaps replaces nil maps by empty ones. Otherwise the first command to use a map that a release
-// has added would panic, on every member.
+// has added would panic, on every member. And what it sets in a copy of a Map would be lost.
 func (t *stateType[S]) makeMaps(s *S) {
 	for _, index := range t.maps {
-		if m := fieldOf(s, index); m.IsNil() {
+		if m := fieldOf(s, index); m.Kind() != reflect.Map {
+			pack.TableIn(m).Make()
+		} else if m.IsNil() {
 			m.Set(reflect.MakeMap(m.Type()))
 		}
 	}
 }
 
-// append encodes s. It leaves out the maps that makeMaps brings back, so that an earlier release
-// can read a state that has new ones, until they are used.
-func (t *stateType[S]) append(b []byte, s *S, z pack.Zeros) ([]byte, error) {
+// draft begins to encode s. It leaves out the maps that makeMaps brings back, so that an earlier
+// release can read a state that has new ones, until they are used.
+func (t *stateType[S]) draft(s *S, z pack.Zeros) (state encodedState, err error) {
 	shallow := *s
 	for _, index := range t.maps {
-		if m := fieldOf(&shallow, index); m.Len() == 0 {
+		if m := fieldOf(&shallow, index); m.Kind() == reflect.Map && m.Len() == 0 {
 			m.SetZero()
 		}
 	}
-	return t.coder.appendWith(b, &shallow, z)
+	if t.coder.own != nil {
+		b, err := t.coder.append(nil, &shallow)
+		check := func(context.Context) error { return t.coder.check(b) }
+		return encodedState{pack.Finished(b), check}, err
+	}
+	draft, err := t.coder.packed.Draft(&shallow, z)
+	if state.draft = draft; !t.coder.packed.ReadsBack() {
+		state.check = func(ctx context.Context) error { return draft.Check(ctx, new(S)) }
+	}
+	return state, err
+}
+
+// decode reads what a draft has saved.
+func (t *stateType[S]) decode(r io.Reader, s *S) error {
+	if t.coder.own == nil {
+		return t.coder.packed.DecodeFrom(r, s)
+	}
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	return t.coder.own.unmarshal(b, s)
 }
 
 // digestZeros returns the rule for the digests of a group. Those of 8c3307c8 have a zero decimal,

@@ -124,7 +124,8 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
 		"transport/tcptransport", "internal/bridge",
 	},
-	"typed/internal/pack": nil,
+	"typed/internal/pack":  {"typed/internal/btree"},
+	"typed/internal/btree": nil,
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",

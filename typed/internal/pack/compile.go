@@ -12,11 +12,13 @@ import (
 // Type is a Go type whose values survive encoding.
 type Type struct {
 	form      form
-	key, elem *Type   // of a map; elem also of a list or a pointer
-	fields    []field // of a struct, sorted by name
-	own       ownType // of formBinary
-	lost      []field // of formBinary: those that its inherited methods don't reach
-	inert     bool    // its values have nothing that [Type.Inspect] looks for
+	key, elem *Type        // of a map or table; elem also of a list or a pointer
+	fields    []field      // of a struct, sorted by name
+	own       ownType      // of formBinary
+	lost      []field      // of formBinary: those that its inherited methods don't reach
+	inert     bool         // its values have nothing that [Type.Inspect] looks for
+	flat      bool         // its values refer to nothing that can change
+	goMap     reflect.Type // of a table: the Go map that is written alike
 
 	// Only of what Compile returns:
 	name   string
@@ -48,6 +50,7 @@ const (
 	formList
 	formMap
 	formStruct
+	formTable
 )
 
 type field struct {
@@ -64,6 +67,8 @@ type Rules struct {
 	// Foreign values are written by another codec, which is trusted with the types that have methods
 	// for one, and with its own tags. Their Type can't encode or decode.
 	Foreign bool
+	// Tables allows a [Table] as the value, and as a field of its structs.
+	Tables bool
 }
 
 // Compile returns how values of t are written, or what would not survive that, and what to do.
@@ -72,6 +77,9 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 	compiled, err := c.compile(t, at)
 	if err == nil && r.Lasting {
 		err = c.checkSharing()
+	}
+	if err == nil && r.Tables {
+		err = compiled.checkTables(at, false, map[*Type]bool{})
 	}
 	if err != nil {
 		return nil, err
@@ -116,25 +124,27 @@ var timeType = reflect.TypeFor[time.Time]()
 func (c *compiler) compile(t reflect.Type, at place) (*Type, error) {
 	switch {
 	case t == timeType:
-		return &Type{form: formTime}, nil
+		return &Type{form: formTime, flat: true}, nil
 	case t == reflect.TypeFor[time.Location]():
 		return nil, at.refuse("is a time zone, which depends on the machine: store its name")
 	case c.marshals(t):
 		return c.compileBinary(t, at)
+	case IsTable(t):
+		return c.compileTable(t, at)
 	}
 	switch t.Kind() {
 	case reflect.Bool:
-		return &Type{form: formBool, inert: true}, nil
+		return &Type{form: formBool, inert: true, flat: true}, nil
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return &Type{form: formInt, inert: true}, nil
+		return &Type{form: formInt, inert: true, flat: true}, nil
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return &Type{form: formUint, inert: true}, nil
+		return &Type{form: formUint, inert: true, flat: true}, nil
 	case reflect.Float32:
-		return &Type{form: formFloat32, inert: true}, nil
+		return &Type{form: formFloat32, inert: true, flat: true}, nil
 	case reflect.Float64:
-		return &Type{form: formFloat64, inert: true}, nil
+		return &Type{form: formFloat64, inert: true, flat: true}, nil
 	case reflect.String:
-		return &Type{form: formString, inert: true}, nil
+		return &Type{form: formString, inert: true, flat: true}, nil
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
 		return c.compileComposite(t, at)
 	case reflect.Interface:
@@ -173,6 +183,7 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		}
 		p.elem, err = c.compile(t.Elem(), at.inside())
 		p.inert = err == nil && t.Kind() == reflect.Array && p.elem.inert
+		p.flat = err == nil && t.Kind() == reflect.Array && p.elem.flat
 	case reflect.Map:
 		if part := c.unstableKey(t.Key()); part != nil {
 			return nil, at.refuse("has a %v in its keys, so a key might not be found after a restart: "+
@@ -187,6 +198,7 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		err = c.addFields(p, t, nil, at)
 		slices.SortFunc(p.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
 		p.inert = !slices.ContainsFunc(p.fields, func(f field) bool { return !f.typ.inert })
+		p.flat = !slices.ContainsFunc(p.fields, func(f field) bool { return !f.typ.flat })
 	}
 	return p, err
 }
@@ -200,7 +212,7 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 		name, option, _ := strings.Cut(f.Tag.Get("codec"), ",")
 		at := place{path: in.path + "." + f.Name, unshared: option == "unshared"}
 		index := append(slices.Clone(outer), f.Index...)
-		inline := f.Anonymous && name == ""
+		inline := f.Anonymous && name == "" && !IsTable(f.Type)
 		switch {
 		case option != "" && !at.unshared:
 			return at.refuse("has the option %q in its tag: remove it; a field that is zero is left out "+

@@ -56,7 +56,7 @@ func isData(f reflect.StructField) bool {
 		return false
 	}
 	// Without compiling what encodes itself, which may lead back to this field.
-	c := newCompiler(Rules{})
+	c := newCompiler(Rules{Tables: true})
 	c.shallow = true
 	_, err := c.compile(f.Type, place{})
 	return err == nil

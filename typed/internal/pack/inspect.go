@@ -17,6 +17,9 @@ type Inspection struct {
 	depth   int
 	spans   []span // of all pointers, maps and slices
 	losses  map[string]bool
+
+	copies map[collection]reflect.Value // see [Draft.Inspect]
+	later  []func()                     // visit those
 }
 
 // span is the memory that a pointer, map or slice refers to.
@@ -42,8 +45,11 @@ const (
 
 // Inspect visits up to limit parts of what v points to. It returns nil if there are more, or if the
 // value contains itself. The value may change once it has returned.
-func (t *Type) Inspect(v any, limit int) *Inspection {
+func (t *Type) Inspect(v any, limit int) *Inspection { return t.inspect(v, limit, nil) }
+
+func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *Inspection {
 	in := &Inspection{foreign: t.rules.Foreign, budget: limit, losses: map[string]bool{}}
+	in.copies = copies
 	root, at := reflect.ValueOf(v), &spot{place: place{path: t.name}, typ: t}
 	in.refer(at, root)
 	if in.value(at, root.Elem()); in.budget < 0 {
@@ -55,6 +61,9 @@ func (t *Type) Inspect(v any, limit int) *Inspection {
 // Losses returns the first few things that decoding would not bring back. Each names a field, and
 // says what to do.
 func (in *Inspection) Losses() []string {
+	for _, visit := range in.later {
+		visit()
+	}
 	slices.SortFunc(in.spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	shared := map[[2]*spot]bool{}
 	var last span // that ends last
@@ -96,7 +105,9 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 		if v.IsNil() {
 			return
 		}
-		in.refer(at, v)
+		if in.refer(at, v); k != reflect.Pointer && v.Len() >= large && in.postpone(at, v) {
+			return
+		}
 	}
 	for i := range t.lost {
 		if !v.FieldByIndex(t.lost[i].index).IsZero() {
@@ -107,6 +118,28 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth++
 	in.parts(at, v)
 	in.depth--
+}
+
+// postpone reports whether the elements of a collection will be visited in a copy. If not, it makes
+// room for their spans.
+func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
+	t := at.typ
+	if t.form != formList && t.form != formMap {
+		return false
+	}
+	elems, copied := in.copies[collectionOf(t, v)]
+	if !copied || t.form == formMap && t.key.hasOwnPart() {
+		if !t.elem.flat && !t.elem.inert {
+			in.spans = slices.Grow(in.spans, min(v.Len(), in.budget))
+		}
+		return false
+	}
+	in.later = append(in.later, func() {
+		for i := range elems.Len() {
+			in.value(at.enter(0), elems.Index(i))
+		}
+	})
+	return true
 }
 
 func (in *Inspection) parts(at *spot, v reflect.Value) {
@@ -126,6 +159,10 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 		}
 	case formMap:
 		in.entries(at, v)
+	case formTable:
+		if tree := TableIn(v).tree; tree != nil {
+			in.refer(at, reflect.ValueOf(tree))
+		}
 	case formStruct:
 		for i := range t.fields {
 			if f := &t.fields[i]; !f.typ.inert {

@@ -107,6 +107,9 @@ func (b outliner) add(t *Type, goType reflect.Type) int {
 			return partBytes
 		}
 	}
+	if t.form == formTable {
+		goType = t.goMap
+	}
 	number, known := b.numbers[goType]
 	if !known {
 		number = len(b.parts)
@@ -241,7 +244,9 @@ func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashN
 
 // Check returns why [Type.Decode] of the type with that name would fail. It calls no method of a
 // type that encodes itself, and does not look for a key that a map has twice.
-func (o *Outline) Check(name, value []byte) error {
+func (o *Outline) Check(name, value []byte) error { return o.checkNamed(name, reader{b: value}) }
+
+func (o *Outline) checkNamed(name []byte, r reader) error {
 	f := o.parts[plainParts].field(hashName(name))
 	if f == nil {
 		return fmt.Errorf("there is no %q", name)
@@ -249,11 +254,8 @@ func (o *Outline) Check(name, value []byte) error {
 	if f.part == partAny {
 		return nil // it may be of another codec
 	}
-	r := reader{b: value}
-	if o.check(&r, &o.parts[f.part]); r.err == nil && len(r.b) > 0 {
-		return fmt.Errorf("%d bytes follow the value", len(r.b))
-	}
-	return r.err
+	o.check(&r, &o.parts[f.part])
+	return r.end()
 }
 
 // check is [reader.value] without a Go value.
@@ -263,7 +265,7 @@ func (o *Outline) check(r *reader, p *part) {
 	}
 	if p.code == partAny {
 		r.skip()
-	} else if p.code == partPointer && len(r.b) > 0 && r.b[0] != codeNil {
+	} else if p.code == partPointer && r.has(1) && r.b[0] != codeNil {
 		o.check(r, &o.parts[p.elem])
 	} else if it := r.next(); r.err == nil && !o.fits(r, p, it) {
 		r.fail(fmt.Errorf("%s does not fit into its type", formNames[it.form]))

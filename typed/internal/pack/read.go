@@ -3,6 +3,7 @@ package pack
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"reflect"
 	"slices"
@@ -12,6 +13,9 @@ import (
 // Decode decodes all of b into what v points to, which is zero. The value shares no memory with b.
 // It fails if b has a field for which v has no place, or a number that does not fit.
 func (t *Type) Decode(b []byte, v any) error { return t.decode(reader{b: b}, v) }
+
+// DecodeFrom is [Type.Decode] for a stream, of which it holds only a little at a time.
+func (t *Type) DecodeFrom(src io.Reader, v any) error { return t.decode(reader{src: src}, v) }
 
 // DecodeKnown is [Type.Decode], but drops the fields that v does not have.
 func (t *Type) DecodeKnown(b []byte, v any) error {
@@ -25,7 +29,13 @@ func (t *Type) Check(b []byte, v any) error {
 }
 
 func (t *Type) decode(r reader, v any) error {
-	if r.value(t, reflect.ValueOf(v).Elem()); r.err == nil && len(r.b) > 0 {
+	r.value(t, reflect.ValueOf(v).Elem())
+	return r.end()
+}
+
+// end returns the error of a reader that should have read all.
+func (r *reader) end() error {
+	if r.has(1) {
 		return fmt.Errorf("%d bytes follow the value", len(r.b))
 	}
 	return r.err
@@ -33,6 +43,8 @@ func (t *Type) decode(r reader, v any) error {
 
 type reader struct {
 	b       []byte
+	src     io.Reader // of what follows b; nil: nothing does
+	ahead   int       // how many more bytes than it needed it has last asked src for
 	lenient bool
 	zeros   bool
 	literal bool // see Type.Check
@@ -56,13 +68,33 @@ var formNames = [...]string{
 var errShort = errors.New("the value is cut short")
 
 func (r *reader) fail(err error) {
-	if r.b = nil; r.err == nil {
+	if r.b, r.src = nil, nil; r.err == nil {
 		r.err = err
 	}
 }
 
+// has reports whether n more bytes follow, and has them in b if so.
+func (r *reader) has(n uint64) bool { return n <= uint64(len(r.b)) || r.fill(n) }
+
+// fill reads into new buffers, because items refer to the old ones. They grow only as bytes arrive,
+// so a length that is damaged takes no memory.
+func (r *reader) fill(n uint64) bool {
+	for uint64(len(r.b)) < n && r.src != nil {
+		r.ahead = min(2*r.ahead+512, chunkBytes)
+		b := make([]byte, int(min(n, 2*uint64(len(r.b))))+r.ahead)
+		old := copy(b, r.b)
+		read, err := io.ReadFull(r.src, b[old:])
+		if r.b = b[:old+read]; err == io.EOF || err == io.ErrUnexpectedEOF {
+			r.src = nil
+		} else if err != nil {
+			r.fail(err)
+		}
+	}
+	return n <= uint64(len(r.b))
+}
+
 func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.b)) {
+	if !r.has(n) {
 		r.fail(errShort)
 		return nil
 	}
@@ -128,7 +160,7 @@ func (r *reader) next() item {
 
 // container bounds a length by the bytes that are left, before any memory is taken for it.
 func (r *reader) container(f form, length uint64) item {
-	if length > uint64(len(r.b)) {
+	if !r.has(length) {
 		r.fail(errShort)
 	}
 	return item{form: f, number: length}
@@ -139,7 +171,7 @@ func (r *reader) value(t *Type, v reflect.Value) {
 	if r.depth++; r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
 	}
-	if t.form == formPointer && len(r.b) > 0 && r.b[0] != codeNil {
+	if t.form == formPointer && r.has(1) && r.b[0] != codeNil {
 		v.Set(reflect.New(v.Type().Elem()))
 		r.value(t.elem, v.Elem())
 	} else if it := r.next(); r.err == nil && !r.store(t, v, it) {
@@ -154,7 +186,9 @@ func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 	case t.form == formBinary && it.form == formBytes:
 		r.marshaled(&t.own, v, it.data)
 	case it.form == formPointer:
-		return k == reflect.Pointer || k == reflect.Slice || k == reflect.Map
+		return k == reflect.Pointer || k == reflect.Slice || k == reflect.Map || t.form == formTable
+	case t.form == formTable && it.form == formMap:
+		r.table(t, TableIn(v), int(n))
 	case t.form == formInt && (it.form == formInt || it.form == formUint && n <= math.MaxInt64):
 		v.SetInt(int64(n))
 		return v.Int() == int64(n)

@@ -57,7 +57,7 @@ var kinds = map[form]Kind{
 	formBool: KindBool, formInt: KindInt, formUint: KindUint, formFloat32: KindFloat,
 	formFloat64: KindFloat, formString: KindString, formBytes: KindBytes, formTime: KindTime,
 	formBinary: KindOwn, formPointer: KindPointer, formList: KindList, formMap: KindMap,
-	formStruct: KindStruct,
+	formStruct: KindStruct, formTable: KindMap,
 }
 
 // Shape describes t, which was compiled from goType. With [Rules.Foreign], the other codec may
@@ -65,6 +65,9 @@ var kinds = map[form]Kind{
 func (t *Type) Shape(goType reflect.Type) *Shape { return t.shape(goType, nil) }
 
 func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
+	if t.form == formTable {
+		goType = t.goMap
+	}
 	s := &Shape{Kind: kinds[t.form]}
 	if goType.PkgPath() != "" {
 		s.Name = goType.String()

@@ -24,22 +24,33 @@ func (t *Type) Append(b []byte, v any) ([]byte, error) { return t.AppendWith(b, 
 
 // AppendWith is [Type.Append] with another rule for the zero values that marshal themselves.
 func (t *Type) AppendWith(b []byte, v any, z Zeros) ([]byte, error) {
-	w := writer{b: b, maxDepth: maxDepth, lasting: t.rules.Lasting, zeros: t.zeros, ownZeros: z}
-	if w.lasting {
-		w.maxDepth = maxLastingDepth
-	}
+	w := t.newWriter(z)
+	w.b = b
 	w.value(t, reflect.ValueOf(v).Elem())
 	return w.b, w.err
 }
 
+func (t *Type) newWriter(z Zeros) writer {
+	w := writer{maxDepth: maxDepth, lasting: t.rules.Lasting, zeros: t.zeros, ownZeros: z}
+	if w.lasting {
+		w.maxDepth = maxLastingDepth
+	}
+	return w
+}
+
 type writer struct {
-	b        []byte
+	piece
 	depth    int
 	maxDepth int
 	lasting  bool
 	zeros    bool
 	ownZeros Zeros
 	err      error // once it is set, nothing more is written
+
+	draft *Draft // that is being made; nil: no holes are left
+	// While a draft is finished:
+	out        func([]byte) error // takes b from time to time
+	skipTables bool               // they are written without their entries
 }
 
 // The first bytes of MessagePack. Each of the sized ones is followed by its wider forms.
@@ -92,6 +103,8 @@ func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
 		return w.time(*v.Addr().Interface().(*time.Time))
 	case formBinary:
 		return w.marshaled(&t.own, v)
+	case formTable:
+		return w.table(t, TableIn(v))
 	}
 	if k := v.Kind(); k != reflect.Struct && k != reflect.Array && v.IsNil() {
 		w.b = append(w.b, codeNil)
@@ -114,7 +127,10 @@ func (w *writer) composite(t *Type, v reflect.Value) (zero bool) {
 		w.value(t.elem, v.Elem())
 	case formList:
 		w.count(codeList, codeList16, v.Len())
-		zero = v.Kind() == reflect.Array
+		if zero = v.Kind() == reflect.Array; !zero && w.draft != nil && v.Len() >= large {
+			w.draftList(t, v)
+			break
+		}
 		for i := range v.Len() {
 			zero = w.value(t.elem, v.Index(i)) && zero
 		}
@@ -162,6 +178,9 @@ func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
 		var long writer
 		long.count(codeMap, codeMap16, n)
 		w.b = slices.Replace(w.b, head, head+1, long.b...)
+		for i := len(w.holes) - 1; i >= 0 && w.holes[i].at > head; i-- {
+			w.holes[i].at += len(long.b) - 1
+		}
 	}
 	return zero
 }
@@ -169,8 +188,12 @@ func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
 // entries writes a map, sorted by the encodings of its keys.
 func (w *writer) entries(t *Type, v reflect.Value) {
 	w.count(codeMap, codeMap16, v.Len())
+	if w.draft != nil && v.Len() >= large {
+		w.draftMap(t, v)
+		return
+	}
 	type entry struct{ from, value, to int }
-	spans, start := make([]entry, 0, v.Len()), len(w.b)
+	spans, start, earlier := make([]entry, 0, v.Len()), len(w.b), len(w.holes)
 	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	for i := v.MapRange(); i.Next(); {
 		key.SetIterKey(i)
@@ -184,12 +207,15 @@ func (w *writer) entries(t *Type, v reflect.Value) {
 	if len(spans) < 2 {
 		return
 	}
-	all := bytes.Clone(w.b[start:])
+	all, holes := bytes.Clone(w.b[start:]), slices.Clone(w.holes[earlier:])
 	slices.SortFunc(spans, func(a, b entry) int {
 		return bytes.Compare(all[a.from:a.value], all[b.from:b.value])
 	})
-	w.b = w.b[:start]
+	w.b, w.holes = w.b[:start], w.holes[:earlier]
 	for _, s := range spans {
+		for _, h := range between(holes, start+s.from, start+s.to) {
+			w.holes = append(w.holes, hole{h.at - (start + s.from) + len(w.b), h.fill})
+		}
 		w.b = append(w.b, all[s.from:s.to]...)
 	}
 }

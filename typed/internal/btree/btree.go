@@ -1,0 +1,230 @@
+// Package btree is the B+ tree of typed.Map. It copies on write, so a snapshot takes constant time.
+//
+// It is not generic, so that a program compiles it once. And it is not another module's, because a
+// program that imports package typed depends on no more modules than one that imports node.
+package btree
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// A node other than the root has minItems to maxItems. A full one takes 3 kB, which the first
+// change after a snapshot copies for each level.
+const minItems, maxItems = 16, 63
+
+// Tree is an ordered map. The zero value is empty. Set and Delete need exclusive access; the other
+// methods may run concurrently. Nobody may change a value that the tree has got.
+type Tree struct {
+	Snapshot
+	generation uint64 // nodes of earlier ones may be in a snapshot, and are never changed
+
+	frozen atomic.Bool  // Freeze was called in this generation
+	ranged atomic.Bool  // a range has begun in this generation
+	ranges atomic.Int64 // that have not ended
+}
+
+// Snapshot is the content of a [Tree].
+type Snapshot struct {
+	root *node // nil until the first Set
+	len  int
+}
+
+type node struct {
+	generation uint64
+	items      []item // sorted
+}
+
+// item is an entry in a leaf, or else a child with a lower bound of its keys. The first item of an
+// inner node has the bound of that node.
+type item struct {
+	key   string
+	value []byte
+	child *node
+}
+
+func (n *node) isLeaf() bool { return len(n.items) == 0 || n.items[0].child == nil }
+
+// find returns where a key is or would be inserted, or else which child is responsible for it.
+func (n *node) find(key string) (i int, found bool) {
+	i, found = slices.BinarySearchFunc(n.items, key, func(it item, key string) int {
+		return strings.Compare(it.key, key)
+	})
+	if !found && !n.isLeaf() {
+		i = max(i-1, 0)
+	}
+	return i, found
+}
+
+// Len returns the number of entries.
+func (s Snapshot) Len() int { return s.len }
+
+// Get returns the value of a key.
+func (s Snapshot) Get(key string) (value []byte, ok bool) {
+	for n := s.root; n != nil; {
+		i, found := n.find(key)
+		if !n.isLeaf() {
+			n = n.items[i].child
+		} else if found {
+			return n.items[i].value, true
+		} else {
+			break
+		}
+	}
+	return nil, false
+}
+
+// Entry is an entry of a [Snapshot].
+type Entry struct{ item *item }
+
+// Key returns its key.
+func (e Entry) Key() string { return e.item.key }
+
+// Value returns its value.
+func (e Entry) Value() []byte { return e.item.value }
+
+// Entries yields all entries in ascending order.
+func (s Snapshot) Entries() iter.Seq[Entry] {
+	return func(yield func(Entry) bool) { _ = s.root == nil || s.root.ascend("", yield) }
+}
+
+func (n *node) ascend(from string, yield func(Entry) bool) bool {
+	for i, _ := n.find(from); i < len(n.items); i++ {
+		it := &n.items[i]
+		if it.child == nil && !yield(Entry{it}) || it.child != nil && !it.child.ascend(from, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+func (n *node) descend(before string, yield func(Entry) bool) bool {
+	i, _ := n.find(before)
+	if n.isLeaf() {
+		i--
+	}
+	for ; i >= 0; i-- {
+		it := &n.items[i]
+		if it.child == nil && !yield(Entry{it}) || it.child != nil && !it.child.descend(before, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// Freeze returns the present content, which no later change affects.
+func (t *Tree) Freeze() Snapshot {
+	t.frozen.Store(true)
+	return t.Snapshot
+}
+
+// Range yields the entries from a key on in ascending order, or else those before it in descending
+// order. Yield may change the tree. It is given the keys that were there at the start and still
+// are, with their present values.
+func (t *Tree) Range(key string, descending bool, yield func(key string, value []byte) bool) {
+	root := t.root
+	if root == nil {
+		return
+	}
+	t.ranged.Store(true)
+	t.ranges.Add(1)
+	defer t.ranges.Add(-1)
+	visit := func(e Entry) bool {
+		if t.root == root {
+			return yield(e.Key(), e.Value())
+		}
+		value, ok := t.Get(e.Key())
+		return !ok || yield(e.Key(), value)
+	}
+	if descending {
+		root.descend(key, visit)
+	} else {
+		root.ascend(key, visit)
+	}
+}
+
+// beginChange makes the root one that nobody else reads.
+func (t *Tree) beginChange() {
+	if t.frozen.Load() || t.ranges.Load() > 0 && t.ranged.Load() {
+		t.generation++
+		t.frozen.Store(false)
+		t.ranged.Store(false)
+	}
+	if t.root == nil {
+		t.root = t.newNode(nil)
+	}
+	t.own(&t.root)
+}
+
+func (t *Tree) newNode(items []item) *node { return &node{t.generation, slices.Clone(items)} }
+
+// own replaces a node by a copy, unless it may be changed.
+func (t *Tree) own(n **node) *node {
+	if (*n).generation != t.generation {
+		*n = t.newNode((*n).items)
+	}
+	return *n
+}
+
+// Set adds an entry, or replaces its value.
+func (t *Tree) Set(key string, value []byte) {
+	t.beginChange()
+	if t.set(t.root, key, value); len(t.root.items) > maxItems {
+		t.root = t.newNode([]item{{child: t.root}})
+		t.splitIfFull(t.root, 0)
+	}
+}
+
+func (t *Tree) set(n *node, key string, value []byte) {
+	switch i, found := n.find(key); {
+	case !n.isLeaf():
+		t.set(t.own(&n.items[i].child), key, value)
+		t.splitIfFull(n, i)
+	case found:
+		n.items[i].value = value
+	default:
+		n.items = slices.Insert(n.items, i, item{key: key, value: value})
+		t.len++
+	}
+}
+
+// splitIfFull halves a child that has too many items. Both halves get arrays that just fit, because
+// keys often come in order, and then the first half never grows again.
+func (t *Tree) splitIfFull(n *node, i int) {
+	if all := n.items[i].child.items; len(all) > maxItems {
+		left, right := all[:len(all)/2], all[len(all)/2:]
+		n.items[i].child = t.newNode(left)
+		n.items = slices.Insert(n.items, i+1, item{key: right[0].key, child: t.newNode(right)})
+	}
+}
+
+// Delete removes an entry, if there is one.
+func (t *Tree) Delete(key string) {
+	if _, ok := t.Get(key); !ok {
+		return
+	}
+	t.beginChange()
+	t.len--
+	if t.delete(t.root, key); len(t.root.items) == 1 && !t.root.isLeaf() {
+		t.root = t.root.items[0].child
+	}
+}
+
+func (t *Tree) delete(n *node, key string) {
+	i, _ := n.find(key)
+	if n.isLeaf() {
+		n.items = slices.Delete(n.items, i, i+1)
+		return
+	}
+	child := t.own(&n.items[i].child)
+	if t.delete(child, key); len(child.items) >= minItems {
+		return
+	}
+	i = max(i-1, 0) // merge it with a neighbor
+	left := t.own(&n.items[i].child)
+	left.items = append(left.items, n.items[i+1].child.items...)
+	n.items = slices.Delete(n.items, i+1, i+2)
+	t.splitIfFull(n, i)
+}

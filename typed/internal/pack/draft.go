@@ -1,0 +1,319 @@
+package pack
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"math"
+	"reflect"
+	"slices"
+	"sort"
+)
+
+// Draft is a value on its way to being encoded. It no longer depends on that value, and has taken
+// as little time as that allows. Its methods do the rest, one call at a time:
+//
+//   - A [Table] was only frozen.
+//   - A large map is not sorted yet.
+//   - The keys and elements of a large map or slice were only copied, if they are flat. Any others
+//     were encoded, which is the fastest way to copy all that they refer to.
+type Draft struct {
+	piece
+	typ    *Type
+	zeros  Zeros
+	copies map[collection]reflect.Value // of the elements that are flat, but not inert
+}
+
+// piece is an encoding with holes.
+type piece struct {
+	b     []byte
+	holes []hole // in order
+}
+
+// hole is a part of an encoding that is written later.
+type hole struct {
+	at   int
+	fill func(*writer)
+}
+
+// collection identifies a map or slice.
+type collection struct {
+	typ     *Type
+	address uintptr
+	len     int
+}
+
+func collectionOf(t *Type, v reflect.Value) collection {
+	return collection{t, v.Pointer(), v.Len()}
+}
+
+const (
+	large      = 128      // elements, from which on a hole saves more than it costs
+	chunkBytes = 64 << 10 // that are written or read at once
+)
+
+// Draft begins to encode what v points to. The result has the bytes of [Type.AppendWith].
+func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
+	d, w := &Draft{typ: t, zeros: z, copies: map[collection]reflect.Value{}}, t.newWriter(z)
+	w.draft = d
+	w.value(t, reflect.ValueOf(v).Elem())
+	d.piece = w.piece
+	return d, w.err
+}
+
+// Finished returns the draft of what another codec has encoded.
+func Finished(b []byte) *Draft { return &Draft{piece: piece{b: b}, typ: &Type{}} }
+
+// Inspect is [Type.Inspect] for all of the value that was drafted, which has not changed since. It
+// leaves to [Inspection.Losses] what it can find in the draft's copies.
+func (d *Draft) Inspect(v any) *Inspection { return d.typ.inspect(v, math.MaxInt, d.copies) }
+
+// Save writes the encoding, in chunks.
+func (d *Draft) Save(ctx context.Context, to io.Writer) error {
+	return d.finish(ctx, false, func(b []byte) error {
+		_, err := to.Write(b)
+		return err
+	})
+}
+
+func (d *Draft) finish(ctx context.Context, skipTables bool, out func([]byte) error) error {
+	w := d.typ.newWriter(d.zeros)
+	w.skipTables = skipTables
+	w.out = func(b []byte) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return out(b)
+	}
+	if len(d.holes) == 0 {
+		return w.out(d.b)
+	}
+	w.expand(d.piece, 0)
+	w.flush(1)
+	return w.err
+}
+
+// Check is [Type.Check] for a lasting value. It leaves out the tables, which have checked each of
+// their values, and could take much memory.
+func (d *Draft) Check(ctx context.Context, v any) error {
+	return d.read(ctx, true, func(r reader) error { return d.typ.decode(r, v) })
+}
+
+// CheckDraft is [Outline.Check] for a draft.
+func (o *Outline) CheckDraft(ctx context.Context, name []byte, d *Draft) error {
+	return d.read(ctx, false, func(r reader) error { return o.checkNamed(name, r) })
+}
+
+// read lets f read the encoding while it is written.
+func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error) error {
+	if len(d.holes) == 0 {
+		return f(reader{b: d.b})
+	}
+	var src chunks
+	var stop func()
+	src.next, stop = iter.Pull(func(yield func([]byte) bool) {
+		src.err = d.finish(ctx, skipTables, func(b []byte) error {
+			if !yield(b) {
+				return errors.New("the reader has stopped")
+			}
+			return nil
+		})
+	})
+	defer stop()
+	return f(reader{src: &src})
+}
+
+// chunks is a reader of what next returns.
+type chunks struct {
+	next func() ([]byte, bool)
+	rest []byte
+	err  error // why there are no more
+}
+
+func (c *chunks) Read(p []byte) (int, error) {
+	for more := true; len(c.rest) == 0; {
+		if c.rest, more = c.next(); c.err != nil {
+			return 0, c.err
+		} else if !more {
+			return 0, io.EOF
+		}
+	}
+	n := copy(p, c.rest)
+	c.rest = c.rest[n:]
+	return n, nil
+}
+
+// later leaves a hole in a draft.
+func (w *writer) later(fill func(*writer)) { w.holes = append(w.holes, hole{len(w.b), fill}) }
+
+// flush passes on what was written, if that has so many bytes, and reports whether to go on.
+func (w *writer) flush(least int) bool {
+	if w.out != nil && w.err == nil && len(w.b) >= least {
+		w.fail(w.out(w.b))
+		w.b = w.b[:0]
+	}
+	return w.err == nil
+}
+
+// expand writes a piece from an offset on, and fills its holes.
+func (w *writer) expand(p piece, from int) {
+	for _, h := range p.holes {
+		if w.b = append(w.b, p.b[from:h.at]...); w.err == nil {
+			h.fill(w)
+		}
+		from = h.at
+	}
+	w.b = append(w.b, p.b[from:]...)
+}
+
+// between returns the holes of the value in a range of bytes. No hole begins a value there: a
+// collection has its length before it, and a table is not inside of one.
+func between(holes []hole, from, to int) []hole {
+	after := func(at int) int {
+		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
+	}
+	return holes[after(from):after(to)]
+}
+
+// column holds the keys or the elements of a large collection.
+type column struct {
+	typ   *Type
+	depth int
+	// slots has a copy of each if they are flat, and otherwise one slot through which all pass.
+	slots reflect.Value
+
+	// Of those that are not flat:
+	w      writer // of the last chunk
+	chunks []piece
+	ends   []columnEnd
+}
+
+type columnEnd struct{ chunk, at int }
+
+func (w *writer) newColumn(t *Type, goType reflect.Type, n int) *column {
+	c := &column{typ: t, depth: w.depth, w: *w}
+	if c.w.piece = (piece{}); !t.flat {
+		c.ends, n = make([]columnEnd, 0, n), 1
+	}
+	c.slots = reflect.MakeSlice(reflect.SliceOf(goType), n, n)
+	return c
+}
+
+// slot returns where a value is to be stored before add is called for it.
+func (c *column) slot(i int) reflect.Value {
+	if !c.typ.flat {
+		i = 0
+	}
+	return c.slots.Index(i)
+}
+
+func (c *column) add(v reflect.Value) {
+	if c.typ.flat {
+		return
+	}
+	if len(c.w.b) >= chunkBytes { // one buffer for all would be copied again and again
+		c.chunks = append(c.chunks, c.w.piece)
+		c.w.piece = piece{b: make([]byte, 0, chunkBytes+chunkBytes/8)}
+	}
+	c.w.value(c.typ, v)
+	c.ends = append(c.ends, columnEnd{len(c.chunks), len(c.w.b)})
+}
+
+// close ends a column.
+func (w *writer) close(c *column) {
+	c.chunks = append(c.chunks, c.w.piece)
+	w.fail(c.w.err)
+}
+
+func (c *column) write(w *writer, i int) {
+	if c.typ.flat {
+		w.depth = c.depth
+		w.value(c.typ, c.slots.Index(i))
+		return
+	}
+	end, from := c.ends[i], 0
+	if i > 0 && c.ends[i-1].chunk == end.chunk {
+		from = c.ends[i-1].at
+	}
+	chunk := c.chunks[end.chunk]
+	w.expand(piece{chunk.b[:end.at], between(chunk.holes, from, end.at)}, from)
+}
+
+// noteCopy keeps the copied elements of a collection for [Draft.Inspect].
+func (w *writer) noteCopy(t *Type, v reflect.Value, elems *column) {
+	if t.elem.flat && !t.elem.inert {
+		w.draft.copies[collectionOf(t, v)] = elems.slots
+	}
+}
+
+// draftList drafts the elements of a large slice.
+func (w *writer) draftList(t *Type, v reflect.Value) {
+	n := v.Len()
+	elems := w.newColumn(t.elem, v.Type().Elem(), n)
+	if t.elem.flat {
+		reflect.Copy(elems.slots, v)
+	}
+	for i := 0; i < n && !t.elem.flat && elems.w.err == nil; i++ {
+		elems.add(v.Index(i))
+	}
+	w.close(elems)
+	w.noteCopy(t, v, elems)
+	w.later(func(w *writer) {
+		for i := 0; i < n && w.flush(chunkBytes); i++ {
+			elems.write(w, i)
+		}
+	})
+}
+
+// draftMap drafts the entries of a large map.
+func (w *writer) draftMap(t *Type, v reflect.Value) {
+	n := v.Len()
+	keys, elems := w.newColumn(t.key, v.Type().Key(), n), w.newColumn(t.elem, v.Type().Elem(), n)
+	for i, entry := 0, v.MapRange(); entry.Next() && elems.w.err == nil; i++ {
+		key, elem := keys.slot(i), elems.slot(i)
+		key.SetIterKey(entry)
+		elem.SetIterValue(entry)
+		keys.add(key)
+		elems.add(elem)
+	}
+	w.close(keys)
+	w.close(elems)
+	w.noteCopy(t, v, elems)
+	var sorted *sortedKeys // once, for all checks and the writing
+	w.later(func(w *writer) {
+		if sorted == nil {
+			sorted = keys.sort(n)
+		}
+		w.fail(sorted.err)
+		for i := 0; i < n && w.flush(chunkBytes); i++ {
+			key := sorted.keys[i]
+			w.b = append(w.b, sorted.b[key.from:key.to]...)
+			elems.write(w, key.index)
+		}
+	})
+}
+
+type sortedKeys struct {
+	b    []byte
+	keys []encodedKey
+	err  error
+}
+
+type encodedKey struct{ from, to, index int }
+
+// sort encodes a column of n keys, and sorts them.
+func (c *column) sort(n int) *sortedKeys {
+	w, keys := c.w, make([]encodedKey, n)
+	w.piece, w.draft = piece{}, nil
+	for i := range keys {
+		from := len(w.b)
+		c.write(&w, i)
+		keys[i] = encodedKey{from, len(w.b), i}
+	}
+	slices.SortFunc(keys, func(a, b encodedKey) int {
+		return bytes.Compare(w.b[a.from:a.to], w.b[b.from:b.to])
+	})
+	return &sortedKeys{w.b, keys, w.err}
+}

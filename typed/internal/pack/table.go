@@ -1,0 +1,304 @@
+package pack
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/jraft-go/jraft/typed/internal/btree"
+)
+
+// Table is the content of a typed.Map. It keeps its values encoded, so nothing that a caller holds
+// can change them. It is written exactly like a Go map, and like nil if it is empty.
+//
+// A typed.Map is recognized by its two fields: a [0]func(K) V, and a Table. The methods take
+// pointers to a K and a V, and panic for a value that would not survive.
+type Table struct{ tree *btree.Tree } // nil: empty
+
+// IsTable reports whether t is a typed.Map.
+func IsTable(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && t.NumField() == 2 &&
+		t.Field(1).Type == reflect.TypeFor[Table]()
+}
+
+// TableIn returns the table of a typed.Map, which is addressable.
+func TableIn(v reflect.Value) *Table { return (*Table)(v.Field(1).Addr().UnsafePointer()) }
+
+// Make lets the copies of a table refer to the same entries from now on.
+func (t *Table) Make() {
+	if t.tree == nil {
+		t.tree = new(btree.Tree)
+	}
+}
+
+// Len returns the number of entries.
+func (t *Table) Len() int {
+	if t.tree == nil {
+		return 0
+	}
+	return t.tree.Len()
+}
+
+// Get decodes the value of a key into value, which is zero.
+func (t *Table) Get(key, value any) (ok bool) {
+	if t.tree == nil {
+		return false
+	}
+	b, ok := t.tree.Get(treeKey(reflect.ValueOf(key).Elem()))
+	if ok {
+		must(valueTypeOf(value).Decode(b, value))
+	}
+	return ok
+}
+
+// Set adds an entry, or replaces its value.
+func (t *Table) Set(key, value any) {
+	b, _, err := valueTypeOf(value).stored(make([]byte, 0, 256), reflect.ValueOf(value).Elem())
+	must(err)
+	t.Make()
+	t.tree.Set(treeKey(reflect.ValueOf(key).Elem()), b)
+}
+
+// Delete removes an entry, if there is one.
+func (t *Table) Delete(key any) {
+	if t.tree != nil {
+		t.tree.Delete(treeKey(reflect.ValueOf(key).Elem()))
+	}
+}
+
+// Span says which entries [Table.Range] visits.
+type Span uint8
+
+// The spans.
+const (
+	All    Span = iota // ascending
+	From               // the key and those above it, ascending
+	Before             // those below the key, descending
+)
+
+// Range stores each entry of a span in key and value, and calls yield. See [btree.Tree.Range] for
+// changes in the meantime.
+func (t *Table) Range(span Span, key, value any, yield func() bool) {
+	if t.tree == nil {
+		return
+	}
+	k, v := reflect.ValueOf(key).Elem(), reflect.ValueOf(value).Elem()
+	start, typ := "", valueTypeOf(value)
+	if span != All {
+		start = treeKey(k)
+	}
+	t.tree.Range(start, span == Before, func(stored string, b []byte) bool {
+		setKey(k, stored)
+		v.SetZero()
+		must(typ.Decode(b, value))
+		return yield()
+	})
+}
+
+func must(err error) {
+	if err != nil {
+		panic(fmt.Sprintf("typed: a value can't be stored in a Map: %v", err))
+	}
+}
+
+const signBit = 1 << 63
+
+// treeKey returns a string that is ordered like the key.
+func treeKey(key reflect.Value) string {
+	var b [8]byte
+	switch {
+	case key.Kind() == reflect.String:
+		return key.String()
+	case key.CanInt():
+		be.PutUint64(b[:], uint64(key.Int())^signBit)
+	case key.CanUint():
+		be.PutUint64(b[:], key.Uint())
+	default:
+		panic(fmt.Sprintf("typed: the keys of a Map are strings or integers, not %v", key.Type()))
+	}
+	return string(b[:])
+}
+
+// setKey is the inverse of treeKey.
+func setKey(key reflect.Value, s string) {
+	switch {
+	case key.Kind() == reflect.String:
+		key.SetString(s)
+	case key.CanInt():
+		key.SetInt(int64(be.Uint64([]byte(s)) ^ signBit))
+	default:
+		key.SetUint(be.Uint64([]byte(s)))
+	}
+}
+
+var valueTypes sync.Map // a *Type for the reflect.Type of each *V
+
+func valueTypeOf(value any) *Type {
+	pointer := reflect.TypeOf(value)
+	if t, known := valueTypes.Load(pointer); known {
+		return t.(*Type)
+	}
+	t, err := compileValue(pointer.Elem(), placeOf(pointer.Elem()))
+	must(err)
+	valueTypes.Store(pointer, t)
+	return t
+}
+
+// compileValue compiles the values of a table. They are written like any part of a state, but are
+// copies, so they share nothing.
+func compileValue(t reflect.Type, at place) (*Type, error) {
+	c := newCompiler(Rules{})
+	compiled, err := c.compile(t, at)
+	if err == nil {
+		compiled.rules.Lasting, compiled.trusts = true, c.trusts
+	}
+	return compiled, err
+}
+
+// stored returns a value as a table keeps it, if that can be decoded. It also returns the buffer.
+func (t *Type) stored(buffer []byte, v reflect.Value) (b, _ []byte, err error) {
+	buffer, err = t.Append(buffer[:0], v.Addr().Interface())
+	if err == nil && t.trusts {
+		err = t.Check(buffer, reflect.New(v.Type()).Interface())
+	}
+	return bytes.Clone(buffer), buffer, err
+}
+
+const misplacedTable = "is a typed.Map, which can only be a field of the state, or of a struct " +
+	"that is one: use a Go map or a slice here, or move it there and put the outer key into its keys"
+
+func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
+	switch {
+	case !c.Tables:
+		return nil, at.refuse(misplacedTable)
+	case c.Foreign:
+		return nil, at.refuse("is a typed.Map, which another codec can't write: remove the option " +
+			"typed.Codec, or use a Go map")
+	}
+	types := t.Field(0).Type.Elem()
+	p = &Type{form: formTable, goMap: reflect.MapOf(types.In(0), types.Out(0))}
+	if p.key, err = c.compile(p.goMap.Key(), at.inside()); err != nil {
+		return nil, err
+	}
+	if f := p.key.form; f != formString && f != formInt && f != formUint {
+		return nil, at.refuse("has keys of the type %v: use strings or integers that have no "+
+			"MarshalBinary", p.goMap.Key())
+	}
+	if !c.shallow {
+		p.elem, err = compileValue(p.goMap.Elem(), at.inside())
+	}
+	return p, err
+}
+
+// checkTables refuses a table that is reached through a pointer, list or map. There could be any
+// number of those, and each might be zero when it is copied. Seen has the types met in that way.
+func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
+	if indirect && seen[t] {
+		return nil
+	}
+	seen[t] = seen[t] || indirect
+	switch t.form {
+	case formTable:
+		if indirect {
+			return at.refuse(misplacedTable)
+		}
+	case formPointer:
+		return t.elem.checkTables(at, true, seen)
+	case formList, formMap:
+		return t.elem.checkTables(at.inside(), true, seen)
+	}
+	for _, f := range t.fields {
+		if err := f.typ.checkTables(place{path: at.path + "." + f.goName}, indirect, seen); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// table writes a table, and reports whether it is empty.
+func (w *writer) table(t *Type, table *Table) (empty bool) {
+	if table.Len() == 0 {
+		w.b = append(w.b, codeNil)
+		return true
+	}
+	frozen := table.tree.Freeze()
+	if w.draft == nil {
+		w.frozen(t, frozen)
+	} else {
+		w.later(func(w *writer) { w.frozen(t, frozen) })
+	}
+	return false
+}
+
+func (w *writer) frozen(t *Type, s btree.Snapshot) {
+	if w.skipTables {
+		s = btree.Snapshot{}
+	}
+	w.count(codeMap, codeMap16, s.Len())
+	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
+	for _, run := range byEncoding(t.key, key, s) {
+		for _, e := range run {
+			setKey(key, e.Key())
+			w.value(t.key, key)
+			if t.elem.trusts && w.ownZeros != OmitZero { // it was stored by another rule
+				elem.SetZero()
+				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
+				w.value(t.elem, elem)
+			} else {
+				w.b = append(w.b, e.Value()...)
+			}
+			if !w.flush(chunkBytes) {
+				return
+			}
+		}
+	}
+}
+
+// byEncoding returns the entries in the order of a Go map: by the encodings of their keys. Those
+// that have the same first byte and length are in that order already.
+func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
+	type class struct{ first, length int }
+	runs := map[class][]btree.Entry{}
+	var w writer
+	for e := range s.Entries() {
+		setKey(key, e.Key())
+		w.b = w.b[:0]
+		w.value(t, key)
+		c := class{int(w.b[0]), len(w.b)}
+		runs[c] = append(runs[c], e)
+	}
+	for _, c := range slices.SortedFunc(maps.Keys(runs), func(a, b class) int {
+		return cmp.Or(a.first-b.first, a.length-b.length)
+	}) {
+		sorted = append(sorted, runs[c])
+	}
+	return sorted
+}
+
+// table reads n entries. It encodes each value again, because another release may have written it.
+func (r *reader) table(t *Type, table *Table, n int) {
+	table.tree = new(btree.Tree)
+	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
+	var b, buffer []byte
+	for range n {
+		elem.SetZero()
+		r.value(t.key, key)
+		r.value(t.elem, elem)
+		err := r.err
+		if err == nil {
+			b, buffer, err = t.elem.stored(buffer, elem)
+		}
+		if err != nil {
+			r.fail(err)
+			return
+		}
+		table.tree.Set(treeKey(key), b)
+	}
+	if table.Len() < n {
+		r.fail(fmt.Errorf("a %v has the same key twice", t.goMap))
+	}
+}

@@ -1,0 +1,61 @@
+package typed
+
+import (
+	"cmp"
+	"iter"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// Map is an ordered map for a large part of a state. Its snapshots and digests hold up commands for
+// a time that does not depend on its size. The zero value is empty and ready to use.
+//
+// The keys are strings or integers, and the values anything that can be stored. A Map keeps them
+// encoded, so Set stores a copy and each read returns a new one, even if V is a pointer. To change
+// a value, get it, change it, and set it again.
+//
+// A Map must be a field of the state, or of a struct that is one. [New] and [Command] panic for a
+// Map anywhere else, and for one in a state that has a [Codec] or saves itself. Like a Go map, a
+// copy of such a field refers to the same entries, and must not be used once its command or query
+// has returned. To clear a Map, assign the zero value.
+//
+// It is stored exactly like a map[K]V, so a release may replace either by the other.
+type Map[K cmp.Ordered, V any] struct {
+	_     [0]func(K) V // see pack.Table
+	table pack.Table
+}
+
+// Len returns the number of entries.
+func (m *Map[K, V]) Len() int { return m.table.Len() }
+
+// Get returns a copy of the value of a key, or else the zero value and false.
+func (m *Map[K, V]) Get(key K) (value V, ok bool) {
+	ok = m.table.Get(&key, &value)
+	return value, ok
+}
+
+// Set stores a copy of a value under a key. It panics if that value can't be encoded and decoded
+// again, as when it contains itself, or its MarshalBinary fails.
+func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
+
+// Delete removes a key, if it is there.
+func (m *Map[K, V]) Delete(key K) { m.table.Delete(&key) }
+
+// All yields the entries in ascending order of their keys.
+//
+// The loop may change the map. It does not get the keys that it has added, nor those that it has
+// deleted in the meantime, and it gets each value as it is by then.
+func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.span(pack.All, *new(K)) }
+
+// From is [Map.All] for the keys that are not less than first. Break where your range ends.
+func (m *Map[K, V]) From(first K) iter.Seq2[K, V] { return m.span(pack.From, first) }
+
+// Before is [Map.All] for the keys that are less than limit, in descending order.
+func (m *Map[K, V]) Before(limit K) iter.Seq2[K, V] { return m.span(pack.Before, limit) }
+
+func (m *Map[K, V]) span(span pack.Span, start K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		key, value := start, *new(V)
+		m.table.Range(span, &key, &value, func() bool { return yield(key, value) })
+	}
+}
