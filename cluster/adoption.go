@@ -107,7 +107,9 @@ func (c *Cluster) awaitClaims() {
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
 	for {
-		if err := c.sync(ctx); err != nil {
+		if err := c.sync(ctx); err != nil && why != nil && ctx.Err() != nil {
+			return directory.Group{}, fmt.Errorf("%w: %w", context.Cause(ctx), why)
+		} else if err != nil {
 			return directory.Group{}, err
 		}
 		g := c.dir.group(name)

@@ -74,10 +74,10 @@ func TestQueryIsAnsweredByAProgramThatKnowsIt(t *testing.T) {
 				outsider := r.upgrade(r.outsider, newApp)
 				modes := []node.ReadOption{{}, node.Mode(node.Stale)}
 				for _, mode := range modes {
-					require.Zero(t, timeOf(func() {
+					require.Less(t, timeOf(func() {
 						_, err := get.Do(r.minute(), outsider.Group("acme"), newArg{Times: 3}, mode)
 						require.ErrorIs(t, err, raft.ErrVersion)
-					}))
+					}), 3*time.Second)
 				}
 
 				canary := r.upgrade(r.follower, newApp)

@@ -48,6 +48,7 @@ type search struct {
 	asked    []hop
 	answered []hop // by the replica's process itself
 	hopeful  bool  // a replica has refused for a reason that may pass
+	missed   bool  // a replica could not be asked
 	mismatch error // a replica's program does not know the query as this one does
 
 	earlier   []raft.PeerID // whose release can't check the shape of a query
@@ -87,6 +88,7 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (h hop, ok 
 
 // unreachable notes why nothing was sent on a hop.
 func (s *search) unreachable(h hop, err error) {
+	s.missed = true
 	// That the leader is silent says more than that others have named it.
 	if s.refusal == nil || h == (hop{to: s.hint.ID}) {
 		s.refusal = err
@@ -119,6 +121,7 @@ func (s *search) failed(call *groupCall, h hop, cause error, now time.Time) erro
 	if answered {
 		s.answered = append(s.answered, h)
 	}
+	s.missed = s.missed || !answered
 	switch {
 	case is(rpc.ErrNoAnswer) && s.suspects(call, h.to, is(rpc.ErrInterrupted), now):
 		return fmt.Errorf("%w: the query is not passed on, because it may be what has ended the "+
@@ -196,7 +199,9 @@ func (s *search) endRound(anyOther func() raft.PeerID) error {
 	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) {
 		s.helper = anyOther()
 	}
-	if !s.hopeful || s.waited >= readTimeouts*s.timeout {
+	// The replica that knows the query has often just restarted, and may still count as silent.
+	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
+		s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {
 			return s.mismatch
 		}
@@ -204,7 +209,8 @@ func (s *search) endRound(anyOther func() raft.PeerID) error {
 	}
 	s.pause = min(max(2*s.pause, time.Millisecond), s.timeout/roundsPerTimeout)
 	s.waited += s.pause
-	s.asked, s.answered, s.hopeful, s.mismatch = s.asked[:0], s.answered[:0], false, nil
+	s.asked, s.answered = s.asked[:0], s.answered[:0]
+	s.hopeful, s.missed, s.mismatch = false, false, nil
 	return nil
 }
 

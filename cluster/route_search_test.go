@@ -190,3 +190,14 @@ func TestSharesLeaveRoomForAnotherGroup(t *testing.T) {
 		require.Equal(t, newShares(limit), s)
 	}
 }
+
+func TestAMismatchIsNotFinalWhileAReplicaWasNotAsked(t *testing.T) {
+	s, call := search{self: "self", timeout: time.Second}, groupCall{op: opQuery, followers: true}
+	nobody := func() raft.PeerID { return "" }
+	require.NoError(t, s.failed(&call, hop{to: "old"}, raft.ErrVersion, time.Time{}))
+	s.unreachable(hop{to: "canary"}, rpc.ErrNotServed)
+	require.NoError(t, s.endRound(nobody))
+
+	require.NoError(t, s.failed(&call, hop{to: "old"}, raft.ErrVersion, time.Time{}))
+	require.ErrorIs(t, s.endRound(nobody), raft.ErrVersion)
+}
