@@ -31,6 +31,7 @@ type Cluster struct {
 	timeout  time.Duration // of elections
 	log      *slog.Logger
 	run      uint64 // tells this start of the process from all others
+	started  time.Time
 
 	newMachine func() fsm.StateMachine
 	version    uint32
@@ -75,7 +76,7 @@ func Start[S any](
 		log:        cmp.Or(host.Logger, logs.Default()).With("peer", string(host.ID)),
 		newMachine: app.NewMachine, version: app.Version(),
 		launched: make(chan struct{}), done: make(chan struct{}),
-		fetcher: fetcher{turn: make(chan struct{}, 1)},
+		fetcher: fetcher{turn: make(chan struct{}, 1)}, started: time.Now(),
 	}
 	if c.host, err = node.NewHost(host); err != nil {
 		return nil, err

@@ -71,6 +71,9 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 // findGroup returns the record of a name. Only the directory's leader can say that there
 // is none, because the group may just have been created.
 func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
+	if err := c.awaitFirstSync(ctx); err != nil {
+		return directory.Group{}, err
+	}
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil
 	}

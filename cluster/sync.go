@@ -157,6 +157,20 @@ func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]
 	return image.Encode(), nil
 }
 
+// awaitFirstSync gives a process that has just started some time to bring its copy up to date. It
+// may have been away for long, together with the majority of a group that was deleted meanwhile.
+func (c *Cluster) awaitFirstSync(ctx context.Context) error {
+	if c.dir.current.Load() {
+		return nil
+	}
+	limited, cancel := context.WithDeadline(ctx, c.started.Add(trustTimeouts*c.timeout))
+	defer cancel()
+	if c.await(limited, func(*directory.State) bool { return c.dir.current.Load() }) != nil {
+		return ctx.Err()
+	}
+	return nil
+}
+
 // trusted reports whether no name in the copy can belong to a later group by now.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
