@@ -39,9 +39,9 @@ var caught = map[string]catch{
 
 	"each founder founds a group of its own":     {"cluster", "founded once", 1},
 	"a repeated creation starts over":            {"cluster", "founded once", 4},
-	"a creation is done before it is founded":    {"cluster", "done is true", 4},
-	"a routed command never has an open outcome": {"cluster", "nothing is lost", 1},
-	"a cluster moves replicas without its zones": {"cluster", "spare is kept", 2},
+	"a creation is done before it is founded":    {"cluster", "no is true", 4},
+	"a routed command never has an open outcome": {"cluster", "applied once", 2},
+	"a cluster moves replicas without its zones": {"cluster", "spare is kept", 3},
 	"a process that was down misses deletions":   {"cluster", "no trace is left", 12},
 	"a new directory leader drops old creations": {crashes, "everything ends", 3},
 

@@ -113,14 +113,16 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 func (r *run) discardPassedOver(recovered []*group) {
 	r.observe()
 	for _, g := range recovered {
-		var latest raft.LogID
+		var latest raft.Configuration
 		for _, m := range filter(r.machines, (*machine).runs) {
-			if at := m.holdings[g].conf.Recovery; latest.Less(at) {
-				latest = at
+			if c := m.holdings[g].conf; newer(&c, &latest) {
+				latest = c
 			}
 		}
 		for _, m := range filter(r.machines, (*machine).runs) {
-			if h, holds := m.holdings[g]; r.Excuse(witness.OtherSide, holds && h.conf.Recovery != latest) {
+			h, holds := m.holdings[g]
+			_, member := latest.Peer(m.ID)
+			if r.Excuse(witness.OtherSide, holds && !member && h.conf.Recovery != latest.Recovery) {
 				delete(r.states, replica{m.ID, g.name}) // the operator has deleted it, and not the system
 				_ = r.execute(r.begin(Command{Verb: Discard, From: m.ID, Replica: g.name}), 0)
 			}

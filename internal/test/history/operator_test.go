@@ -123,8 +123,9 @@ func (s *processes) drain(ctx context.Context, c history.Command) error {
 	stored, err := false, errors.New("no machine runs")
 	for try, end := 0, time.Now().Add(2*callTime); ctx.Err() == nil && time.Now().Before(end); try++ {
 		if err = s.call(ctx, c.Named[try%len(c.Named)], func(ctx context.Context, p *process) error {
-			if !stored { // the directory may have forgotten the process
-				if err := p.post(ctx, url); err != nil && !errors.Is(err, errNotFound) {
+			if !stored { // the directory may have forgotten the process, unless that has yet to join
+				err := p.post(ctx, url)
+				if err != nil && (!errors.Is(err, errNotFound) || s.process(c.From) != nil) {
 					return err
 				}
 				stored = true
