@@ -196,7 +196,8 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 // knows the query.
 func (s *search) endRound(anyOther func() raft.PeerID) error {
 	straight := func(h hop) bool { return h.via == "" && h.to != s.self }
-	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) {
+	// Those that answer may have left the group, and never learn who leads it.
+	if s.helper = ""; !slices.ContainsFunc(s.answered, straight) || s.waited >= s.timeout/4 {
 		s.helper = anyOther()
 	}
 	// The replica that knows the query has often just restarted, and may still count as silent.

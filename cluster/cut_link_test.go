@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -34,4 +36,22 @@ func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
 		require.NoError(t, r.up[leader.ID].Create(r.minute(), "b")) // or the next round is far away
 		r.eventually("n4 is forgotten", func() bool { return len(r.state(leader.ID).Processes()) == 3 })
 	})
+}
+
+// The directory's leader can't record a move if it does not reach the group's leader.
+func TestSearchTakesADetourIfNoReplicaKnowsTheLeader(t *testing.T) {
+	s, route := search{self: "self", timeout: time.Second}, []raft.PeerID{"former", "leader"}
+	for s.waited < s.timeout {
+		switch h, ok := s.next(route); {
+		case !ok:
+			require.NoError(t, s.endRound(func() raft.PeerID { return "other" }))
+		case h == hop{to: "leader", via: "other"}:
+			return
+		case h.to == "leader":
+			s.unreachable(h, rpc.ErrNotServed)
+		default:
+			require.NoError(t, s.failed(&groupCall{op: opApply}, h, raft.ErrNotLeader, time.Time{}))
+		}
+	}
+	t.Fatal("the search has taken no detour")
 }
