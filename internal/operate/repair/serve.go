@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -33,7 +34,24 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	}
 	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
 	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))
-	e.Handle(placementService, rpc.Service{Allow: allow, Serve: rpc.ServeHTTP(handler)})
+	planner := func(from raft.PeerID) error {
+		err := allow(from)
+		if n := m.Member(); err == nil && n != nil {
+			err = checkSide(n.Status().Configuration, from)
+		}
+		return err
+	}
+	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
+}
+
+// checkSide refuses a process that a recovery of the directory has left out. The majority that was
+// given up may run again, and would move replicas by a plan of its own.
+func checkSide(directory raft.Configuration, from raft.PeerID) error {
+	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
+		return nil
+	}
+	return fmt.Errorf("%w: the directory was recovered, and process %s is no member of it",
+		raft.ErrNotAllowed, from)
 }
 
 // onlyPlacement refuses the routes that package placement does not use, such as those of backups.

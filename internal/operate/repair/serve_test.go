@@ -1,0 +1,19 @@
+package repair
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestAProcessThatWasGivenUpMovesNoReplicas(t *testing.T) {
+	directory := raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}, Learners: []raft.Peer{{ID: "n2"}}}
+	require.NoError(t, checkSide(directory, "n3"), "this member may have missed that it has joined")
+
+	directory.Recovery = raft.LogID{Term: 7, Index: 20}
+	require.NoError(t, checkSide(directory, "n1"))
+	require.NoError(t, checkSide(directory, "n2"))
+	require.ErrorIs(t, checkSide(directory, "n3"), raft.ErrNotAllowed)
+}
