@@ -35,6 +35,7 @@ const (
 	StaleAfterDeletion               // histories: a stale read may be served for a while
 	MissedDeletion                   // histories: what such a group answers does not count
 	OtherSide                        // histories: an operator removes such a replica
+	UpgradeUnderWay                  // histories: it is completed before a restore is repeated
 	Excuses                          // the number of excuses
 )
 
@@ -68,6 +69,7 @@ func (e Excuse) String() string {
 		StaleAfterDeletion: "A process misses a deletion",
 		MissedDeletion:     "A majority misses a deletion",
 		OtherSide:          "A recovery leaves a replica out",
+		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
 	}[e]
 }
 

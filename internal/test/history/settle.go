@@ -40,6 +40,10 @@ func (r *run) awaitMending(quiet time.Duration) {
 		return len(r.Failures) > 0 ||
 			len(r.owed) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
 	}
+	restores := func(c Command) bool { return c.Verb == Restore }
+	if r.Excuse(witness.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.owed, restores)) {
+		r.upgradeRest()
+	}
 	silent := filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
 	if r.Excuse(witness.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
 		for _, m := range silent {
