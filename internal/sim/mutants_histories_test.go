@@ -40,7 +40,7 @@ var caught = map[string]catch{
 	"each founder founds a group of its own":     {"cluster", "founded once", 1},
 	"a repeated creation starts over":            {"cluster", "founded once", 4},
 	"a creation is done before it is founded":    {"cluster", "no is true", 4},
-	"a routed command never has an open outcome": {"cluster", "applied once", 2},
+	"a routed command never has an open outcome": {"cluster", "applied once", 4},
 	"a cluster moves replicas without its zones": {"cluster", "spare is kept", 3},
 	"a process that was down misses deletions":   {"cluster", "no trace is left", 12},
 	"a new directory leader drops old creations": {crashes, "everything ends", 3},
@@ -51,7 +51,7 @@ var caught = map[string]catch{
 	"a stale copy denies a group":                    {"cluster", "no is true", 1},
 	"a failed replica is not rebuilt":                {"cluster", "everything ends", 1},
 	"a new directory takes in no groups":             {"cluster", "no is true", 1},
-	"routes are ordered by index alone":              {"cluster", "every machine serves", 1},
+	"routes are ordered by index alone":              {"cluster", "every machine serves", 2},
 	"a deletion waits for processes that are lost":   {"cluster", "everything ends", 1},
 	"the probe counts only the stored replicas":      {"cluster", "the probe is true", 1},
 }
