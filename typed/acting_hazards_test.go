@@ -148,7 +148,9 @@ func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
 		}
 		writers.Wait()
 		time.Sleep(time.Second)
-		require.Len(t, must(r.got()), 20)
+		got, gap := r.got()
+		require.NoError(t, gap)
+		require.Len(t, got, 20)
 	})
 }
 

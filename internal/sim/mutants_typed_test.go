@@ -1,0 +1,46 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// typedMutants are defects of alarms and feeds, which the tests of package typed must find.
+var typedMutants = []mutant{
+	{"an alarm rings early", "typed/alarm.go", [][2]string{
+		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
+	{"an alarm that keeps up is not paced", "typed/alarm.go", [][2]string{
+		{"case due.After(a.asked.Add(-settle)):", "case false:"}}},
+	{"a reader that is woken skips an event", "typed/feed_poll.go", [][2]string{
+		{"key := events[i].key",
+			"key := events[i].key; r.at = position{r.at.count + 1, events[i].stamp()}"},
+		{"\t\t}\n\t\tr.at = position{r.at.count + 1, events[i].stamp()}", "}"}}},
+	{"a feed drops an event that is not delivered", "typed/log.go", [][2]string{
+		{"needed = min(needed, p.count)", "_ = p"}}},
+	{"a delivery begins only with its first event", "typed/feed_delivery.go", [][2]string{
+		{"begun || !d.actor.upgraded()", "true"}}},
+}
+
+// failing names the test that each of them must fail.
+var failing = map[string]string{
+	"an alarm rings early":                        "TestAlarmRingsOnTime",
+	"an alarm that keeps up is not paced":         "TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate",
+	"a reader that is woken skips an event":       "TestFollow",
+	"a feed drops an event that is not delivered": "TestDeliveryThatIsBehindWarnsAndLosesNothing",
+	"a delivery begins only with its first event": "TestDeliveryGetsAllOfALargeFirstBurst",
+}
+
+// failAll runs the tests of package typed with those of the mutants that they must find.
+func failAll(t *testing.T, list []mutant) {
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(typedMutants) })
+	programs := plant(t, "../../typed", list, "-test.run", "TestFeedsAndAlarmsUnderChaos")
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			out, _ := runPlanted(programs[m.name](t), m.name, "-test.run", "^"+failing[m.name]+"$",
+				"-test.timeout", "5m")
+			require.Contains(t, out, "--- FAIL: "+failing[m.name])
+		})
+	}
+}
