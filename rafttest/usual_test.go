@@ -101,7 +101,7 @@ func TestWhatOnlyQueriesSeeIsFound(t *testing.T) {
 	finds := func(c *club) any { return c.ByName["bob"] }
 	verdict := verdictOn(t, indexes, finds)
 	require.Contains(t, verdict, `the query show "all" returns "0" instead of "1"`)
-	require.Contains(t, verdict, `typed.Rebuild. Look at .ByName["bob"]`)
+	require.Contains(t, verdict, `with WithState. Look at .ByName["bob"]`)
 
 	require.Empty(t, verdictOn(t, indexes, finds, typed.Rebuild(func(c *club) {
 		for i, name := range c.Names {

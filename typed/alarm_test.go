@@ -100,7 +100,8 @@ func TestAlarmThatStaysDueIsPacedAndReported(t *testing.T) {
 		time.Sleep(59 * time.Second)
 		require.Empty(t, warning(n, "alarm-late"))
 		time.Sleep(3 * time.Second)
-		require.Contains(t, warning(n, "alarm-late"), `the alarm "stuck" is behind: it has been due since`)
+		require.Contains(t, warning(n, "alarm-late"),
+			`the alarm "stuck" is behind: it has been due since`)
 		before := n.Status().Commit
 		time.Sleep(20 * time.Second)
 		require.InDelta(t, 20, int(n.Status().Commit-before), 1)

@@ -12,7 +12,7 @@ var programScripted = []mutant{
 	{"a voter of any version is added", "internal/core/version.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
 	{"the leader takes forwarded commands of any schema", "internal/core/forward.go", [][2]string{
-		{"err == nil && c.admitSchemas(", "false && c.admitSchemas("}}},
+		{"err = c.admitSchemas(cmd.Kind, cmd.Data);", "err = nil;"}}},
 	{"a new group takes commands before it knows the schemas", "internal/core/role.go", [][2]string{
 		{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
 	{"the schema of a member that is down does not count", "internal/core/schema.go", [][2]string{

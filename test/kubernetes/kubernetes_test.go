@@ -152,8 +152,8 @@ func (r *release) loseAllVolumes() {
 	require.NotContains(r, r.run("kubectl logs queue-0"), "settled on a group")
 }
 
-// loaded runs a step under load, until that many pods are ready. With three, the verdict must become
-// good, too. With five, a cluster is still balancing during the next step.
+// loaded runs a step under load, until that many pods are ready. With three, the verdict must
+// become good, too. With five, a cluster is still balancing during the next step.
 func (r *release) loaded(name string, replicas int, f func()) {
 	r.step(name, func() {
 		r.load.during(func() {

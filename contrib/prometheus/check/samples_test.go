@@ -56,8 +56,10 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("400 MiB are free", values{"jraft_log_room_bytes": (400 << 20) / 2}, "RaftDisk")
 	fires("an odd state", values{`jraft_finding{member="n2",kind="diverged"}`: 1}, "RaftStateDiverged")
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
-	fires("many keys", values{`jraft_finding{kind="keys-high"}`: 1}, "RaftIdempotencyKeys")
-	fires("too many keys", values{`jraft_finding{group="*",kind="keys-full"}`: 1}, "RaftIdempotencyKeys")
+	fires("many keys", values{`jraft_finding{kind="keys-high"}`: 1},
+		"RaftIdempotencyKeys")
+	fires("too many keys", values{`jraft_finding{group="*",kind="keys-full"}`: 1},
+		"RaftIdempotencyKeys")
 	for _, kind := range []string{
 		"lossy-state", "no-snapshot", "alarm-late", "delivery-behind", "background-failed",
 	} {
