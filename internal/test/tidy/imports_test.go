@@ -164,7 +164,7 @@ var mayImport = map[string][]string{
 		"internal/operate/directory", "internal/operate/notice",
 		"internal/operate/repair",
 		"internal/operate/adminjson", "internal/operate/oversee", "internal/operate/relay",
-		"transport/tcptransport", // only in tests
+		"transport/tcptransport", "internal/disk/datadir", // only in tests
 	},
 	"internal/operate/relay":       {"raft"},
 	"internal/operate/statefulset": {"raft"},
