@@ -255,9 +255,15 @@ func (c *Cluster) keepRegistered() {
 	c.awaitClaims()
 	for warned := false; c.await(c.life, missing) == nil; {
 		self.State = keeper.Board().State(self.ID) // a drain outlasts the directory's record
+		empty, upgraded := c.isNew(), c.upgraded()
 		err := c.propose(c.life, directory.Command{
-			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: c.isNew()},
+			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: empty},
 		})
+		if err == nil && empty && !upgraded && c.drained(self.ID) {
+			// Version 1 ignores Empty. It can end a drain, and refuses to end a retirement.
+			active := &directory.SetState{ID: self.ID, State: notice.Active}
+			_ = c.propose(c.life, directory.Command{SetState: active})
+		}
 		if errors.Is(err, directory.ErrFull) && !warned {
 			warned = true
 			c.log.Error("cluster: this process can't join", "error", errTooManyProcesses)
