@@ -39,10 +39,12 @@ type Cluster struct {
 	// pauses for longer, or the leader's needs longer to save a snapshot. Default 30 s.
 	Patience time.Duration
 
-	repairing
+	repairing //lint:ignore U1000 package bridge reaches it through its method
 }
 
 // repairing lets package cluster repair itself through a [Cluster].
+//
+//lint:ignore U1000 see the field
 type repairing = bridge.Repairs
 
 // Plan is what [Cluster.Run] would do. It may be stored as JSON, and steps may be left out.

@@ -63,10 +63,11 @@ type feed struct {
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].
 func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Option) *FeedOf[T] {
+	state := app.state.empty()
 	values, err := eventType[T]()
 	if app.codec != nil {
 		err = errors.New("it needs the default codec")
-	} else if state := app.state.empty(); log(state) == nil || log(state) != log(state) {
+	} else if field := log(state); field == nil || log(state) != field {
 		err = errors.New("the function must return the address of a field of the state")
 	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
