@@ -165,3 +165,30 @@ func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 		r.requireSum("c", 7)
 	})
 }
+
+// A replica that has restarted is in that state, too, until it has replayed the backup.
+func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		d := r.deskAt("n1")
+		staged := d.stage("a", 10)
+		answering := func() (count int) {
+			for _, c := range r.up {
+				if n, runs := c.host.Group(staged.Group); runs && c.router.host.Settled(n) {
+					count++
+				}
+			}
+			return count
+		}
+		_, err := r.member("n1", staged.Group).Read(r.minute())
+		require.NoError(t, err)
+		require.Zero(t, answering())
+
+		d.restoreSeven(staged)
+		r.eventually("all replicas answer", func() bool { return answering() == 3 })
+		r.stop("n2")
+		sum, err := tallySum.Do(r.minute(), r.start("n2").Group("a"), struct{}{}, node.Mode(node.Stale))
+		require.NoError(t, err)
+		require.Equal(t, 7, sum)
+	})
+}

@@ -4,11 +4,12 @@ import "github.com/jraft-go/jraft/raft"
 
 // What follows is asked for each call that package cluster routes, so it takes no lock.
 
-// Settled reports whether the member is a voter that has applied something, and has not diverged.
+// Settled reports whether the member is a voter that has applied something, has not diverged, and
+// does not wait for the backup that its group was founded for.
 func (r *Replica) Settled() bool {
 	v := r.view.Load()
 	return !v.Removed && v.Configuration.IsVoter(r.opts.ID) && r.applied.Load() > 0 &&
-		r.Sound() == nil
+		r.Sound() == nil && !r.ledger.Blank()
 }
 
 // SeemsDown reports whether the beat misses the Host of a peer, or knows that it is stalled.
