@@ -21,7 +21,8 @@ var errRestoring = errors.New("the group is being restored from a backup; if tha
 // restoringProblem is what the verdict says about a staged group.
 var restoringProblem = adminjson.Finding{Kind: adminjson.Restoring,
 	Text: "a restore is unfinished: unless raftctl restore still runs, repeat it, or give it up " +
-		"with raftctl delete-group " + directory.StagedName("NAME")}
+		"with raftctl delete-group " + directory.StagedName("NAME") + "; but if the directory was " +
+		"recovered since, that group may have newer writes: first copy its processes' directories"}
 
 // Stages implements [oversee.Cluster].
 func (c operated) Stages() bool { return c.upgraded() }
