@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -47,6 +48,16 @@ func (w *textWriter) add(path string, v any) {
 }
 
 func (w *textWriter) value(path string, v reflect.Value) {
+	// A field may lead into a database's memory map, which is longer than its file.
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			if _, fault := p.(interface{ Addr() uintptr }); !fault {
+				panic(p)
+			}
+			w.add(path, "unreadable")
+		}
+	}()
 	const enough = 100_000 // lines
 	if len(w.lines) > enough {
 		return

@@ -28,7 +28,7 @@ func (c *checker) dependsOnZone(first *trial) string {
 	defer func() { time.Local = local }()
 	time.Local = farZone
 	far := c.replay(1)
-	if fieldDifference(first.machine, far.machine) == "" {
+	if far.state != first.state && fieldDifference(first.machine, far.machine) == "" {
 		far.state = first.state // a snapshot may write the same instant with another offset
 	}
 	if d := c.differ(first, far, 0); d != "" {

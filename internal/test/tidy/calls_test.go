@@ -30,6 +30,7 @@ var mayPanic = allowance{
 	"typed/log.go:Log.Append":              "it says so; the command must not go on without its event",
 	"typed/internal/pack/table.go:must":    "Map.Set says so; the command must not go on",
 	"typed/internal/pack/table.go:treeKey": "a mistake in the program, which New refuses",
+	"rafttest/text.go:textWriter.value":    "passes on what is no fault of memory",
 	"typed/command.go:CommandOf.Encode":    "it says so; Do returns the error",
 	"typed/machine.go:machine.Apply":       "Apply can't say otherwise that it did nothing",
 }
