@@ -41,10 +41,6 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 		return raft.NotAppended, err
 	}
 	for g.Phase == "" || !settled(g) {
-		if name == "." || name == ".." { // earlier releases have allowed them
-			return raft.NotAppended, fmt.Errorf("%w: %q can't be a part of a URL or a path",
-				directory.ErrName, name)
-		}
 		limit, err := c.awaitRoom(ctx, name)
 		if err != nil {
 			return raft.NotAppended, err

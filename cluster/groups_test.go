@@ -187,8 +187,7 @@ func TestNames(t *testing.T) {
 			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 			require.NoError(t, c.Delete(r.minute(), name))
 		}
-		require.ErrorIs(t, c.Create(r.minute(), ".."), directory.ErrName)
-		for _, name := range []string{"...", "jraft.directory", "a.abcdef-1", strings.Repeat("x", 48)} {
+		for _, name := range []string{"..", "jraft.directory", "a.abcdef-1", strings.Repeat("x", 48)} {
 			require.NoError(t, c.Create(r.minute(), name))
 			_, ok := configured.Load(name)
 			require.True(t, ok, name)

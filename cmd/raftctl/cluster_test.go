@@ -149,7 +149,7 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	long(t)
 	s := bootstrapped(t, "n1", "n2", "n3", "n4")
 	require.Contains(t, ctl(t, 0, "bootstrap"), "nothing to do")
-	for _, name := range []string{"acme", "...", "zenith"} {
+	for _, name := range []string{"acme", "..", "zenith"} {
 		require.Contains(t, ctl(t, 0, "create-group", name), "done. "+name+" runs on n")
 	}
 	ctl(t, exitFailed, "create-group", "a/b")
@@ -196,9 +196,9 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	ctl(t, 0, "backup", file, "--group", "acme")
 	ctl(t, 0, "delete-group", "acme", "--yes")
 	ctl(t, 0, "create-group", "acme")
-	ctl(t, exitFailed, "restore", file, "--group", "...", "--yes")
+	ctl(t, exitFailed, "restore", file, "--group", "..", "--yes")
 	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
-	require.Equal(t, map[string]string{"acme": "first", "...": ""}, s.notes())
+	require.Equal(t, map[string]string{"acme": "first", "..": ""}, s.notes())
 
 	s.stops["n2"]()
 	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "n2: does not answer")
