@@ -357,10 +357,16 @@ func TestScenarioHostsForgetAFullDisk(t *testing.T) {
 			return false
 		}
 		s.first().writeOne(s.first().leader())
-		s.elapse(3 * s.election)
+		for i := 0; s.loses != nil && i < 30; i++ {
+			s.elapse(s.election / 10)
+		}
 		require.Nil(t, s.loses)
-		v := s.first().leader().verdict()
-		s.first().check(len(v.Problems) == 0, sleepingVerdict, "the leader says %+v", v)
+		// After an election timeout, the review of a wrong clock would correct the report, too.
+		for _, wait := range []time.Duration{s.election * 3 / 4, 3 * s.election} {
+			s.elapse(wait)
+			v := s.first().leader().verdict()
+			s.first().check(len(v.Problems) == 0, sleepingVerdict, "the leader says %+v", v)
+		}
 	})
 }
 
