@@ -27,7 +27,7 @@ staticcheck: ## the version that tools/go.mod pins
 	.ci/run staticcheck
 
 tidy: ## the rules for the source tree, and go.mod
-	go test -count=1 ./internal/test/tidy
+	go test -count=1 ./test/tidy
 	go mod tidy -diff
 
 test: ## the tests of the root module, without the long ones

@@ -59,7 +59,7 @@ step_race() {
     cc=$(go env CC)
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) pure='/internal/(sim|invariant|core|test/(tidy|enumerate|explore))' code=0
+    local race=(gotest -race -parallel 4 -timeout 20m) pure='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore))' code=0
     "${race[@]}" $(go list ./... | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
         $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u | grep -Ev "$pure") || code=1
@@ -178,7 +178,7 @@ step_seeds() {
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
 step_histories() {
-    JRAFT_LONG=1 go test -count=1 -vet=off ./internal/test/history -run 'TestHistories|TestLongCrashes' \
+    JRAFT_LONG=1 go test -count=1 -vet=off ./test/internal/history -run 'TestHistories|TestLongCrashes' \
         -histories 1000 -fresh -all-crashes -timeout 0
 }
 
@@ -186,7 +186,7 @@ step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCos
 
 step_canaries() { JRAFT_LONG=1 gotest -timeout 0 ./test/canary -all-edits; }
 
-step_explore() { go test -count=1 -vet=off ./internal/test/explore -run TestExploreLarge -large -timeout 0 -v; }
+step_explore() { go test -count=1 -vet=off ./test/explore -run TestExploreLarge -large -timeout 0 -v; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
 

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/relay"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Cluster is a *cluster.Cluster.
-type Cluster interface{ oversee.Holder }
+type Cluster interface{ clusterhealth.Holder }
 
 // ClusterHandler returns the operations of a whole cluster. Call it once in every process: then the
 // address of any one is enough for raftctl and for the page. The processes pass requests on over
@@ -50,7 +50,7 @@ type Cluster interface{ oversee.Holder }
 // members unless repair is paused, a restore of the directory, and /backup and /restore of a
 // process, which has only some of the groups. [WithReplicas] has no effect.
 func ClusterHandler(c Cluster, opts ...Option) http.Handler {
-	h := &clusterHandler{handler: *newHandler(nil, opts), cluster: oversee.Unwrap(c)}
+	h := &clusterHandler{handler: *newHandler(nil, opts), cluster: clusterhealth.Unwrap(c)}
 	h.self = h.cluster.Host().ID()
 	h.process = h.processMux()
 	h.cluster.Mount(h.process)
@@ -64,7 +64,7 @@ func ClusterHandler(c Cluster, opts ...Option) http.Handler {
 
 type clusterHandler struct {
 	handler // without a member
-	cluster *oversee.Overseer
+	cluster *clusterhealth.Monitor
 	self    raft.PeerID
 	process http.Handler // the routes of this process, for requests that were admitted
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -67,7 +67,7 @@ func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	return nil
 }
 
-func (h *clusterHandler) look(r *http.Request, age time.Duration) (*oversee.View, error) {
+func (h *clusterHandler) look(r *http.Request, age time.Duration) (*clusterhealth.View, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookTime)
 	defer cancel()
 	v, err := h.cluster.Look(ctx, time.Now().Add(-age))
@@ -86,7 +86,7 @@ func (h *clusterHandler) verdict(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
-	q, err := parseGroupQuery(r.URL.RawQuery, oversee.CheckStates)
+	q, err := parseGroupQuery(r.URL.RawQuery, clusterhealth.CheckStates)
 	if err != nil {
 		fail(w, badRequest(err))
 		return

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -34,7 +34,7 @@ var advice = []struct {
 	{raft.ErrConfigurationStale, http.StatusConflict, "look at /members, and decide anew"},
 	{directory.ErrRetired, http.StatusConflict,
 		"stop the process, and start it with a new id and an empty directory"},
-	{oversee.ErrRefused, http.StatusConflict, "look at /cluster (raftctl members), and decide anew"},
+	{clusterhealth.ErrRefused, http.StatusConflict, "look at /cluster (raftctl members), and decide anew"},
 	{errNoProcess, http.StatusNotFound, "correct the id: /cluster (raftctl members) lists them"},
 	{errNoDirectory, http.StatusServiceUnavailable,
 		"repeat the request; if this lasts, /cluster (raftctl members) says what the directory needs"},

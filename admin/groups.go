@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -115,7 +115,7 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 // describe returns the row of a group, and notes the addresses of its members in the list.
 func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) adminjson.GroupRow {
 	if n == nil {
-		return shortened(oversee.Row(g, nil, oversee.Unstarted(l.ID)), brief)
+		return shortened(clusterhealth.Row(g, nil, clusterhealth.Unstarted(l.ID)), brief)
 	}
 	s := n.Status()
 	if !brief {
@@ -123,7 +123,7 @@ func describe(l *adminjson.GroupList, g raft.GroupID, n *node.Node, brief bool) 
 			l.Addrs[p.ID] = p.Addr
 		}
 	}
-	return shortened(oversee.Row(g, &s, n.Health()), brief)
+	return shortened(clusterhealth.Row(g, &s, n.Health()), brief)
 }
 
 func shortened(r adminjson.GroupRow, brief bool) adminjson.GroupRow {

@@ -2,7 +2,7 @@ package admin
 
 import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -10,7 +10,7 @@ import (
 func healthOf(h node.Health) *adminjson.Health {
 	return &adminjson.Health{
 		OK: h.OK(), Leads: h.Leads, CanCommit: h.CanCommit, Spare: h.Spare, Unconfirmed: h.Unconfirmed,
-		Problems: oversee.Findings(h.Problems), Warnings: oversee.Findings(h.Warnings),
+		Problems: clusterhealth.Findings(h.Problems), Warnings: clusterhealth.Findings(h.Warnings),
 	}
 }
 

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/cluster/internal/repair"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/logs"
-	"github.com/jraft-go/jraft/internal/net/rpc"
-	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"

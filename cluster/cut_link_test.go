@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"

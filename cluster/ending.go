@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -39,7 +39,7 @@ func (h Health) OK() bool { return h.Quorum && len(h.Problems) == 0 }
 // five seconds at most, or ten if another call is under way, and fails only if ctx ends first. Its
 // cost grows with the number of groups: call it for each scrape, not for each request.
 func (c *Cluster) Health(ctx context.Context) (Health, error) {
-	v, err := oversee.Unwrap(c).Look(ctx, time.Now())
+	v, err := clusterhealth.Unwrap(c).Look(ctx, time.Now())
 	if err != nil {
 		return Health{}, callError("health", "", raft.NotAppended, err)
 	}

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cluster/internal/repair"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -34,7 +34,7 @@ func (c *Cluster) startMender() error {
 	return nil
 }
 
-// Ready implements [oversee.Cluster].
+// Ready implements [clusterhealth.Cluster].
 func (c operated) Ready(ctx context.Context) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped

@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cluster/internal/repair"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/internal/operate/repair"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"

@@ -8,39 +8,39 @@ import (
 	"strconv"
 
 	"github.com/jraft-go/jraft/autopilot"
-	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/internal/operate/relay"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // operator lets admin.ClusterHandler operate the Cluster that embeds it.
-type operator = oversee.Handle
+type operator = clusterhealth.Handle
 
 // operatorService carries the requests of package relay.
 const operatorService = "operator"
 
 func (c *Cluster) startOperator() error {
-	o := oversee.New(operated{c}, c.log)
-	c.operator = oversee.Wrap(o)
+	o := clusterhealth.New(operated{c}, c.log)
+	c.operator = clusterhealth.Wrap(o)
 	c.atStop(o.Close)
 	c.rpc.Handle(operatorService, rpc.Service{Allow: c.allowProcess, Serve: o.Answer})
 	return nil
 }
 
-// operated implements [oversee.Cluster], so that Cluster need not export its methods.
+// operated implements [clusterhealth.Cluster], so that Cluster need not export its methods.
 type operated struct{ *Cluster }
 
-// Pilot implements [oversee.Cluster].
+// Pilot implements [clusterhealth.Cluster].
 func (c operated) Pilot() *autopilot.Pilot { return c.pilot }
 
-// Sync implements [oversee.Cluster].
+// Sync implements [clusterhealth.Cluster].
 func (c operated) Sync(ctx context.Context) error { return c.sync(ctx) }
 
-// Call implements [oversee.Cluster].
+// Call implements [clusterhealth.Cluster].
 func (c operated) Call(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error) {
 	var p directory.Process
 	c.dir.read(func(s *directory.State) { p, _ = s.Process(to) })
@@ -60,21 +60,21 @@ type undelivered struct{ error }
 // Is is for [errors.Is].
 func (undelivered) Is(target error) bool { return target == relay.ErrNotSent }
 
-// Lists implements [oversee.Cluster].
+// Lists implements [clusterhealth.Cluster].
 func (c operated) Lists(id raft.PeerID) (listed bool) {
 	c.dir.read(func(s *directory.State) { _, listed = s.Process(id) })
 	return listed
 }
 
-// Stray implements [oversee.Cluster].
+// Stray implements [clusterhealth.Cluster].
 func (c operated) Stray(id raft.GroupID) (name string, deleted bool) {
 	c.dir.read(func(s *directory.State) { name, deleted = s.NameOf(id), s.Dead(id) })
 	return name, deleted
 }
 
-// Intent implements [oversee.Cluster].
-func (c operated) Intent() oversee.Intent {
-	out := oversee.Intent{Replicas: c.opts.Replicas}
+// Intent implements [clusterhealth.Cluster].
+func (c operated) Intent() clusterhealth.Intent {
+	out := clusterhealth.Intent{Replicas: c.opts.Replicas}
 	c.dir.read(func(s *directory.State) {
 		out.Paused = s.Paused
 		for _, p := range s.Processes() {
@@ -103,19 +103,19 @@ func intended(g directory.Group) adminjson.ClusterGroup {
 	return out
 }
 
-// Lookup implements [oversee.Cluster].
+// Lookup implements [clusterhealth.Cluster].
 func (c operated) Lookup(name string) (adminjson.ClusterGroup, bool) {
 	g := c.dir.group(name)
 	return intended(g), g.Phase == directory.Ready
 }
 
-// Mending implements [oversee.Cluster].
-func (c operated) Mending() *oversee.Mending {
+// Mending implements [clusterhealth.Cluster].
+func (c operated) Mending() *clusterhealth.Mending {
 	s := c.mender.Status()
 	if !s.Active {
 		return nil
 	}
-	out := &oversee.Mending{Dead: s.Dead, Blind: s.Blind, Repair: adminjson.Repair{
+	out := &clusterhealth.Mending{Dead: s.Dead, Blind: s.Blind, Repair: adminjson.Repair{
 		Waiting: s.Waiting, Obstacle: s.Obstacle, Pending: max(0, s.Pending-len(s.Moves)),
 	}}
 	for _, m := range s.Moves {
@@ -126,7 +126,7 @@ func (c operated) Mending() *oversee.Mending {
 	return out
 }
 
-// Adopt implements [oversee.Cluster].
+// Adopt implements [clusterhealth.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	name, _ := c.Stray(g.Group)
 	life, _ := strconv.ParseUint(g.Life, 16, 64) // empty: the group has none
@@ -136,7 +136,7 @@ func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	}})
 }
 
-// Drain implements [oversee.Cluster].
+// Drain implements [clusterhealth.Cluster].
 func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error {
 	state := notice.Drained
 	if retire {
@@ -150,18 +150,18 @@ func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error 
 	return err
 }
 
-// DrainLeaders implements [oversee.Cluster].
+// DrainLeaders implements [clusterhealth.Cluster].
 func (c operated) DrainLeaders(ctx context.Context, id raft.PeerID) error {
 	return c.order(ctx, "drain the leaders of "+string(id), directory.Command{NoLeaders: id})
 }
 
-// Undrain implements [oversee.Cluster].
+// Undrain implements [clusterhealth.Cluster].
 func (c operated) Undrain(ctx context.Context, id raft.PeerID) error {
 	return c.order(ctx, "undrain "+string(id),
 		directory.Command{SetState: &directory.SetState{ID: id, State: notice.Active}})
 }
 
-// Pause implements [oversee.Cluster].
+// Pause implements [clusterhealth.Cluster].
 func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
@@ -173,12 +173,12 @@ func (c operated) order(ctx context.Context, op string, cmd directory.Command) e
 		directory.ErrFull, directory.ErrTaken, directory.ErrNoProcess, directory.ErrRetired,
 	} {
 		if errors.Is(err, refusal) {
-			return callError(op, "", raft.NotAppended, fmt.Errorf("%w: %w", oversee.ErrRefused, err))
+			return callError(op, "", raft.NotAppended, fmt.Errorf("%w: %w", clusterhealth.ErrRefused, err))
 		}
 	}
 	if errors.Is(err, raft.ErrVersion) {
 		return callError(op, "", raft.NotAppended,
-			fmt.Errorf("%w: upgrade all processes first: %v", oversee.ErrRefused, err))
+			fmt.Errorf("%w: upgrade all processes first: %v", clusterhealth.ErrRefused, err))
 	}
 	return callError(op, "", raft.Unknown, err)
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,15 +24,15 @@ var restoringProblem = adminjson.Finding{Kind: adminjson.Restoring,
 		"with raftctl delete-group " + directory.StagedName("NAME") + "; but if the directory was " +
 		"recovered since, that group may have newer writes: first copy its processes' directories"}
 
-// Stages implements [oversee.Cluster].
+// Stages implements [clusterhealth.Cluster].
 func (c operated) Stages() bool { return c.upgraded() }
 
-// Reserve implements [oversee.Cluster].
+// Reserve implements [clusterhealth.Cluster].
 func (c operated) Reserve(ctx context.Context, names []string) error {
 	return c.proposeStage(ctx, directory.Stage{Names: names})
 }
 
-// Stage implements [oversee.Cluster].
+// Stage implements [clusterhealth.Cluster].
 func (c operated) Stage(
 	ctx context.Context, name string, last raft.Index,
 ) (adminjson.ClusterGroup, error) {
@@ -58,7 +58,7 @@ func (c operated) Stage(
 }
 
 var errOvertaken = fmt.Errorf("%w: another restore or a deletion has discarded this one",
-	oversee.ErrRefused)
+	clusterhealth.ErrRefused)
 
 func (c *Cluster) staged(name string) (g directory.Group) {
 	c.dir.read(func(s *directory.State) { g, _ = s.Group(directory.StagedName(name)) })
@@ -84,7 +84,7 @@ func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err 
 	return callError("restore", "", raft.Unknown, err)
 }
 
-// Restored implements [oversee.Cluster].
+// Restored implements [clusterhealth.Cluster].
 func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -125,16 +125,16 @@ func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 		directory.Command{Delete: &directory.Delete{Name: g.Name, Created: g.Created, ByLog: true}})
 }
 
-// Create implements [oversee.Cluster]. Unlike a program, an operator does not wait for a restore.
+// Create implements [clusterhealth.Cluster]. Unlike a program, an operator does not wait for a restore.
 func (c operated) Create(ctx context.Context, name string) error {
 	if c.dir.group(name).Phase == directory.Restoring {
 		return callError("create", name, raft.NotAppended,
-			fmt.Errorf("%w: %w", oversee.ErrRefused, errRestoring))
+			fmt.Errorf("%w: %w", clusterhealth.ErrRefused, errRestoring))
 	}
 	return c.Cluster.Create(ctx, name)
 }
 
-// Delete implements [oversee.Cluster]. Unlike a program, an operator can name a staged group.
+// Delete implements [clusterhealth.Cluster]. Unlike a program, an operator can name a staged group.
 func (c operated) Delete(ctx context.Context, name string) error {
 	if target := directory.RealName(name); target != name {
 		return callError("delete", name, raft.Unknown, c.discardStaged(ctx, target))

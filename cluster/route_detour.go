@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )

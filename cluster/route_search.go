@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/raft"
 )
 

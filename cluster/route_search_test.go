@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/net/rpc"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/raft"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )

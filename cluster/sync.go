@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/net/rpc"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 )
 
 // drainedFile, in a process's directory, says that the process has drained itself. Unlike an
@@ -19,7 +19,7 @@ const drainedFile = "drained"
 
 // runProcess lets a process of a cluster leave, and take replicas again if it has left before.
 func runProcess(process *cluster.Cluster, dir string) *running {
-	c := oversee.Unwrap(process)
+	c := clusterhealth.Unwrap(process)
 	ctx, cancel := context.WithCancel(context.Background())
 	var undrain sync.WaitGroup
 	undrain.Go(func() { undrainSelf(ctx, c, dir) })
@@ -41,7 +41,7 @@ func runProcess(process *cluster.Cluster, dir string) *running {
 }
 
 // drainSelf returns when the cluster has moved all replicas off this process.
-func drainSelf(ctx context.Context, c oversee.Cluster, dir string) error {
+func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 	self := c.Host().ID()
 	drained := func(p adminjson.ClusterProcess) bool { return p.ID == self && p.Drained }
 	if !slices.ContainsFunc(c.Intent().Processes, drained) {
@@ -69,7 +69,7 @@ func drainSelf(ctx context.Context, c oversee.Cluster, dir string) error {
 }
 
 // undrainSelf undoes drainSelf, once the process has joined again.
-func undrainSelf(ctx context.Context, c oversee.Cluster, dir string) {
+func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	file := filepath.Join(dir, drainedFile)
 	if _, err := os.Stat(file); err != nil {
 		return

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/internal/net/owner"
+	"github.com/jraft-go/jraft/service/internal/owner"
 )
 
 // guard decides who may use the routes below /raft/.

@@ -14,9 +14,9 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/statefulset"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/service/internal/statefulset"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 

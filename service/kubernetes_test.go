@@ -17,10 +17,10 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/operate/statefulset"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service/internal/statefulset"
 	"github.com/jraft-go/jraft/transport"
 )
 

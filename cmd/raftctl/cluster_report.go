@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -58,7 +58,7 @@ func (r clusterReport) check(spare uint) error {
 func (r clusterReport) String() string {
 	var b strings.Builder
 	total, states := 0, ""
-	for _, state := range oversee.States {
+	for _, state := range clusterhealth.States {
 		if n := r.Health.Groups[state]; n > 0 {
 			total, states = total+n, fmt.Sprintf("%s, %d %s", states, n, state)
 		}

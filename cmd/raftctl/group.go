@@ -3,8 +3,8 @@ package main
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -57,7 +57,7 @@ func (r *replica) identity() identity {
 
 func (r *replica) inOtherGroup(than *replica) bool { return r.identity().differs(than.identity()) }
 
-func knowsMore(a, b *replica) int { return oversee.KnowsMore(&a.GroupRow, &b.GroupRow) }
+func knowsMore(a, b *replica) int { return clusterhealth.KnowsMore(&a.GroupRow, &b.GroupRow) }
 
 // committed returns the highest index that the replica's answer shows to be committed.
 func (r *replica) committed() raft.Index {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -26,7 +26,7 @@ type groupFilter struct {
 // check accepts the states of Hosts and those of a cluster.
 func (f *groupFilter) check() error {
 	return health.CheckStates(slices.DeleteFunc(slices.Clone(f.states),
-		func(state string) bool { return slices.Contains(oversee.States, state) }))
+		func(state string) bool { return slices.Contains(clusterhealth.States, state) }))
 }
 
 func (f *groupFilter) passes(g *hostedGroup) bool {

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/operate/oversee"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Package oversee merges what the replicas of a group say. This file adds what only raftctl knows:
+// Package clusterhealth merges what the replicas of a group say. This file adds what only raftctl knows:
 // which addresses it has asked, and what the details of a status show.
 
 type finding = adminjson.Finding
@@ -30,13 +30,13 @@ type evidence struct {
 // judge sets the findings and the state of each group.
 func (v *view) judge(wanted evidence) {
 	for _, g := range v.groups {
-		said := func(r *replica) oversee.Replica {
-			return oversee.Replica{
+		said := func(r *replica) clusterhealth.Replica {
+			return clusterhealth.Replica{
 				On: r.host.ID, GroupRow: &r.GroupRow, Stranger: !slices.Contains(g.own, r),
 				Starting: r.status != nil && r.status.Starting,
 			}
 		}
-		all := oversee.Group{Best: said(g.best), Members: g.members(), Absent: v.absent,
+		all := clusterhealth.Group{Best: said(g.best), Members: g.members(), Absent: v.absent,
 			Doubt: func(id raft.PeerID) finding { return v.doubt(g, id, wanted) }}
 		for _, r := range g.replicas {
 			all.Replicas = append(all.Replicas, said(r))
@@ -82,10 +82,10 @@ func (v *view) absent(id raft.PeerID) finding {
 	case v.detailed:
 		return finding{}
 	case v.asked(id):
-		return found(id, oversee.KindMissing, "is a member, but does not have the group: check its "+
+		return found(id, clusterhealth.KindMissing, "is a member, but does not have the group: check its "+
 			"directory. If the data is lost, raftctl rebalance copies it back")
 	}
-	return found(id, oversee.KindUnasked, "has not answered: see that it runs, and name its address")
+	return found(id, clusterhealth.KindUnasked, "has not answered: see that it runs, and name its address")
 }
 
 // whyNoLeader counts the voters that answer, in a detailed view.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// catch says how the histories of internal/test/history must find a mutant: on which system, and by
+// catch says how the histories of test/internal/history must find a mutant: on which system, and by
 // which checker. The search begins at a seed that has found it before.
 type catch struct {
 	system, checker string
@@ -153,7 +153,7 @@ var historyMutants = []mutant{
 		{"return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})", "return known.Index < a.Conf"}}},
 	{"a deletion waits for processes that are lost", "cluster/ending.go", [][2]string{
 		{"poll.Lost = append(poll.Lost, p.ID)", ""}}},
-	{"the probe counts only the stored replicas", "internal/operate/repair/readiness.go", [][2]string{
+	{"the probe counts only the stored replicas", "cluster/internal/repair/readiness.go", [][2]string{
 		{"leader := leaderOf(views[g])",
 			"if replica.Condition == Lacking { continue }; leader := leaderOf(views[g])"}}},
 }
@@ -166,7 +166,7 @@ const mutantHistories = 300
 func catchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list),
 		func(m mutant) bool { return caught[m.name].seed == 0 })
-	programs := plant(t, "../test/history", list, "-test.run", "TestHistories", "-histories", "1")
+	programs := plant(t, "../test/internal/history", list, "-test.run", "TestHistories", "-histories", "1")
 	raftctl := filepath.Join(t.TempDir(), "raftctl.exe")
 	if slices.ContainsFunc(list, func(m mutant) bool { return caught[m.name].system == "cluster" }) {
 		out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", raftctl,

@@ -9,7 +9,7 @@ import (
 )
 
 // searched names the mutants that the exhaustive search must find, each with a small world of
-// internal/test/explore that shows it.
+// test/explore that shows it.
 var searched = map[string]string{
 	"a member votes twice in a term":                           "elections",
 	"a vote is granted without comparing logs":                 "elections",
@@ -42,7 +42,7 @@ var searchMutants = []mutant{
 
 var (
 	whichFinding = regexp.MustCompile(`FOUND: .*`)
-	whichReplay  = regexp.MustCompile(`go test \./internal/test/explore -v -run '(.*)' -steps '(.*)'`)
+	whichReplay  = regexp.MustCompile(`go test \./test/explore -v -run '(.*)' -steps '(.*)'`)
 )
 
 // searchAll runs the search with those of the mutants that it must find. The command that it prints

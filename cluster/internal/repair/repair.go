@@ -1,0 +1,162 @@
+// Package repair keeps the groups of a cluster whole and evenly spread. It runs on the leader of
+// the directory, and stores nothing: each round starts from what the processes report, so a new
+// leader finishes or undoes whatever the old one had begun.
+//
+// The pure types [Watch], [Policy] and [Pace] decide what may be done, package balance plans it,
+// and package placement carries it out. The requests travel over the members' transport.
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
+	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Options are all required.
+type Options struct {
+	// Read calls a function with this process's copy of the directory. Propose returns when that has
+	// applied a command.
+	Read    func(func(*directory.State))
+	Propose func(context.Context, directory.Command) error
+
+	// Answers reports whether a process answers through another one.
+	Answers func(ctx context.Context, id, via raft.PeerID) bool
+
+	Host   *node.Host
+	Member func() *node.Node // of the directory; nil until it runs
+	Start  uint64            // the directory.Process.Run of this process
+	Empty  bool              // see [Readiness]
+
+	Endpoint        *rpc.Endpoint
+	Logger          *slog.Logger
+	ElectionTimeout time.Duration
+	DeadAfter       time.Duration
+	Voters          int // that each group should have, at least
+}
+
+// roster is the directory without its groups.
+type roster struct {
+	index     raft.Index
+	paused    bool
+	processes []directory.Process
+}
+
+const (
+	// parallelMoves is how many groups change at a time. A Host copies as many snapshots at once.
+	parallelMoves = 4
+	// parallelRepairs takes its place while groups miss a voter. Small groups spend their time on
+	// round trips, and large ones wait for their turn in the Host.
+	parallelRepairs = 128
+	// steadyTimeouts is Policy.SteadyAfter in election timeouts, unless DeadAfter is shorter.
+	steadyTimeouts = 30
+	// pauseTimeouts is Pace.Longest in election timeouts, unless a quarter of DeadAfter is shorter.
+	pauseTimeouts = 60
+	// calmTimeouts is Pace.Calm in election timeouts.
+	calmTimeouts = 300
+	// patienceTimeouts is placement.Cluster.Patience in election timeouts, unless its default is more.
+	patienceTimeouts = 30
+)
+
+// Loop mends a cluster while [Loop.Run] is called.
+type Loop struct {
+	Options
+	board board
+	probe probe
+}
+
+// New returns a Loop that does nothing yet.
+func New(o Options) *Loop {
+	m := &Loop{Options: o}
+	m.probe.began, m.probe.verdict = time.Now(), errUnjoined
+	m.probe.readiness = Readiness{ID: o.Host.ID(), Voters: o.Voters,
+		Empty: o.Empty, Patience: health.Patience * o.ElectionTimeout}
+	return m
+}
+
+// Run mends the cluster until ctx ends. Call it while this process leads the directory: silence
+// counts only within one call. The calls on an old and a new leader may overlap.
+func (m *Loop) Run(ctx context.Context) {
+	defer m.board.resign()
+	interval := m.ElectionTimeout
+	policy := Policy{DeadAfter: m.DeadAfter,
+		SteadyAfter: min(m.DeadAfter, steadyTimeouts*interval)}
+	watch := Watch{Interval: interval, SteadyAfter: policy.SteadyAfter}
+	pace := Pace{Interval: interval, Longest: min(pauseTimeouts*interval, m.DeadAfter/4),
+		Calm: calmTimeouts * interval}
+	outages := Outages{} // belongs to the round that runs
+	var r *round
+	var running sync.WaitGroup
+	defer running.Wait()
+	for now := time.Duration(0); ; now += interval {
+		next := time.After(interval)
+		var listed roster
+		m.Read(func(s *directory.State) { listed = roster{s.Index, s.Paused, s.Processes()} })
+		processes := m.look(ctx, listed.processes)
+		if ctx.Err() != nil {
+			return
+		}
+		watch.See(processes)
+		s := Situation{Decision: policy.Decide(processes, listed.paused),
+			Directory: uint64(listed.index), Pulses: pulses(processes)}
+		m.announce(s.Decision, listed)
+		if r != nil {
+			select {
+			case settled := <-r.ended:
+				pace.End(settled)
+				r = nil
+			default:
+				// Only a survey finds a replica that has failed, so a long round makes way for one.
+				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
+					r.closing.Store(true)
+				}
+			}
+		}
+		if r == nil && pace.Begin(s) {
+			begun := m.newRound(s.Decision, listed)
+			begun.now, begun.outages = now, outages
+			running.Go(func() { begun.ended <- begun.run(ctx) })
+			r = begun
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// look asks all processes for their pulse.
+func (m *Loop) look(ctx context.Context, listed []directory.Process) []Process {
+	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer cancel()
+	processes := make([]Process, len(listed))
+	var calls sync.WaitGroup
+	for i, p := range listed {
+		calls.Go(func() {
+			seen := Process{ID: p.ID, Zone: p.Zone, Drained: p.State != notice.Active,
+				NoLeaders: p.NoLeaders}
+			answer, err := m.Endpoint.Call(ctx, p.Peer(), pulseService, nil)
+			seen.Heard = err == nil && json.Unmarshal(answer, &seen.Pulse) == nil
+			processes[i] = seen
+		})
+	}
+	calls.Wait()
+	return processes
+}
+
+func pulses(processes []Process) map[raft.PeerID]Pulse {
+	all := map[raft.PeerID]Pulse{}
+	for _, p := range processes {
+		all[p.ID] = p.Pulse
+	}
+	return all
+}

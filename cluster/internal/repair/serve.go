@@ -1,0 +1,64 @@
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cluster/internal/rpc"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The names of the services. Other releases call them, so they never change.
+const (
+	pulseService     = "pulse"
+	placementService = "placement"
+)
+
+// Serve lets the processes that allow admits work on this one's Host. While fault returns an error,
+// they take this process for silent.
+func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func() error) {
+	e, host := m.Endpoint, m.Host
+	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
+		if err := fault(); err != nil {
+			return nil, err
+		}
+		n := m.Member()
+		return json.Marshal(Pulse{Run: m.Start, Changes: notice.Unwrap(host).Changes(),
+			Led: n != nil && n.Status().Leader.ID != ""})
+	}
+	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
+	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))
+	planner := func(from raft.PeerID) error {
+		err := allow(from)
+		if n := m.Member(); err == nil && n != nil {
+			err = checkSide(n.Status().Configuration, from)
+		}
+		return err
+	}
+	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
+}
+
+// checkSide refuses a process that a recovery of the directory has left out. The majority that was
+// given up may run again, and would move replicas by a plan of its own.
+func checkSide(directory raft.Configuration, from raft.PeerID) error {
+	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
+		return nil
+	}
+	return fmt.Errorf("%w: the directory was recovered, and process %s is no member of it",
+		raft.ErrNotAllowed, from)
+}
+
+// onlyPlacement refuses the routes that package placement does not use, such as those of backups.
+func onlyPlacement(r *http.Request) error {
+	switch first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/"); first {
+	case "placement", "members", "transfer":
+		return nil
+	}
+	return errors.New("this service only places replicas")
+}

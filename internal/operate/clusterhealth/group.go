@@ -1,0 +1,149 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The members judge themselves, and the leader judges the group: see package health. This file adds
+// what no single member can know: who does not answer, and whether the answers fit together. It
+// does so for a cluster, and for raftctl where there is none.
+
+// The kinds of problems of a member that has said nothing about its group.
+const (
+	KindUnasked = "unasked" // its process has not answered, and perhaps nobody has asked it
+	KindMissing = "missing" // its process has answered
+)
+
+// Replica is what one process says about one group.
+type Replica struct {
+	On raft.PeerID
+	*adminjson.GroupRow
+	Stranger bool // it is of another group of the same name, so it speaks only for itself
+	Starting bool // it has no term and no leader to tell yet
+}
+
+func (r Replica) leads() bool { return r.Spare != nil }
+
+// KnowsMore sorts the newest leader first, or else the replica with the newest configuration.
+func KnowsMore(a, b *adminjson.GroupRow) int {
+	led := func(r *adminjson.GroupRow) raft.Term {
+		if r.Spare == nil {
+			return 0
+		}
+		return r.Term + 1
+	}
+	return cmp.Or(cmp.Compare(led(b), led(a)), cmp.Compare(b.Index, a.Index),
+		cmp.Compare(b.Applied, a.Applied), cmp.Compare(b.Term, a.Term))
+}
+
+// Group is what the replicas of a group say, and what the one who has asked them knows.
+type Group struct {
+	Replicas []Replica
+	Best     Replica // see KnowsMore
+	Members  []raft.PeerID
+
+	First, Last []adminjson.Finding // problems that the asker has found, to be listed there
+	// Absent returns why a member has no replica here. The zero finding says that this is no fault.
+	Absent func(raft.PeerID) adminjson.Finding
+	// Doubt, if set, may return one more reason for which a member can't be counted on yet.
+	Doubt func(raft.PeerID) adminjson.Finding
+}
+
+// Judge returns the verdict on the whole group. It is degraded, not unavailable, if a follower has
+// failed. Members are unconfirmed only while nothing is known to be wrong.
+func (g *Group) Judge() (state string, problems, warnings []adminjson.Finding) {
+	if problems = g.faults(); len(problems) == 0 {
+		problems = g.doubts()
+	}
+	state = g.Best.State
+	for _, f := range problems {
+		if f.Kind == health.Unconfirmed || f.Kind == KindUnasked {
+			state = health.Worse(state, health.Unconfirmed)
+		} else if state != health.Removed {
+			state = health.Worse(state, health.Degraded)
+		}
+	}
+	return state, problems, g.merge(func(r Replica) []adminjson.Finding { return r.Warnings })
+}
+
+func (g *Group) faults() []adminjson.Finding {
+	absence := func(id raft.PeerID) (f adminjson.Finding) {
+		if !slices.ContainsFunc(g.Replicas, func(r Replica) bool { return r.On == id }) {
+			f = g.Absent(id)
+		}
+		return f
+	}
+	list := slices.Clone(g.First)
+	for _, f := range g.merge(func(r Replica) []adminjson.Finding { return r.Problems }) {
+		// To its leader, a process that has lost the replica looks like one that is down.
+		if missing := absence(f.Member); f.Kind == health.Silent && missing.Kind == KindMissing {
+			f = missing
+		}
+		if !slices.Contains(list, f) {
+			list = append(list, f)
+		}
+	}
+	for _, id := range g.Members {
+		told := slices.ContainsFunc(list, func(f adminjson.Finding) bool { return f.Member == id })
+		if f := absence(id); f.Kind != "" && !told {
+			list = append(list, f)
+		}
+	}
+	return append(list, g.Last...)
+}
+
+// merge returns the findings of all replicas. Several may see one thing, and word it differently:
+// what a member says about itself goes first, and then what the leader says.
+func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Finding) {
+	tell := func(r Replica, onlyOwn bool) {
+		earlier := list
+		for _, f := range of(r) {
+			same := func(e adminjson.Finding) bool {
+				return e == f || f.Kind != "" && e.Member == f.Member && e.Kind == f.Kind
+			}
+			if (!onlyOwn || f.Member == r.On) && !slices.ContainsFunc(earlier, same) {
+				list = append(list, f)
+			}
+		}
+	}
+	for _, r := range g.Replicas {
+		tell(r, true)
+	}
+	tell(g.Best, false)
+	for _, r := range g.Replicas {
+		if !r.Stranger && !r.leads() { // what a deposed leader says about others is out of date
+			tell(r, false)
+		}
+	}
+	return list
+}
+
+func (g *Group) doubts() (list []adminjson.Finding) {
+	for _, id := range g.Members {
+		var f adminjson.Finding
+		if g.Doubt != nil {
+			f = g.Doubt(id)
+		}
+		// A member that has just restarted is still confirmed to its leader.
+		differs := slices.IndexFunc(g.Replicas, func(r Replica) bool {
+			return r.On == id && !r.Starting && (r.Term != g.Best.Term || r.Leader != g.Best.Leader)
+		})
+		switch {
+		case f.Kind != "":
+		case differs >= 0:
+			f = found(id, health.Unconfirmed, "has leader %s in term %d, unlike %s: ask again",
+				g.Replicas[differs].Leader, g.Replicas[differs].Term, g.Best.On)
+		case slices.Contains(g.Best.Unconfirmed, id):
+			f = found(id, health.Unconfirmed, "the leader has not seen it work yet: ask again")
+		default:
+			continue
+		}
+		list = append(list, f)
+	}
+	return list
+}

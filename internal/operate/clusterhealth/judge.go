@@ -1,0 +1,267 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The kinds of findings that only a cluster has. They are values of labels and of JSON fields, so
+// they never change.
+const (
+	kindDirectory = "directory"
+	kindPaused    = "paused"
+	kindWaiting   = "repair-waiting"
+	kindFewVoters = "few-voters"
+	kindOneZone   = "one-zone"
+	kindSettings  = "settings"
+	kindRetired   = "retired"
+)
+
+// States lists the states of a cluster's groups, from the best to the worst.
+var States = []string{
+	health.OK, adminjson.Creating, adminjson.Deleting, adminjson.Unlisted,
+	health.Unconfirmed, health.Degraded, health.Unavailable,
+}
+
+// CheckStates returns an error if a name is not one of [States].
+func CheckStates(names []string) error {
+	for _, name := range names {
+		if !slices.Contains(States, name) {
+			return fmt.Errorf("there is no state %q, only %s", name, strings.Join(States, ", "))
+		}
+	}
+	return nil
+}
+
+// facts is what a verdict rests on.
+type facts struct {
+	id       raft.PeerID
+	cluster  string
+	time     time.Time
+	intent   Intent // has at least this process
+	quorum   bool   // has confirmed the intent
+	unjoined bool   // the directory does not list this process
+	starting string // if it lists none, what the directory's member waits for
+
+	stray   func(raft.GroupID) (name string, deleted bool)
+	reports map[raft.PeerID]*report
+	silent  map[raft.PeerID]error // the other processes
+}
+
+func (f *facts) process(id raft.PeerID) (adminjson.ClusterProcess, bool) {
+	for _, p := range f.intent.Processes {
+		if p.ID == id {
+			return p, true
+		}
+	}
+	return adminjson.ClusterProcess{}, false
+}
+
+// View is a cluster at one moment.
+type View struct {
+	adminjson.Cluster
+	Groups []adminjson.ClusterGroup // by name and id
+	// unlisted has what the leaders say about the groups that the directory does not know.
+	unlisted map[raft.GroupID]adminjson.GroupRow
+}
+
+// judging is a view in the making.
+type judging struct {
+	*facts
+	View
+	mending   Mending
+	processes map[raft.PeerID]*adminjson.ClusterProcess
+	takers    int             // how many processes take replicas
+	zones     map[string]bool // theirs
+}
+
+func judge(f *facts) *View {
+	j := &judging{facts: f, zones: map[string]bool{},
+		processes: map[raft.PeerID]*adminjson.ClusterProcess{}}
+	j.unlisted = map[raft.GroupID]adminjson.GroupRow{}
+	j.Cluster = adminjson.Cluster{ID: f.id, Cluster: f.cluster, Time: f.time,
+		Replicas: f.intent.Replicas, Health: adminjson.ClusterHealth{Groups: map[string]int{}}}
+	for _, state := range States {
+		j.Health.Groups[state] = 0
+	}
+	var term raft.Term // a deposed leader of the directory may not know it yet
+	for _, r := range f.reports {
+		if r.Mending != nil && r.Directory != nil && r.Directory.Term > term {
+			j.mending, term = *r.Mending, r.Directory.Term
+		}
+	}
+	j.listProcesses()
+	j.judgeDirectory()
+	j.judgeGroups()
+	j.judgeProcesses()
+	j.judgeRepair()
+	j.sumUpGroups()
+	j.Health.OK = len(j.Health.Problems) == 0
+	return new(j.View) // without the reports
+}
+
+func (j *judging) problem(id raft.PeerID, kind, format string, args ...any) {
+	j.Health.Problems = append(j.Health.Problems,
+		adminjson.HostFinding{Finding: found(id, kind, format, args...)})
+}
+
+func (j *judging) warn(id raft.PeerID, kind, format string, args ...any) {
+	j.Health.Warnings = append(j.Health.Warnings,
+		adminjson.HostFinding{Finding: found(id, kind, format, args...)})
+}
+
+func found(id raft.PeerID, kind, format string, args ...any) adminjson.Finding {
+	return adminjson.Finding{Member: id, Kind: kind, Text: fmt.Sprintf(format, args...)}
+}
+
+func (j *judging) listProcesses() {
+	j.Processes = slices.SortedFunc(slices.Values(j.intent.Processes),
+		func(a, b adminjson.ClusterProcess) int {
+			return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.ID, b.ID))
+		})
+	for i := range j.Processes {
+		p := &j.Processes[i]
+		switch r := j.reports[p.ID]; {
+		case r == nil && slices.Contains(j.mending.Dead, p.ID):
+			p.State = adminjson.Dead
+		case r == nil:
+			p.State = adminjson.Silent
+		case r.Fault != "":
+			p.State = adminjson.Failed
+		default:
+			p.State = adminjson.Up
+		}
+		if j.processes[p.ID] = p; !p.Drained {
+			j.takers++
+			j.zones[zoneOf(p)] = true
+		}
+	}
+}
+
+// zoneOf gives a process without a zone one of its own.
+func zoneOf(p *adminjson.ClusterProcess) string { return cmp.Or(p.Zone, "\x00"+string(p.ID)) }
+
+func (j *judging) judgeDirectory() {
+	var replicas []Replica
+	for _, p := range j.Processes {
+		if r := j.reports[p.ID]; r != nil && r.Directory != nil {
+			replicas = append(replicas, Replica{On: p.ID, GroupRow: r.Directory})
+		}
+	}
+	var g adminjson.ClusterGroup
+	leader := j.judgeReplicas(&g, replicas)
+	j.Directory = adminjson.Directory{Quorum: j.quorum, Leader: g.Leader, Voters: g.Voters}
+	switch {
+	case j.starting != "":
+		j.problem("", kindDirectory, "this process has no directory yet: %s", j.starting)
+	case !j.quorum:
+		j.problem("", kindDirectory, "the directory has no quorum, or %s does not reach it. Groups "+
+			"keep serving, but none is created, deleted or repaired, and this verdict rests on the last "+
+			"copy of the directory that %[1]s has. Start a majority of its voters %v", j.id, g.Voters)
+	case j.unjoined:
+		j.problem(j.id, kindDirectory, "is not in the directory: see its log if that lasts")
+	case leader == nil:
+		j.problem("", kindDirectory, "the leader of the directory has not answered: ask again")
+	default:
+		j.Health.Spare = *leader.Spare
+		for _, f := range g.Problems {
+			if j.silent[f.Member] == nil { // see judgeProcesses
+				j.problem(f.Member, kindDirectory, "in the directory: %s", f.Text)
+			}
+		}
+		for _, f := range g.Warnings {
+			j.warn(f.Member, f.Kind, "in the directory: %s", f.Text)
+		}
+	}
+}
+
+// judgeProcesses counts a process that is gone as a problem for as long as anything depends on it.
+func (j *judging) judgeProcesses() {
+	for _, p := range j.Processes {
+		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
+			j.warn(p.ID, kindSettings, "has Replicas (--voters) %d, and %s has %d: give all processes "+
+				"the same, because all groups grow to that of the directory's leader", r.Replicas, j.id,
+				j.Replicas)
+		}
+		needed := p.Replicas > 0 || slices.Contains(j.Directory.Voters, p.ID)
+		switch {
+		case p.State == adminjson.Up && p.Retired && !needed:
+			j.warn(p.ID, kindRetired, "is retired, and still runs: stop it. To use it again, start it "+
+				"with an empty directory")
+		case p.State == adminjson.Up:
+		case p.State == adminjson.Failed:
+			j.problem(p.ID, health.Failed, "the process has failed: %s", j.reports[p.ID].Fault)
+		case !needed:
+			j.warn(p.ID, health.Silent, "does not answer, and has no replicas")
+		case p.State == adminjson.Dead:
+			j.problem(p.ID, health.Silent, "is dead, and its replicas are to be rebuilt elsewhere")
+		default:
+			j.problem(p.ID, health.Silent, "does not answer: start it, or drain it if it is gone for "+
+				"good. The error is: %v", j.silent[p.ID])
+		}
+	}
+}
+
+func (j *judging) judgeRepair() {
+	j.Repair = j.mending.Repair
+	j.Repair.Paused, j.Repair.Moves = j.intent.Paused, append([]adminjson.Move{}, j.Repair.Moves...)
+	for i, m := range j.Repair.Moves {
+		j.Repair.Moves[i].Name = j.nameOf(m.Group)
+	}
+	if id, why, ok := strings.Cut(j.Repair.Obstacle, ": "); ok {
+		j.Repair.Obstacle = j.nameOf(id) + ": " + why
+	}
+	switch {
+	case j.Repair.Paused:
+		j.Repair.Waiting = ""
+		j.warn("", kindPaused, "repair and balancing are paused: raftctl resume ends that")
+	case j.starting != "": // there is nothing to repair, and no quorum to bring back
+	case !j.quorum:
+		j.Repair.Waiting = "the directory has no quorum"
+	case j.mending.Blind:
+		j.problem("", kindWaiting, "repair waits: %s", j.Repair.Waiting)
+	case j.Repair.Obstacle != "":
+		j.warn("", kindWaiting, "repair has met an obstacle: %s", j.Repair.Obstacle)
+	}
+}
+
+// nameOf returns the name of the group with an id. It returns any other text as it is.
+func (j *judging) nameOf(id string) string {
+	for _, g := range j.Groups {
+		if string(g.Group) == id {
+			return g.Name
+		}
+	}
+	return id
+}
+
+// sumUpGroups adds one finding for all groups that share it.
+func (j *judging) sumUpGroups() {
+	var problems, warnings health.Tally
+	for _, g := range j.Groups {
+		j.Health.Groups[g.State]++
+		for _, f := range g.Problems {
+			problems.Add(raft.GroupID(g.Name), health.Finding(f))
+		}
+		for _, f := range g.Warnings {
+			warnings.Add(raft.GroupID(g.Name), health.Finding(f))
+		}
+	}
+	add := func(list []adminjson.HostFinding, t *health.Tally) []adminjson.HostFinding {
+		for _, s := range t.Summaries() {
+			list = append(list, adminjson.HostFinding{
+				Finding: adminjson.Finding(s.Finding), Groups: s.Groups, Examples: s.Examples,
+			})
+		}
+		return list
+	}
+	j.Health.Problems = add(j.Health.Problems, &problems)
+	j.Health.Warnings = add(j.Health.Warnings, &warnings)
+}

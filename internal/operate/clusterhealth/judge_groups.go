@@ -1,0 +1,161 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func (j *judging) judgeGroups() {
+	stored := map[raft.GroupID][]Replica{}
+	for _, p := range j.Processes {
+		if r := j.reports[p.ID]; r != nil {
+			for i, row := range r.Groups {
+				stored[row.Group] = append(stored[row.Group], Replica{On: p.ID, GroupRow: &r.Groups[i]})
+			}
+		}
+	}
+	j.Groups = j.intent.Groups
+	for i := range j.Groups {
+		g := &j.Groups[i]
+		j.judgeListed(g, stored[g.Group])
+		delete(stored, g.Group)
+	}
+	for id, replicas := range stored {
+		if name, deleted := j.stray(id); !deleted { // or these replicas are about to be deleted
+			j.judgeUnlisted(adminjson.ClusterGroup{Name: name, Group: id}, replicas)
+		}
+	}
+	slices.SortFunc(j.Groups, func(a, b adminjson.ClusterGroup) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Group, b.Group))
+	})
+}
+
+func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {
+	if g.State == adminjson.Deleting {
+		return
+	}
+	if g.State != adminjson.Creating {
+		if leader := j.judgeReplicas(g, replicas); leader == nil {
+			j.Health.Spare = 0
+		} else {
+			j.processes[leader.On].Leaders++
+			j.Health.Spare = min(j.Health.Spare, *leader.Spare)
+			j.judgePlaces(g)
+		}
+	}
+	// During a move the group knows of a member before the directory does.
+	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
+	slices.Sort(holders)
+	for _, id := range slices.Compact(holders) {
+		if p := j.processes[id]; p != nil {
+			p.Replicas++
+			stores := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == id })
+			if !stores && j.reports[id] != nil {
+				p.Missing++
+			}
+		}
+	}
+}
+
+func (j *judging) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica) {
+	leader := j.judgeReplicas(&g, replicas)
+	stranger := func(r Replica) bool { return r.Life != "" && r.Life != leader.Life }
+	if leader != nil && !slices.ContainsFunc(replicas, stranger) {
+		j.unlisted[g.Group] = *leader.GroupRow
+	}
+	for _, r := range replicas {
+		g.Replicas = append(g.Replicas, r.On)
+	}
+	g.State, g.Problems = adminjson.Unlisted, nil
+	g.Warnings = []adminjson.Finding{found("", adminjson.Unlisted, "is not in the directory, so it "+
+		"is neither served nor repaired nor backed up: if that lasts, see raftctl adopt")}
+	j.Groups = append(j.Groups, g)
+}
+
+// judgeReplicas fills in a group from what its replicas say. It returns the leader, or nil.
+func (j *judging) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (leader *Replica) {
+	best := Replica{GroupRow: &adminjson.GroupRow{}}
+	if len(replicas) > 0 {
+		best = slices.MinFunc(replicas,
+			func(a, b Replica) int { return KnowsMore(a.GroupRow, b.GroupRow) })
+	}
+	g.Voters, g.Learners, g.Applied = best.Voters, best.Learners, best.Applied
+	all := Group{Members: slices.Concat(g.Voters, g.Learners), Absent: j.absent}
+	if len(all.Members) == 0 {
+		all.Members = g.Replicas
+	}
+	relevant := func(r Replica) Replica {
+		// The target of a move knows no leader until it is first reached. That is only unconfirmed.
+		arriving := slices.Contains(g.Learners, r.On) && len(r.Voters) == 0
+		r.GroupRow = new(*r.GroupRow)
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
+			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
+			// One line says what each replica would say in other words.
+			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
+				!stored && slices.Contains(all.Members, f.Member)
+		})
+		return r
+	}
+	for _, r := range replicas {
+		if slices.Contains(all.Members, r.On) { // any other is left over from a move
+			all.Replicas = append(all.Replicas, relevant(r))
+		}
+	}
+	if all.Best = relevant(best); !best.leads() {
+		all.Last = append(all.Last, found("", health.NoLeader, "no process that answers leads it: "+
+			"if that lasts, see that a majority of its voters runs"))
+	}
+	if g.State, g.Problems, g.Warnings = all.Judge(); !best.leads() {
+		g.State = health.Unavailable
+		return nil
+	}
+	g.Leader, g.Sleeping = best.On, best.Sleeping
+	// A leader that sleeps has not noticed yet who is gone.
+	spare := (len(g.Voters) - 1) / 2
+	for _, id := range g.Voters {
+		if j.reports[id] == nil {
+			spare--
+		}
+	}
+	if *best.Spare = max(0, min(*best.Spare, spare)); spare < 0 {
+		g.State = health.Unavailable
+	} else if g.State == health.Removed {
+		g.State = health.Degraded
+	}
+	return &best
+}
+
+func (j *judging) absent(id raft.PeerID) adminjson.Finding {
+	if j.reports[id] == nil {
+		return found(id, health.Silent, "does not answer")
+	}
+	return found(id, KindMissing, "is a member, but does not have the group at present")
+}
+
+// judgePlaces finds what a group can't know: that it should have more voters, or other zones.
+func (j *judging) judgePlaces(g *adminjson.ClusterGroup) {
+	if want := j.intent.Replicas; len(g.Voters) < min(want, j.takers) {
+		g.State = health.Worse(g.State, health.Degraded)
+		g.Problems = append(g.Problems,
+			found("", kindFewVoters, "has %d of %d voters", len(g.Voters), want))
+	} else if len(g.Voters) < want {
+		g.Warnings = append(g.Warnings,
+			found("", kindFewVoters, "has %d of %d voters: start more processes", len(g.Voters), want))
+	}
+	if len(j.zones) < 3 || len(g.Voters) < 3 { // then no placement survives the loss of any zone
+		return
+	}
+	inZone := map[string]int{}
+	for _, id := range g.Voters {
+		if p := j.processes[id]; p != nil && p.Zone != "" {
+			if inZone[p.Zone]++; inZone[p.Zone] == len(g.Voters)/2+1 {
+				g.Warnings = append(g.Warnings,
+					found("", kindOneZone, "has a majority of its voters in the zone %q", p.Zone))
+			}
+		}
+	}
+}

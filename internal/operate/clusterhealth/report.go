@@ -1,0 +1,78 @@
+package clusterhealth
+
+import (
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// report is what a process says about its replicas. Other releases read it, so like the JSON of
+// package admin it may only gain fields.
+type report struct {
+	ID        raft.PeerID          `json:"id"`
+	Fault     string               `json:"fault,omitempty"`
+	Replicas  int                  `json:"replicas"`            // its setting
+	Directory *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
+	Mending   *Mending             `json:"mending,omitempty"`
+	Groups    []adminjson.GroupRow `json:"groups"`
+}
+
+func (o *Monitor) report() *report {
+	host := o.Host()
+	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, Mending: o.Mending()}
+	if err := host.Err(); err != nil {
+		r.Fault = err.Error()
+	}
+	if n := o.Pilot().Node(); n != nil {
+		s := n.Status()
+		r.Directory = new(Row(s.Group, &s, n.Health()))
+	}
+	for g := range host.Stored() {
+		if n, ok := host.Group(g); ok {
+			r.Groups = append(r.Groups, Row(g, new(n.Status()), n.Health()))
+		} else {
+			r.Groups = append(r.Groups, Row(g, nil, Unstarted(r.ID)))
+		}
+	}
+	return r
+}
+
+// Unstarted returns the verdict on a replica that a process stores, and does not run.
+func Unstarted(id raft.PeerID) node.Health {
+	return node.Health{Problems: []node.Finding{node.Finding(health.NotStarted(id))}}
+}
+
+// Row describes a replica. The status is nil if it does not run.
+func Row(g raft.GroupID, s *node.Status, v node.Health) adminjson.GroupRow {
+	row := adminjson.GroupRow{
+		Group: g, State: string(v.State()),
+		Problems: Findings(v.Problems), Warnings: Findings(v.Warnings),
+	}
+	if s == nil {
+		return row
+	}
+	c := &s.Configuration
+	row.Leader, row.Sleeping = s.Leader.ID, s.Sleeping
+	row.Role, row.Term, row.Applied = s.Role.String(), s.Term, s.Applied
+	row.Life, row.Index = adminjson.Hex(c.Life), c.Index
+	if v.Leads {
+		row.Spare, row.Unconfirmed = new(v.Spare), v.Unconfirmed
+	}
+	for _, p := range c.Members() {
+		if c.IsLearner(p.ID) {
+			row.Learners = append(row.Learners, p.ID)
+		} else {
+			row.Voters = append(row.Voters, p.ID)
+		}
+	}
+	return row
+}
+
+// Findings returns findings for JSON.
+func Findings(list []node.Finding) (out []adminjson.Finding) {
+	for _, f := range list {
+		out = append(out, adminjson.Finding(f))
+	}
+	return out
+}

@@ -1,0 +1,265 @@
+package history_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/test/internal/history"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// processes is a cluster of package cluster. A DNS name lists the machines that run.
+type processes struct {
+	t       *testing.T
+	program history.Program
+	network *transport.Network
+	dir     string
+	leases  bool
+	repeats bool     // the network delivers some requests twice
+	running sync.Map // *process, by id
+	trap
+}
+
+type process struct {
+	*cluster.Cluster
+	*release
+	link  transport.Transport
+	admin http.Handler
+}
+
+func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
+	s := &processes{t: t, program: p, network: transport.NewNetwork(seed), dir: t.TempDir(),
+		leases: seed%3 == 1, repeats: seed%4 == 2}
+	t.Cleanup(func() {
+		for id := range s.running.Range {
+			s.Halt(id.(raft.PeerID), false)
+		}
+	})
+	return s
+}
+
+func (s *processes) Traits() history.Traits {
+	return history.Traits{Directed: true, Voters: 3}
+}
+
+func (s *processes) Network() *transport.Network { return s.network }
+
+func (s *processes) process(id raft.PeerID) *process {
+	found, _ := s.running.Load(id)
+	p, _ := found.(*process)
+	return p
+}
+
+func (s *processes) lookup(context.Context, string) (hosts []string, _ error) {
+	for _, p := range s.running.Range {
+		hosts = append(hosts, strings.TrimSuffix(p.(*process).link.Addr(), ":1"))
+	}
+	return hosts, nil
+}
+
+func (s *processes) path(id raft.PeerID) string { return filepath.Join(s.dir, string(id)) }
+
+func (s *processes) Boot(m history.Machine) error {
+	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), releases[m.Version]
+	if s.repeats {
+		link = &repeating{Transport: link}
+	}
+	c, err := cluster.Start(context.Background(), node.HostOptions{
+		ID: m.ID, Dir: s.path(m.ID), Transport: link, HeartbeatInterval: heartbeat, Logger: logger(s.t),
+	}, r.app, cluster.Options{
+		SeedName: "cluster.test:1", LookupHost: s.lookup, Admit: autopilot.AdmitAll,
+		Bootstrap: node.BootstrapNever, DeadAfter: history.DeadAfter, Zone: m.Zone,
+		Configure: func(_ string, o *node.Options) {
+			o.StateMachine = observed{o.StateMachine, s.program.StateMachine(m.ID, o.Group), r}
+			o.Snapshot, o.LeaseReads = snapshots, s.leases
+		},
+	})
+	require.NoError(s.t, err)
+	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
+	s.running.Store(m.ID, &process{c, r, link, admin.ClusterHandler(c, everybody)})
+	return nil
+}
+
+// repeating is a transport that delivers some requests again, a little later.
+type repeating struct {
+	transport.Transport
+	copies sync.WaitGroup
+}
+
+func (t *repeating) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if rand.N(8) == 0 {
+		again := *r
+		again.Body, again.ReplyBuffer = slices.Clone(r.Body), nil
+		t.copies.Go(func() {
+			time.Sleep(rand.N(200 * time.Millisecond))
+			_, _ = t.Transport.Call(context.Background(), addr, &again) // nobody waits for the reply
+		})
+	}
+	return t.Transport.Call(ctx, addr, r)
+}
+
+type ledger struct{ Items []int }
+
+func (l *ledger) add(_ raft.Entry, item int) ([]int, error) {
+	l.Items = append(l.Items, item)
+	return l.Items, nil
+}
+
+// release is one version of the application. Each version adds a command.
+type release struct {
+	app  *typed.App[ledger]
+	adds []*typed.CommandOf[int, []int]
+	list *typed.QueryOf[struct{}, []int]
+}
+
+var releases = map[uint32]*release{1: newRelease(1), 2: newRelease(2)}
+
+func newRelease(version uint32) *release {
+	r := &release{app: typed.New[ledger](typed.Since(version))}
+	r.list = typed.Query(r.app, "list",
+		func(l *ledger, _ struct{}) ([]int, error) { return l.Items, nil })
+	r.adds = append(r.adds, typed.Command(r.app, "add", (*ledger).add))
+	if version > 1 {
+		r.adds = append(r.adds, typed.Command(r.app, "add2", (*ledger).add, typed.Since(2)))
+	}
+	return r
+}
+
+// observed is the application's state machine. It tells the history's what it is about to do.
+type observed struct {
+	fsm.StateMachine
+	observer fsm.StateMachine
+	release  *release
+}
+
+func (o observed) Unwrap() fsm.StateMachine { return o.StateMachine }
+
+func (o observed) OnConfiguration(c raft.Configuration) {
+	o.observer.(fsm.ConfigurationWatcher).OnConfiguration(c)
+	o.StateMachine.(fsm.ConfigurationWatcher).OnConfiguration(c)
+}
+
+func (o observed) Apply(e raft.Entry) any {
+	for _, add := range o.release.adds {
+		if item, ok := add.Decode(e.Data); ok {
+			o.observer.Apply(raft.Entry{Data: []byte(strconv.Itoa(item))})
+		}
+	}
+	return o.StateMachine.Apply(e)
+}
+
+func (s *processes) Halt(id raft.PeerID, graceful bool) {
+	p := s.process(id)
+	s.running.Delete(id)
+	if !graceful {
+		require.NoError(s.t, p.link.Close())
+	}
+	require.NoError(s.t, errors.Join(p.Stop(context.Background()), p.Err(), p.link.Close()))
+	if r, ok := p.link.(*repeating); ok {
+		r.copies.Wait()
+	}
+}
+
+func (s *processes) Wipe(id raft.PeerID) { require.NoError(s.t, os.RemoveAll(s.path(id))) }
+
+// call gives f a limited time on a machine that runs.
+func (s *processes) call(
+	ctx context.Context, id raft.PeerID, f func(context.Context, *process) error,
+) error {
+	p := s.process(id)
+	if p == nil {
+		return &raft.Error{Op: "call", Outcome: raft.NotAppended, Err: fmt.Errorf("%s is down", id)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	return f(ctx, p)
+}
+
+// denial marks an error that says that there is no such group.
+func denial(err error) error {
+	if errors.Is(err, cluster.ErrNoGroup) {
+		return fmt.Errorf("%w (%w)", err, history.ErrNoGroup)
+	}
+	return err
+}
+
+func (s *processes) Append(
+	ctx context.Context, via raft.PeerID, name raft.GroupID, item int, key bool,
+) (items []int, _ error) {
+	var opts []typed.DoOption
+	if key {
+		opts = append(opts, typed.Key(strconv.Itoa(item)))
+	}
+	err := s.call(ctx, via, func(ctx context.Context, p *process) (err error) {
+		items, err = p.adds[item%len(p.adds)].Do(ctx, p.Group(string(name)), item, opts...)
+		return err
+	})
+	return items, denial(err)
+}
+
+func (s *processes) Items(
+	ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode,
+) (items []int, _ error) {
+	err := s.call(ctx, via, func(ctx context.Context, p *process) (err error) {
+		items, err = p.list.Do(ctx, p.Group(string(name)), struct{}{}, node.Mode(mode))
+		return err
+	})
+	return items, denial(err)
+}
+
+func (s *processes) Names(ctx context.Context, via raft.PeerID) (all []raft.GroupID, _ error) {
+	err := s.call(ctx, via, func(ctx context.Context, p *process) error {
+		names, err := p.Groups(ctx)
+		for _, name := range names {
+			all = append(all, raft.GroupID(name))
+		}
+		return err
+	})
+	return all, err
+}
+
+func (s *processes) Directory(id raft.PeerID) *node.Node {
+	if p := s.process(id); p != nil {
+		return clusterhealth.Unwrap(p).Pilot().Node()
+	}
+	return nil
+}
+
+func (s *processes) Member(id raft.PeerID, g raft.GroupID) (n *node.Node) {
+	if p := s.process(id); p != nil {
+		n, _ = p.Host().Group(g)
+	}
+	return n
+}
+
+func (s *processes) Stored(id raft.PeerID) []raft.GroupID {
+	if p := s.process(id); p != nil {
+		return slices.Collect(p.Host().Stored())
+	}
+	return nil
+}
+
+func (s *processes) Holds(id raft.PeerID, g raft.GroupID) bool {
+	return slices.Contains(s.Stored(id), g)
+}

@@ -1,0 +1,142 @@
+package history_test
+
+import (
+	"flag"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/test/internal/history"
+)
+
+var (
+	countFlag   = flag.Uint64("histories", 2, "how many histories TestHistories plays on each system")
+	fromFlag    = flag.Uint64("from", 1, "the first seed")
+	freshFlag   = flag.Bool("fresh", false, "draw the first seed from the clock")
+	printFlag   = flag.Bool("print", false, "print the histories that pass, too")
+	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, with commas")
+	logsFlag    = flag.Bool("logs", false, "print the members' logs")
+	raftctlFlag = flag.String("raftctl", "", "that program, so that a recovery need not build it")
+)
+
+// These hold for all systems.
+const (
+	heartbeat = time.Second / 3
+	callTime  = 20 * time.Second // for calls that wait for a leader until their context ends
+)
+
+var snapshots = node.SnapshotPolicy{Entries: 16, TrailingEntries: 2}
+
+func logger(t *testing.T) *slog.Logger {
+	if *logsFlag {
+		return slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	return slog.New(slog.DiscardHandler)
+}
+
+type system struct {
+	name     string
+	traits   history.Traits
+	open     func(t *testing.T, seed uint64, p history.Program) history.System
+	long     uint64 // how many histories TestLongHistories plays
+	complete int    // so many are enough for every operation to take place
+}
+
+var systems = []system{
+	{"hosts", history.Traits{}, openHosts, 40, 40},
+	{"autopilots", history.Traits{Unattended: true}, openPilots, 40, 40},
+	{"cluster", history.Traits{Directed: true}, openCluster, 15, 300},
+}
+
+// TestMain keeps the directories in memory if there is room. Real syncs would take long, and so
+// would frequent collections of a heap this small.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	const memory = "/dev/shm"
+	if free, err := vfs.OS().Free(memory); err == nil && free > 4<<30 && os.Getenv("TMPDIR") == "" {
+		_ = os.Setenv("TMPDIR", memory) // otherwise the tests are only slower
+	}
+	m.Run()
+	removeRaftctl()
+}
+
+func TestHistories(t *testing.T) {
+	from := *fromFlag
+	if *freshFlag {
+		from = uint64(time.Now().Unix()) * 1000
+	}
+	for _, s := range systems {
+		s.playAll(t, from, *countFlag)
+	}
+}
+
+func TestLongHistories(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("plays many histories: set JRAFT_LONG=1")
+	}
+	for _, s := range systems {
+		s.playAll(t, 1, s.long)
+	}
+}
+
+func (s system) playAll(t *testing.T, from, count uint64) {
+	t.Run(s.name, func(t *testing.T) {
+		var mu sync.Mutex
+		totals := map[string]int{}
+		t.Cleanup(func() { s.report(t, totals) })
+		for seed := from; seed < from+count; seed++ {
+			bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
+				counts := s.play(t, seed)
+				mu.Lock()
+				defer mu.Unlock()
+				totals["histories"]++
+				for name, n := range counts {
+					totals[name] += n
+				}
+			})
+		}
+	})
+}
+
+func (s system) play(t *testing.T, seed uint64) map[string]int {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("replay: go test ./test/internal/history -run 'TestHistories/%s' -from %d -histories 1 "+
+				"-only '%s' -count 20 -failfast", s.name, seed, *onlyFlag)
+		}
+	})
+	only := strings.FieldsFunc(*onlyFlag, func(r rune) bool { return r == ',' })
+	open := func(p history.Program) history.System { return s.open(t, seed, p) }
+	r := history.Play(seed, open, only...)
+	if len(r.Failures) > 0 || *printFlag {
+		t.Logf("the history of seed %d on %s:\n%s", seed, s.name, strings.Join(r.Lines, "\n"))
+	}
+	for _, f := range r.Failures {
+		t.Errorf("BROKEN in seed %d: %s: %s", seed, f.Checker, f.Text)
+	}
+	return r.Counts
+}
+
+// report says what the histories have covered.
+func (s system) report(t *testing.T, totals map[string]int) {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(totals)) {
+		parts = append(parts, fmt.Sprintf("%s: %d", name, totals[name]))
+	}
+	t.Log(strings.Join(parts, "; "))
+	for _, name := range history.Operations(s.traits) {
+		if totals["histories"] >= s.complete && *onlyFlag == "" && totals[name] == 0 {
+			t.Errorf("the operation %q never took place", name)
+		}
+	}
+}

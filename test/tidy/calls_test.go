@@ -1,0 +1,201 @@
+package tidy
+
+import (
+	"go/ast"
+	"strings"
+	"testing"
+)
+
+// mayPanic lists the functions outside internal/invariant that may panic, each with the reason.
+// Input and I/O are never one.
+var mayPanic = allowance{
+	"contrib/hashicorp/raft.go:Raft.crashOn":          "its programs expect a failure to end them",
+	"contrib/hashicorp/machine.go:abandon":            "Apply can't say otherwise that it did nothing",
+	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
+	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
+	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
+	"test/internal/history/program.go:state.Apply":    "a history asks for it",
+	"admin/cluster.go:clusterHandler.relay":           "how net/http is told to break a connection",
+	"admin/changes.go:body.end":                       "how net/http is told to break a connection",
+	"internal/sim/heal.go:Cluster.excuse":             "ends a simulated run; recovered by it",
+
+	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
+
+	"service/reply.go:Error":               "a mistake in the program, found when it starts",
+	"typed/app.go:New":                     "a mistake in the program, found when it starts",
+	"typed/app.go:newMethod":               "a mistake in the program, found when it starts",
+	"typed/actor.go:Background":            "a mistake in the program, found when it starts",
+	"typed/feed.go:Feed":                   "a mistake in the program, found when it starts",
+	"typed/feed.go:FeedOf.Deliver":         "a mistake in the program, found when it starts",
+	"typed/log.go:Log.Append":              "it says so; the command must not go on without its event",
+	"typed/internal/pack/table.go:must":    "Map.Set says so; the command must not go on",
+	"typed/internal/pack/table.go:treeKey": "a mistake in the program, which New refuses",
+	"rafttest/text.go:textWriter.value":    "passes on what is no fault of memory",
+	"typed/command.go:CommandOf.Encode":    "it says so; Do returns the error",
+	"typed/machine.go:machine.Apply":       "Apply can't say otherwise that it did nothing",
+}
+
+// maySleep lists the functions outside tests that may sleep, each with the reason.
+var maySleep = allowance{
+	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only in Close",
+
+	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
+	"rafttest/group.go:Group.wait":       "in virtual time",
+	"rafttest/member.go:slowLog.Write":   "in virtual time",
+	"rafttest/simulated.go:simulated.do": "in virtual time",
+}
+
+// inFunctions calls look for each syntax node outside tests, with the name of the function that it
+// is in.
+func inFunctions(t *tree, look func(f *goFile, function string, n ast.Node)) {
+	for _, f := range t.product() {
+		for _, d := range f.ast.Decls {
+			function := ""
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				function = name(fn)
+			}
+			ast.Inspect(d, func(n ast.Node) bool {
+				look(f, function, n)
+				return true
+			})
+		}
+	}
+}
+
+// calls reports whether n is a call of the function, written as panic or os.Exit.
+func calls(n ast.Node, function string) bool {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	pkg, fn, qualified := strings.Cut(function, ".")
+	if !qualified {
+		id, ok := call.Fun.(*ast.Ident)
+		return ok && id.Name == function
+	}
+	sel, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || sel.Sel.Name != fn {
+		return false
+	}
+	id, ok := sel.X.(*ast.Ident)
+	return ok && id.Name == pkg
+}
+
+// noPanic keeps panics inside internal/invariant, so that a bug stops one group with a reason, and
+// not the process.
+func noPanic(allowed allowance) rule {
+	return func(t *tree) []string {
+		var out []string
+		needed := map[string]bool{}
+		inFunctions(t, func(f *goFile, function string, n ast.Node) {
+			if calls(n, "panic") && !f.in("internal/invariant") &&
+				!allowed.permit(f, function, needed) {
+				out = append(out, f.at(n)+": panic: return an error, or use invariant.Check if "+
+					"only a bug can lead here; or list the function with the reason in mayPanic")
+			}
+		})
+		return append(out, allowed.stale(needed)...)
+	}
+}
+
+func TestNoPanic(t *testing.T) {
+	for _, finding := range noPanic(mayPanic)(checkout()) {
+		t.Error(finding)
+	}
+	testRule(t, noPanic(allowance{"node/a.go:T.f": "a reason"}),
+		files{
+			"node/a.go":               "package x\nfunc (*T) f() { panic(1) }\n",
+			"node/a_test.go":          "package x\nfunc g() { panic(1) }\n",
+			"internal/invariant/a.go": "package x\nfunc f() { panic(1) }\n",
+		},
+		files{"node/a.go": "package x\nfunc (*T) f() { panic(1) }\nfunc f() { panic(1) }\n"},
+		files{"node/a.go": "package x\nfunc (*T) f() {}\n"},
+	)
+}
+
+// noSleep forbids sleeping outside tests. Code that sleeps does not see events, so it is late or
+// busy.
+func noSleep(allowed allowance) rule {
+	return func(t *tree) []string {
+		var out []string
+		needed := map[string]bool{}
+		inFunctions(t, func(f *goFile, function string, n ast.Node) {
+			if calls(n, "time.Sleep") && !allowed.permit(f, function, needed) {
+				out = append(out, f.at(n)+": time.Sleep: wait for the event, or select on a timer "+
+					"and on shutdown; or list the function with the reason in maySleep")
+			}
+		})
+		return append(out, allowed.stale(needed)...)
+	}
+}
+
+func TestNoSleep(t *testing.T) {
+	for _, finding := range noSleep(maySleep)(checkout()) {
+		t.Error(finding)
+	}
+	testRule(t, noSleep(allowance{"node/a.go:f": "a reason"}),
+		files{
+			"node/a.go":      "package x\nfunc f() { time.Sleep(1) }\n",
+			"node/a_test.go": "package x\nfunc g() { time.Sleep(1) }\n",
+		},
+		files{"node/a.go": "package x\nfunc f() { time.Sleep(1) }\nfunc g() { time.Sleep(1) }\n"},
+		files{"node/a.go": "package x\nfunc f() {}\n"},
+	)
+}
+
+// grpcCodec is the one file with an init function: gRPC has no other way to add a codec.
+const grpcCodec = "transport/grpctransport/codec.go"
+
+// noExit lets only a main package end the process, and forbids work at package initialization.
+func noExit(t *tree) []string {
+	var out []string
+	inFunctions(t, func(f *goFile, function string, n ast.Node) {
+		for _, end := range []string{"os.Exit", "log.Fatal", "log.Fatalf", "log.Fatalln"} {
+			if calls(n, end) && f.ast.Name.Name != "main" {
+				out = append(out, f.at(n)+": "+end+" in a library: return an error")
+			}
+		}
+		if fn, ok := n.(*ast.FuncDecl); ok && function == "init" && f.path != grpcCodec {
+			out = append(out, f.at(fn)+": no init functions: no global registries or settings")
+		}
+	})
+	return out
+}
+
+func TestNoExit(t *testing.T) {
+	enforce(t, noExit,
+		files{"m/main.go": "package main\nfunc main() { os.Exit(1) }\n"},
+		files{"a.go": "package x\nfunc f() { os.Exit(1) }\n"},
+		files{"a.go": "package x\nfunc f() { log.Fatalf(`x`) }\n"},
+		files{"a.go": "package x\nfunc init() {}\n"},
+	)
+}
+
+// bubblesOnly keeps the library's own tests from calling synctest.Test, which now and then crashes
+// the race detector. Examples show what a user writes.
+func bubblesOnly(t *tree) (out []string) {
+	for _, f := range t.sources {
+		if !f.test || !f.core || f.in(publicOnly...) || strings.Contains(f.path, "/example_") {
+			continue
+		}
+		f.uses("testing/synctest", func(sel *ast.SelectorExpr) {
+			if sel.Sel.Name == "Test" {
+				out = append(out, f.at(sel)+": use Test of internal/test/bubble")
+			}
+		})
+	}
+	return out
+}
+
+func TestBubblesOnly(t *testing.T) {
+	for _, finding := range bubblesOnly(checkout()) {
+		t.Error(finding)
+	}
+	const head = "package x\nimport \"testing/synctest\"\n"
+	testRule(t, bubblesOnly,
+		files{
+			"node/a_test.go":     head + "func f() { synctest.Wait() }\n",
+			"examples/a_test.go": head + "func f() { synctest.Test(nil, nil) }\n",
+		},
+		files{"node/a_test.go": head + "func f() { synctest.Test(nil, nil) }\n"})
+}

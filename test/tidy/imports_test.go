@@ -1,0 +1,352 @@
+package tidy
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// mayImport is the import table: the packages of this module that each package may import. A new
+// package needs an entry here, and one in docs/internals/PACKAGES.md.
+var mayImport = map[string][]string{
+	"raft":                         {"internal/address"},
+	"internal/address":             nil,
+	"internal/operate/adminjson":   {"raft"},
+	"internal/test/bubble":         nil,
+	"internal/net/certs":           nil,
+	"internal/net/certs/certstest": nil,
+	"service/internal/owner":       nil,
+	"internal/disk/backupfile":     {"raft", "snapshot"},
+	"internal/envelope":            nil,
+	"internal/vfs":                 nil,
+	"internal/invariant":           nil,
+	"internal/prefetch":            nil,
+	"internal/test/launch":         nil,
+	"internal/logs":                nil, // the logger of who sets none
+	"internal/netproxy":            nil,
+	"test/tidy":                    nil,
+	"internal/message":             {"internal/address", "raft"},
+	"internal/member/apply":        {"raft", "fsm", "internal/prefetch"},
+	"ballotbox":                    {"raft"},
+	"replicator":                   {"raft"},
+	"fsm":                          {"raft"},
+	"transport":                    {"raft"},
+	"transport/transporttest":      {"raft", "transport"},
+	"logmanager":                   {"raft", "internal/vfs", "internal/invariant"},
+	"logmanager/boltlog":           {"raft", "logmanager", "internal/vfs", "internal/logs"},
+	"internal/format":              {"raft"},
+	"snapshot":                     {"raft", "internal/vfs", "internal/invariant"},
+	"test/enumerate":               {"raft", "internal/vfs", "logmanager", "snapshot"},
+	"internal/core/beat":           {"raft", "internal/prefetch"},
+	// The themes of the core can't import it, so each gets what it needs as arguments.
+	"internal/core/addresses": {"raft", "internal/prefetch"},
+	"internal/core/clock":     {"raft"},
+	"internal/core/forward":   {"raft", "replicator"},
+	"internal/core/notes":     {"raft", "ballotbox"},
+	"internal/core/observe":   {"raft", "replicator"},
+	"internal/core": {
+		"internal/core/addresses", "internal/core/clock", "internal/core/forward",
+		"internal/core/notes", "internal/core/observe", "internal/prefetch",
+		"raft", "internal/core/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
+	},
+	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
+	"transport/tcptransport":     {"raft", "transport", "internal/net/mesh"},
+	"internal/net/mesh/meshtest": {"raft", "transport"},
+	"cluster/internal/rpc": {
+		"raft", "transport",
+		"transport/grpctransport", "transport/tcptransport", // only in tests
+	},
+	"internal/net/mesh": {
+		"raft", "transport", "internal/address", "internal/net/certs", "internal/logs",
+		// only in tests
+		"transport/grpctransport", "transport/tcptransport", "node", "fsm", "internal/netproxy",
+	},
+	"internal/operate/health": {"raft", "internal/core", "internal/core/observe", "ballotbox"},
+	// what a member decides beside the protocol
+	"internal/member": {
+		"internal/operate/health", "internal/invariant", "internal/core/clock", "internal/prefetch",
+		"raft", "internal/core", "internal/member/apply", "logmanager", "fsm", "snapshot", "transport",
+	},
+	"internal/member/membertest": {
+		"raft", "internal/core", "internal/member", "internal/member/apply", "internal/invariant",
+		"internal/engine/shard", "logmanager", "snapshot",
+	},
+	"test/explore": {
+		"raft", "internal/core", "internal/member", "internal/member/membertest", "ballotbox",
+		"logmanager", "replicator",
+	},
+	"internal/disk/datadir": {
+		"internal/address", "internal/operate/notice",
+		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
+	},
+	"internal/engine/shard": {
+		"raft", "internal/core", "internal/member/apply", "internal/prefetch", "logmanager",
+	},
+	"internal/engine": {
+		"raft", "internal/core", "internal/member/apply", "internal/engine/shard", "logmanager",
+		"internal/prefetch",
+	},
+	"internal/engine/snapshotter": {
+		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport",
+		"internal/bridge",
+	},
+	"internal/hosttest": {"raft", "node", "fsm", "transport"},
+	"internal/engine/replica": {
+		"raft", "internal/core", "internal/member", "internal/core/beat", "internal/operate/health",
+		"internal/engine", "internal/engine/shard", "internal/member/apply",
+		"internal/engine/snapshotter", "internal/prefetch",
+		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
+		"replicator", "logmanager", "fsm", "snapshot", "transport",
+	},
+	// An API over internal/engine/replica: never the core, the engine, the beat or the applier.
+	"node": {
+		"raft", "internal/engine/replica", "replicator", "logmanager", "fsm", "snapshot", "transport",
+		"internal/member",             // the requests, and the numbers of a session
+		"internal/engine/snapshotter", // checks a policy
+		"internal/address", "internal/disk/backupfile", "internal/disk/datadir",
+		"internal/operate/health",
+		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge",
+	},
+	// fsm, rafttest and transport: only in tests
+	"admin": {
+		"internal/disk/backupfile", "internal/operate/balance", "internal/operate/health",
+		"internal/hosttest",
+		"internal/operate/adminjson", "internal/operate/notice",
+		"internal/operate/directory", "internal/operate/clusterhealth", "internal/operate/relay",
+		"raft", "node", "autopilot", "fsm", "rafttest", "transport",
+	},
+	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
+	// rafttest, the transports and autopilot: only in tests
+	"internal/bridge": {"raft", "fsm"},
+	"typed": {
+		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
+		"transport/tcptransport", "internal/bridge",
+	},
+	"typed/internal/pack":  {"typed/internal/btree"},
+	"typed/internal/btree": nil,
+	"service": {
+		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
+		"internal/bridge",
+		"service/internal/owner", "internal/vfs", "service/internal/statefulset",
+		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth",
+		"internal/address", "internal/net/mesh", // to read certificates as the transport does
+		"cluster", "internal/operate/directory", // a program without RunCluster links neither
+		"transport", "rafttest", // only in tests
+	},
+	// for users, who can't open these stores on a disk that loses power
+	"rafttest": {
+		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",
+		"internal/sim", "internal/sim/record", // for users, too
+		"internal/member/apply", // says which results a session keeps
+		"typed",                 // only in tests
+	},
+	"internal/sim": {
+		"raft", "internal/core", "internal/member", "internal/member/apply", "internal/vfs",
+		"internal/invariant", // a violation is reported with its seed
+		"replicator", "fsm", "snapshot", "transport", "internal/operate/health", "logmanager",
+		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
+		"internal/sim/storage", "internal/sim/mistakes", "internal/engine/shard", "internal/core/beat",
+	},
+	"internal/operate/discovery": {"raft", "internal/address"},
+	"internal/operate/policy":    {"raft", "internal/operate/health"},
+	"internal/operate/balance": {
+		"raft", "internal/operate/adminjson", "internal/operate/health", "internal/operate/notice",
+	},
+	"internal/operate/notice": {"raft"},
+	"internal/operate/directory": {
+		"raft", "internal/bridge", "internal/format", "internal/operate/notice",
+	},
+	"cluster": {
+		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
+		"internal/bridge", "internal/logs", "cluster/internal/rpc", "internal/vfs",
+		"internal/operate/directory", "internal/operate/notice",
+		"cluster/internal/repair",
+		"internal/operate/adminjson", "internal/operate/clusterhealth", "internal/operate/relay",
+		"transport/tcptransport", "internal/disk/datadir", // only in tests
+	},
+	"internal/operate/relay":       {"raft"},
+	"service/internal/statefulset": {"raft"},
+	"internal/operate/clusterhealth": {
+		"raft", "node", "autopilot", "internal/operate/adminjson", "internal/operate/directory",
+		"internal/operate/health", "internal/operate/relay",
+	},
+	"cluster/internal/repair": {
+		"internal/bridge",
+		"raft", "node", "admin", "placement", "cluster/internal/rpc", "internal/operate/balance",
+		"internal/operate/directory", "internal/operate/health", "internal/operate/notice",
+	},
+	"test/internal/history": {
+		"raft", "node", "fsm", "transport", "internal/hosttest/fleet", "internal/sim/witness",
+		// only in tests
+		"admin", "autopilot", "placement", "cluster", "snapshot", "typed", "internal/disk/backupfile",
+		"internal/operate/adminjson", "internal/operate/directory", "internal/operate/health",
+		"internal/operate/clusterhealth",
+	},
+	"internal/hosttest/fleet": {"raft", "node", "fsm", "transport", "admin", "placement"},
+	"placement": {
+		"internal/bridge",
+		"raft", "internal/operate/adminjson", "internal/operate/balance", "internal/operate/notice",
+		"internal/hosttest/fleet",           // only in tests
+		"admin", "node", "fsm", "transport", // only in tests
+	},
+	"autopilot": {
+		"raft", "node", "transport", "internal/operate/discovery", "internal/operate/policy",
+		"internal/operate/health", "internal/bridge",
+		"internal/address", "internal/disk/datadir", "internal/vfs",
+		"fsm", // only in tests
+	},
+	"internal/sim/mistakes": {
+		"internal/operate/discovery", "internal/operate/policy", "internal/operate/health",
+		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
+		"internal/member/membertest", "internal/sim/witness", // for its list of excuses
+	},
+	"internal/sim/storage": {
+		"internal/engine/shard",
+		"raft", "internal/core", "internal/member/apply", "internal/vfs", "logmanager", "fsm", "snapshot",
+		"internal/member", // what decides about snapshots, as it ships
+		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
+	},
+	"internal/sim/witness":  {"raft", "internal/core", "logmanager"},
+	"internal/sim/swarm":    {"raft", "internal/core", "replicator", "internal/sim/witness"},
+	"internal/sim/record":   {"raft", "internal/sim/witness", "internal/sim/swarm"},
+	"internal/sim/register": {"raft", "fsm", "internal/sim/witness"},
+}
+
+// testsMayImport is what a test of any package may import in addition.
+var testsMayImport = []string{
+	"internal/test/bubble", "internal/net/certs/certstest", "internal/net/mesh/meshtest",
+	"raft", "internal/vfs", "internal/invariant", "transport/transporttest",
+}
+
+// publicOnly are the directories that show what a user can do, and import only what a user may.
+var publicOnly = []string{"examples", "test/compat"}
+
+// programs are the directories that no package of the library imports. They need no entry in the
+// import table.
+var programs = []string{"examples", "cmd", "test"}
+
+// soleImporters are the third-party modules that only these directories of the core module may
+// import, apart from programs.
+var soleImporters = map[string][]string{
+	"google.golang.org/grpc": {"transport/grpctransport", "admin/grpchealth",
+		"internal/net/mesh"}, // only in tests, see TestTCPTransportDependencies
+	"google.golang.org/protobuf": {"transport/grpctransport"},
+	"go.etcd.io/bbolt":           {"logmanager/boltlog"},
+	"github.com/spf13/cobra":     {"cmd/raftctl"},
+}
+
+// notForUsers are importable, but only tests, examples and go.mod files refer to them.
+var notForUsers = []string{
+	"bench", "examples", "test", "tools",
+	"contrib/hashicorp/bench", "contrib/hashicorp/check", "contrib/hashicorp/upstream",
+	"contrib/prometheus/check", "contrib/sofajraft/sofatest",
+}
+
+// public reports whether the file belongs to a package that users import, or to its tests.
+func (f *goFile) public() bool {
+	return f.ast.Name.Name != "main" && !f.in(notForUsers...) &&
+		!slices.Contains(strings.Split(f.dir, "/"), "internal")
+}
+
+func importTable(t *tree) []string {
+	var out []string
+	for _, f := range t.sources {
+		if !f.core {
+			continue
+		}
+		if _, known := mayImport[f.dir]; !known && !f.in(programs...) {
+			out = append(out, f.path+": package "+f.dir+" is not in the import table; "+
+				"add it to test/tidy/imports_test.go and docs/internals/PACKAGES.md")
+			continue
+		}
+		for _, s := range f.ast.Imports {
+			p, _ := strconv.Unquote(s.Path.Value)
+			if s.Name != nil && s.Name.Name == "." {
+				out = append(out, f.at(s)+": a dot import hides where names come from; name them")
+			}
+			if why := forbidden(f, p); why != "" {
+				out = append(out, f.at(s)+": "+why)
+			}
+		}
+	}
+	return out
+}
+
+// forbidden returns why the file may not import the package, or "" if it may.
+func forbidden(f *goFile, p string) string {
+	for _, prefix := range sorted(soleImporters) {
+		if (p == prefix || strings.HasPrefix(p, prefix+"/")) && !f.in(programs...) &&
+			!slices.Contains(soleImporters[prefix], f.dir) {
+			return "only " + strings.Join(soleImporters[prefix], " and ") + " may import " + prefix
+		}
+	}
+	ours, ok := strings.CutPrefix(p, module+"/")
+	if !ok {
+		return ""
+	}
+	if f.test && (ours == "internal/test/launch" || ours == "internal/netproxy") {
+		return "" // they know nothing of the library, so the tests of examples may use them, too
+	}
+	example := f.test && strings.HasPrefix(path.Base(f.path), "example")
+	if example && f.public() && !strings.Contains(ours, "internal/") {
+		return "" // an example is a user's program
+	}
+	if f.in(publicOnly...) {
+		top := strings.Split(f.dir, "/")[0]
+		if strings.HasPrefix(ours, "internal/") && !strings.HasPrefix(ours, top) {
+			return f.dir + " shows what a user can do: it may not import " + ours
+		}
+		return ""
+	}
+	if f.in(programs...) || slices.Contains(mayImport[f.dir], ours) || ours == f.dir {
+		return ""
+	}
+	if ours == "internal/envelope" {
+		return "" // a part of raft.Message
+	}
+	if ours == "internal/message" && slices.Contains(mayImport[f.dir], "raft") {
+		return "" // the messages that members exchange
+	}
+	if ours == "internal/format" && slices.Contains(mayImport[f.dir], "raft") {
+		return "" // the errors of everybody who decodes stored data
+	}
+	if f.test && (f.dir == "node" || path.Dir(ours) == f.dir ||
+		slices.Contains(testsMayImport, ours)) {
+		return ""
+	}
+	return f.dir + " may not import " + ours + "; declare a small interface here and let node " +
+		"or core pass the implementation, or change the import table with a reason"
+}
+
+func TestImportTable(t *testing.T) {
+	imports := func(p string) string { return "package x\nimport _ \"" + p + "\"\n" }
+	enforce(t, importTable,
+		files{
+			"fsm/a.go":                     imports(module + "/raft"),
+			"fsm/a_test.go":                imports(module + "/internal/vfs"),
+			"fsm/example_test.go":          imports(module + "/node"),
+			"node/a_test.go":               imports(module + "/transport/grpctransport"),
+			"transport/grpctransport/a.go": imports("google.golang.org/grpc/codes"),
+			"examples/x/main.go":           imports(module + "/node"),
+			"examples/x/main_test.go":      imports(module + "/internal/test/launch"),
+			"examples/y/main.go":           imports("go.etcd.io/bbolt"),
+			"bench/go.mod":                 "module x\n",
+			"bench/a.go":                   imports("google.golang.org/grpc"),
+		},
+		files{"fsm/a.go": imports(module + "/ballotbox")},
+		files{"fsm/a_test.go": imports(module + "/snapshot")},
+		files{"fsm/example_test.go": imports(module + "/internal/core")},
+		files{"raft/a.go": imports(module + "/internal/vfs")},
+		files{"internal/sim/a.go": imports(module + "/node")},
+		files{"internal/sim/a_test.go": imports(module + "/node")},
+		files{"fsm/a.go": "package x\nimport . \"time\"\n"},
+		files{"node/a.go": imports(module + "/transport/grpctransport")},
+		files{"examples/x/main.go": imports(module + "/internal/core")},
+		files{"examples/x/main.go": imports(module + "/internal/test/launch")},
+		files{"node/a_test.go": imports("google.golang.org/grpc/codes")},
+		files{"snapshot/a.go": imports("go.etcd.io/bbolt")},
+		files{"helpers/a.go": "package helpers\n"},
+	)
+}
