@@ -125,7 +125,8 @@ func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 		directory.Command{Delete: &directory.Delete{Name: g.Name, Created: g.Created, ByLog: true}})
 }
 
-// Create implements [clusterhealth.Cluster]. Unlike a program, an operator does not wait for a restore.
+// Create implements [clusterhealth.Cluster]. Unlike a program, an operator does not wait for a
+// restore.
 func (c operated) Create(ctx context.Context, name string) error {
 	if c.dir.group(name).Phase == directory.Restoring {
 		return callError("create", name, raft.NotAppended,

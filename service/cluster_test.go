@@ -116,8 +116,8 @@ func TestLongAPlainServiceDoesNotLinkTheCluster(t *testing.T) {
 	symbols, err := exec.Command("go", "tool", "nm", program).Output()
 	require.NoError(t, err)
 	require.Contains(t, string(symbols), " T github.com/jraft-go/jraft/service.RunMachine")
-	for _, p := range []string{"cluster", "placement", "cluster/internal/rpc", "cluster/internal/repair",
-		"internal/operate/directory"} {
+	for _, p := range []string{"cluster", "placement", "cluster/internal/rpc",
+		"cluster/internal/repair", "internal/operate/directory"} {
 		require.NotRegexp(t, ` T github.com/jraft-go/jraft/`+p+`\.[^i]`, string(symbols)) // but init
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Package clusterhealth merges what the replicas of a group say. This file adds what only raftctl knows:
-// which addresses it has asked, and what the details of a status show.
+// Package clusterhealth merges what the replicas of a group say. This file adds what only raftctl
+// knows: which addresses it has asked, and what the details of a status show.
 
 type finding = adminjson.Finding
 
@@ -82,10 +82,11 @@ func (v *view) absent(id raft.PeerID) finding {
 	case v.detailed:
 		return finding{}
 	case v.asked(id):
-		return found(id, clusterhealth.KindMissing, "is a member, but does not have the group: check its "+
-			"directory. If the data is lost, raftctl rebalance copies it back")
+		return found(id, clusterhealth.KindMissing, "is a member, but does not have the group: "+
+			"check its directory. If the data is lost, raftctl rebalance copies it back")
 	}
-	return found(id, clusterhealth.KindUnasked, "has not answered: see that it runs, and name its address")
+	return found(id, clusterhealth.KindUnasked,
+		"has not answered: see that it runs, and name its address")
 }
 
 // whyNoLeader counts the voters that answer, in a detailed view.

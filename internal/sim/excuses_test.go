@@ -47,6 +47,6 @@ func TestExcusesAreUsed(t *testing.T) {
 		return err
 	}
 	require.NoError(t, filepath.WalkDir(".", visit))
-	require.NoError(t, filepath.WalkDir("../test/internal/history", visit))
+	require.NoError(t, filepath.WalkDir("../../test/internal/history", visit))
 	require.Len(t, used, int(witness.Excuses))
 }

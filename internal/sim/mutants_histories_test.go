@@ -166,7 +166,8 @@ const mutantHistories = 300
 func catchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list),
 		func(m mutant) bool { return caught[m.name].seed == 0 })
-	programs := plant(t, "../test/internal/history", list, "-test.run", "TestHistories", "-histories", "1")
+	programs := plant(t, "../../test/internal/history", list,
+		"-test.run", "TestHistories", "-histories", "1")
 	raftctl := filepath.Join(t.TempDir(), "raftctl.exe")
 	if slices.ContainsFunc(list, func(m mutant) bool { return caught[m.name].system == "cluster" }) {
 		out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", raftctl,

@@ -49,7 +49,7 @@ var (
 // must show the same fault.
 func searchAll(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return searched[m.name] == "" })
-	programs := plant(t, "../test/explore", list, "-test.run", "TestExplore$/^founding$")
+	programs := plant(t, "../../test/explore", list, "-test.run", "TestExplore$/^founding$")
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()

@@ -1,6 +1,6 @@
-// Package clusterhealth gives the one verdict on a cluster that its page, raftctl and its metrics show.
-// Any process can give it: it asks all others how their replicas are, and holds the answers against
-// its copy of the directory. That needs no quorum, and wakes no group.
+// Package clusterhealth gives the one verdict on a cluster that its page, raftctl and its metrics
+// show. Any process can give it: it asks all others how their replicas are, and holds the answers
+// against its copy of the directory. That needs no quorum, and wakes no group.
 //
 // It is also where package admin and package cluster meet, so that neither imports the other.
 package clusterhealth
