@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -43,7 +43,7 @@ type beatTap struct {
 }
 
 func (b *beatTap) Send(addr string, msgs []raft.Message) {
-	if msgs[0].Group != beat.Group {
+	if msgs[0].Group != liveness.Group {
 		for b.sent.Add(int64(len(msgs))); b.hung.Load(); {
 			time.Sleep(time.Second)
 		}

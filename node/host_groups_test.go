@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -142,7 +142,7 @@ func TestHostRefusesOptions(t *testing.T) {
 		b := r.boxes[0]
 		n := b.start("g", BootstrapIfEmpty)
 		o := n.opts
-		o.Group, o.Cluster, o.Store, o.Snapshots = beat.Group, "c", b.runtime.Log(), &snapshot.Files{}
+		o.Group, o.Cluster, o.Store, o.Snapshots = liveness.Group, "c", b.runtime.Log(), &snapshot.Files{}
 		o.MaxCommandBytes = 33 << 20
 		_, err := b.Start(o)
 		for _, field := range []string{

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -20,7 +20,7 @@ func (e *eager) install(b *box) { e.Transport, b.options.Transport = b.options.T
 
 func (e *eager) Register(m transport.Member, h transport.Handler) error {
 	err := e.Transport.Register(m, h)
-	if s, ok := h.(transport.Server); ok && err == nil && m.Group != beat.Group {
+	if s, ok := h.(transport.Server); ok && err == nil && m.Group != liveness.Group {
 		e.registered(s)
 	}
 	return err

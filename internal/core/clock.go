@@ -3,8 +3,8 @@ package core
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
 	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -90,7 +90,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 }
 
 // keepBeatReading replaces a peer's reading by that of its last beat.
-func (c *Core) keepBeatReading(from raft.PeerID, link *beat.Link) {
+func (c *Core) keepBeatReading(from raft.PeerID, link *liveness.Link) {
 	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
 		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))
 	}

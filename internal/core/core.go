@@ -9,9 +9,9 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/addresses"
-	"github.com/jraft-go/jraft/internal/core/beat"
 	"github.com/jraft-go/jraft/internal/core/clock"
-	"github.com/jraft-go/jraft/internal/core/notes"
+	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
@@ -34,7 +34,7 @@ type Options struct {
 	// 0, or the election timeout, silence raises no suspicion.
 	SuspicionTimeout time.Duration
 	// Links is set in a Host, whose groups sleep while they are idle: see links.go.
-	Links *beat.Links
+	Links *liveness.Links
 
 	// Foreign: members of another Raft library take part, see foreign.go.
 	Foreign   bool
@@ -54,7 +54,7 @@ type Options struct {
 	// StrictMembership: a member with data believes no stranger, see identity_doubt.go.
 	StrictMembership bool
 
-	Version        uint32            // of the state machine, see package notes
+	Version        uint32            // of the state machine, see package metadata
 	Labels         map[string]string // valid, and never changed
 	VerifyInterval time.Duration     // between comparisons of the states; 0: on request
 	// Schema says what the state machine can decode, see schema.go; empty: it does not say.
@@ -111,7 +111,7 @@ type Core struct {
 	wall      clock.Wall
 	clocks    clock.Group
 	observer  observe.Self
-	notes     notes.Own
+	notes     metadata.Own
 	addresses addresses.Book
 
 	soundness soundness
@@ -264,7 +264,7 @@ func New(
 		verifyFrom += c.jitter(o.VerifyInterval / 2)
 	}
 	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
-	c.notes = notes.NewOwn(self, verifyFrom)
+	c.notes = metadata.NewOwn(self, verifyFrom)
 	c.seen = c.situation()
 	return c, nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -57,7 +57,7 @@ func (l lineup) lot(id raft.PeerID) uint64 {
 	if l.group == DefaultGroup {
 		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
 	}
-	return beat.Lot(l.group, id)
+	return liveness.Lot(l.group, id)
 }
 
 // priority returns the priority that a member has now. One whose state has diverged does not lead,

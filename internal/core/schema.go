@@ -3,7 +3,7 @@ package core
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/core/notes"
+	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -18,7 +18,7 @@ import (
 // ownSchema returns the schema that this member makes known in a configuration; empty: none.
 func (c *Core) ownSchema(conf *raft.Configuration) string {
 	if conf.Life == 0 || conf.Life == message.PortableLife ||
-		!notes.SchemaFits(c.o.Schema, notes.MaxBytes(c.o.MaxEntryBytes)) {
+		!metadata.SchemaFits(c.o.Schema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
 		return ""
 	}
 	return c.o.Schema
@@ -32,10 +32,11 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
-	if own == "" || own == notes.SchemaOf(conf, c.o.ID) || c.arriving() || c.hasBacklog() {
+	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || c.arriving() || c.hasBacklog() {
 		return ""
 	}
-	if c.role != Leader && (c.tail.Last().Term != c.term() || notes.SchemaOf(conf, c.leader) == "") {
+	if c.role != Leader &&
+		(c.tail.Last().Term != c.term() || metadata.SchemaOf(conf, c.leader) == "") {
 		return ""
 	}
 	return own
@@ -72,14 +73,14 @@ func (c *Core) tendSchemas() {
 // owesSchema reports whether a peer has just agreed to found the group, and has no schema yet.
 func (c *Core) owesSchema(p *follower) bool {
 	conf := c.configuration()
-	return conf.Incarnation(p.ID) != 0 && p.schema == "" && notes.SchemaOf(conf, p.ID) == ""
+	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == ""
 }
 
 // openSchemas says in the first entry of a term whether this leader notes schemas. It replaces none
 // of its own yet, because it may not have applied its log.
 func (c *Core) openSchemas(first *raft.Configuration) {
-	if own := c.ownSchema(first); own == "" || notes.SchemaOf(first, c.o.ID) == "" {
-		notes.SetSchema(first, c.o.ID, own, notes.MaxBytes(c.o.MaxEntryBytes))
+	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
+		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
 	}
 }
 
@@ -92,16 +93,16 @@ func (c *Core) hasSchemaNews() bool {
 // noteSchemas adds the reported schemas to a configuration that is about to be appended, and
 // reports whether that has changed it.
 func (c *Core) noteSchemas(next *raft.Configuration) (changed bool) {
-	maxBytes := notes.MaxBytes(c.o.MaxEntryBytes)
+	maxBytes := metadata.MaxBytes(c.o.MaxEntryBytes)
 	if own := c.schemaNews(); own != "" {
-		changed = notes.SetSchema(next, c.o.ID, own, maxBytes)
+		changed = metadata.SetSchema(next, c.o.ID, own, maxBytes)
 	}
 	for _, p := range c.leading.peers {
 		if p.schema == "" {
 			continue
 		}
-		changed = notes.SetSchema(next, p.ID, p.schema, maxBytes) || changed
-		if notes.SchemaOf(next, p.ID) == p.schema {
+		changed = metadata.SetSchema(next, p.ID, p.schema, maxBytes) || changed
+		if metadata.SchemaOf(next, p.ID) == p.schema {
 			p.schema = ""
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -15,8 +15,8 @@ import (
 // hosts is a cluster whose members run in Hosts. They get a turn only when they are owed one.
 type hosts struct {
 	*cluster
-	tables      map[raft.PeerID]*beat.Table // nil: the process is down, or no Host
-	levels      map[raft.PeerID]beat.Levels
+	tables      map[raft.PeerID]*liveness.Table // nil: the process is down, or no Host
+	levels      map[raft.PeerID]liveness.Levels
 	drop        func(m *raft.Message) bool // of beats, too
 	runs        uint32
 	sent, turns int // messages of the group; turns without one
@@ -24,13 +24,13 @@ type hosts struct {
 
 // newHosts starts a, b and c. Adjust may take a member out of its Host.
 func newHosts(t *testing.T, adjust func(*Options)) *hosts {
-	h := &hosts{tables: map[raft.PeerID]*beat.Table{}, levels: map[raft.PeerID]beat.Levels{}}
+	h := &hosts{tables: map[raft.PeerID]*liveness.Table{}, levels: map[raft.PeerID]liveness.Levels{}}
 	h.drop = func(*raft.Message) bool { return false }
 	h.cluster = newClusterOf(t, func(o *Options) {
 		o.SuspicionTimeout = 3 * testHeartbeat
 		if h.tables[o.ID] == nil {
 			h.runs++
-			h.tables[o.ID] = beat.New(0, beat.Options{
+			h.tables[o.ID] = liveness.New(0, liveness.Options{
 				ID: o.ID, Addr: "there", Run: h.runs, ElectionTimeout: testElection,
 				HeartbeatInterval: testHeartbeat, SuspicionTimeout: o.SuspicionTimeout,
 			})
@@ -51,7 +51,7 @@ func newHosts(t *testing.T, adjust func(*Options)) *hosts {
 }
 
 func (h *hosts) run(d time.Duration) {
-	var out beat.Output
+	var out liveness.Output
 	for end := h.now + d; h.now < end; {
 		h.now += testHeartbeat / 5
 		for _, m := range h.members {
@@ -156,7 +156,7 @@ func TestNothingButLivenessRestsOnTheBeat(t *testing.T) {
 	h := newHosts(t, func(o *Options) { o.LeaseReads = true })
 	h.requireSleep()
 	leader, _ := h.roles()
-	h.drop = func(m *raft.Message) bool { return m.Group != beat.Group }
+	h.drop = func(m *raft.Message) bool { return m.Group != liveness.Group }
 
 	h.turn(leader).propose("x")
 	leader.LeaseRead(h.now, 1)
@@ -187,7 +187,7 @@ func TestSleepingLeaderIsReplaced(t *testing.T) {
 		}, 3 * testHeartbeat},
 		"its disk hangs": {func(h *hosts, m *member) {
 			m.hold = true
-			h.levels[m.id] = beat.Levels{Lag: time.Hour}
+			h.levels[m.id] = liveness.Levels{Lag: time.Hour}
 			h.run(5 * testElection)
 		}, 3 * testHeartbeat},
 		"it hears nobody": {func(h *hosts, m *member) {
@@ -295,7 +295,7 @@ func TestMembersOutsideHostsKeepTheGroupAwake(t *testing.T) {
 		})
 		leader, _ := h.roles()
 		h.drop = func(m *raft.Message) bool {
-			require.False(t, m.To == plain && m.Group == beat.Group)
+			require.False(t, m.To == plain && m.Group == liveness.Group)
 			if b, ok := m.Body.(*message.Heartbeat); ok && h.member(m.To).o.Revision == 0 {
 				require.Zero(t, b.Bond)
 			}
@@ -380,7 +380,7 @@ func TestGroupsChooseDifferentLeaders(t *testing.T) {
 	for i := range 30 {
 		h := newHosts(t, func(o *Options) {
 			o.Group = raft.GroupID(fmt.Sprint("g", i))
-			o.Links = beat.New(0, beat.Options{Run: 1}).Join(o.Group)
+			o.Links = liveness.New(0, liveness.Options{Run: 1}).Join(o.Group)
 		})
 		first, _ := h.roles()
 		successions[string(first.id+first.successor())] = true

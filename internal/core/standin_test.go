@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -23,7 +23,7 @@ func TestStandInOfAHostThatLags(t *testing.T) {
 		}
 		h.run(3 * testElection)
 		for _, m := range h.members {
-			h.levels[m.id] = beat.Levels{Lag: lag}
+			h.levels[m.id] = liveness.Levels{Lag: lag}
 		}
 		term := leader.term()
 		h.kill(leader)

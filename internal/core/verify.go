@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The inputs and the schedule of comparisons of the states. Package notes compares.
+// The inputs and the schedule of comparisons of the states. Package metadata compares.
 
 // Digested reports the digest of this member's state, for a pending comparison that it has applied.
 func (c *Core) Digested(now time.Duration, d message.Digest) {

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/notes"
+	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// What the group's version lets in: commands, and new voters. Package notes raises it.
+// What the group's version lets in: commands, and new voters. Package metadata raises it.
 
 // WithholdVersions keeps the group's version that far below Options.Version. The member's Host may
 // have to go back to an earlier program, because other groups of it wait for their upgrade.
@@ -35,7 +35,7 @@ func (c *Core) admitVersion(needs uint32) error {
 		return nil
 	}
 	if has := c.tail.ConfigurationAt(c.box.Commit()).Version; has < needs {
-		return notes.ErrVersion(needs, has, c.configuration(), c.o.Links != nil)
+		return metadata.ErrVersion(needs, has, c.configuration(), c.o.Links != nil)
 	}
 	return nil
 }

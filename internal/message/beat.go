@@ -5,7 +5,8 @@ import "time"
 // BeatBuckets is into how many parts a [Beat] divides the groups. It is part of the wire format.
 const BeatBuckets = 256
 
-// Beat is the heartbeat between two Hosts, whatever the number of their groups. See package beat.
+// Beat is the heartbeat between two Hosts, whatever the number of their groups. See package
+// liveness.
 type Beat struct {
 	Run   uint32 // drawn at each start of the sender; never 0
 	Seq   uint64 // rises with each beat of a run

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -86,7 +86,7 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	if err != nil && (m.crashIfPoweredOff(err) || m.failedToApply(err)) {
 		return
 	}
-	if broken := (*witness.Broken)(nil); errors.As(err, &broken) { // the applier has recovered it
+	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the applier has recovered it
 		m.c.check(false, broken.Invariant, "%s", broken.What)
 	}
 	m.c.check(err == nil, "I22 exactly-once apply", "m%d: %v", m.Index, err)

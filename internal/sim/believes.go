@@ -6,7 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -26,7 +26,7 @@ func (m *member) noteAssurance(msg *raft.Message) {
 		}
 	case *message.Members:
 		counts := func(k *raft.Configuration) bool {
-			return k.IsVoter(msg.From) && witness.Listed(k, msg.From) == msg.Envelope.Incarnation
+			return k.IsVoter(msg.From) && checkers.Listed(k, msg.From) == msg.Envelope.Incarnation
 		}
 		if counts(&m.Status.Configuration) && counts(m.c.history.Members()) &&
 			b.Configuration.Index == m.Status.Configuration.Index {
@@ -42,10 +42,10 @@ func (m *member) noteAssurance(msg *raft.Message) {
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||
-		witness.Quorum(&s.Configuration, func(id raft.PeerID) bool {
+		checkers.Quorum(&s.Configuration, func(id raft.PeerID) bool {
 			at, answered := m.answeredAt[id]
 			return answered && at > since ||
-				id == m.ID && witness.Listed(&s.Configuration, id) == s.Incarnation
+				id == m.ID && checkers.Listed(&s.Configuration, id) == s.Incarnation
 		})
 }
 
@@ -61,6 +61,6 @@ func (m *member) believesStrangers() bool {
 	case m.assured():
 		return false
 	}
-	noVote := !witness.Same(s.Incarnation, witness.Listed(&s.Configuration, m.ID))
+	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
 	return !m.c.strict() || noVote && !s.WasCurrent // it may replay old history
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -67,7 +67,7 @@ func (o *operator) act() {
 	}
 	switch {
 	case transfer && user:
-		m.userCalls(&witness.Call{Transfer: true, To: c.transferTarget(whom)}, 0, patience)
+		m.userCalls(&checkers.Call{Transfer: true, To: c.transferTarget(whom)}, 0, patience)
 		return
 	case transfer:
 		c.askTransfer(m, c.transferTarget(whom))
@@ -81,7 +81,7 @@ func (o *operator) act() {
 		ifIndex = conf.Index - raft.Index(record.Bit(stale < 0.05 && conf.Index > 1))
 	}
 	if user { // admin.receive checks survivesChange
-		m.userCalls(&witness.Call{Edits: edits}, ifIndex, patience)
+		m.userCalls(&checkers.Call{Edits: edits}, ifIndex, patience)
 	} else if !c.survivesChange(m, edits) {
 		return
 	} else {
@@ -104,7 +104,7 @@ func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 	conf := m.machine.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)
 	return err != nil ||
-		!c.history.Excuse(witness.LostMajority, !c.majorityKeepsDirectories(m, target.Voters, nil))
+		!c.history.Excuse(checkers.LostMajority, !c.majorityKeepsDirectories(m, target.Voters, nil))
 }
 
 // transferTarget draws a target for a transfer of leadership; empty: the leader chooses.
@@ -122,8 +122,8 @@ func (c *Cluster) transferTarget(u float64) raft.PeerID {
 // askChange asks a member for a change. The caller stops waiting after a while; 0: never.
 func (c *Cluster) askChange(
 	m *member, edits []message.Edit, ifIndex raft.Index, patience time.Duration,
-) *witness.Request {
-	r := &witness.Request{Life: m.Life}
+) *checkers.Request {
+	r := &checkers.Request{Life: m.Life}
 	ask := func() {
 		s := m.machine.Status()
 		r = c.history.Ask(m.Member, &s, edits)
@@ -183,8 +183,8 @@ func expectedRefusal(err error) bool {
 }
 
 // askTransfer asks a member to transfer its leadership.
-func (c *Cluster) askTransfer(m *member, to raft.PeerID) *witness.Request {
-	r := &witness.Request{Life: m.Life}
+func (c *Cluster) askTransfer(m *member, to raft.PeerID) *checkers.Request {
+	r := &checkers.Request{Life: m.Life}
 	ask := func() {
 		s := m.machine.Status()
 		r = c.history.AskTransfer(m.Member, &s, to)

@@ -8,15 +8,15 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // op is an operation of a client at a member.
 type op struct {
-	witness.Op
+	checkers.Op
 	client *client // nil: a script or the liveness phase waits for it
 	m      *member
 	chunk  *chunk // nil: not a chunk of a backup
@@ -97,7 +97,7 @@ func (cl *client) settled(o *op) {
 
 func (c *Cluster) newOp(cl *client, m *member, key int, write bool) *op {
 	o := &op{client: cl, m: m}
-	o.Op = witness.Op{Member: m.Member, Write: write, Key: key, Start: c.now}
+	o.Op = checkers.Op{Member: m.Member, Write: write, Key: key, Start: c.now}
 	c.history.Begin(&o.Op)
 	c.ops = append(c.ops, o)
 	m.open = append(m.open, o)
@@ -134,7 +134,7 @@ func (c *Cluster) writeTo(m *member, x commands) *op { return c.write(nil, m, 0,
 
 // writeOne has a member propose a single small command.
 func (c *Cluster) writeOne(m *member) *op {
-	return c.writeTo(m, commands{n: 1, bytes: witness.CommandHead})
+	return c.writeTo(m, commands{n: 1, bytes: checkers.CommandHead})
 }
 
 // propose gives commands to the member.
@@ -166,7 +166,7 @@ func (m *member) onPlaced(p *core.Placed) {
 		record.Bit(p.Unknown))
 	m.c.history.Placed(&o.Op, p)
 	if p.Err == nil {
-		o.Fate, o.At = witness.Placed, p.At
+		o.Fate, o.At = checkers.Placed, p.At
 	}
 }
 
@@ -174,9 +174,9 @@ func (m *member) onPlaced(p *core.Placed) {
 func (o *op) Refused(outcome raft.Outcome, err error) {
 	o.err = err
 	if outcome == raft.NotAppended {
-		o.settle(witness.NotAppended)
+		o.settle(checkers.NotAppended)
 	} else {
-		o.settle(witness.Unknown)
+		o.settle(checkers.Unknown)
 	}
 }
 
@@ -186,13 +186,13 @@ func (o *op) Applied(at raft.LogID, value any, err error) {
 	switch {
 	case err == nil && o.visit != nil:
 		o.visit.answered(o, at, value)
-		o.settle(witness.Acked)
+		o.settle(checkers.Acked)
 	case err == nil && o.chunk != nil:
 		o.chunk.applied(at, value)
-		o.settle(witness.Acked)
+		o.settle(checkers.Acked)
 	case err == nil:
 		c.history.Acked(&o.Op, at, value)
-		o.settle(witness.Acked)
+		o.settle(checkers.Acked)
 	default:
 		c.check(!errors.Is(err, apply.ErrNotKept) || at.Index <= o.m.snapshots.Restored,
 			"I21 one outcome", "m%d has not kept the result of write %d: %v", o.m.Index, o.Serial, err)
@@ -215,25 +215,25 @@ func (m *member) onReads(_ time.Duration, group []*decide.Read, answer core.Read
 // served notes the index that a read has to wait for.
 func (o *op) served(i raft.Index) {
 	o.m.c.history.Served(&o.Op, i)
-	o.Fate, o.At.Index = witness.Placed, i
+	o.Fate, o.At.Index = checkers.Placed, i
 }
 
 // Ready implements member.Reader.
 func (o *op) Ready(err error) {
 	if err != nil {
-		o.settle(witness.NotAppended)
+		o.settle(checkers.NotAppended)
 		return
 	}
 	s := o.m.snapshots
 	o.m.c.history.Read(&o.Op, s.Machine.Cells[o.Key], s.At())
-	o.settle(witness.Acked)
+	o.settle(checkers.Acked)
 }
 
 // Abandoned implements member.Reader. A read is checked even if its client has moved on.
 func (o *op) Abandoned() bool { return false }
 
 // settle ends an operation with its outcome.
-func (o *op) settle(f witness.Fate) {
+func (o *op) settle(f checkers.Fate) {
 	c := o.m.c
 	o.Fate, o.End = f, c.now
 	if i := slices.Index(o.m.open, o); i >= 0 {
@@ -252,9 +252,9 @@ func (o *op) settle(f witness.Fate) {
 // crashed ends an operation of a member that went down. Nobody knows what became of a write.
 func (o *op) crashed() {
 	if o.Write {
-		o.settle(witness.Unknown)
+		o.settle(checkers.Unknown)
 	} else {
-		o.settle(witness.NotAppended)
+		o.settle(checkers.NotAppended)
 	}
 }
 

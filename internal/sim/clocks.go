@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // clocks are what is special about the clocks of one machine. Both run at the same rate.
@@ -38,7 +38,7 @@ func (m *member) endSuspension() {
 // hide another that comes soon after it, and nothing inside a machine could notice that.
 func (m *member) mayDisturb(d time.Duration) bool {
 	if !m.up() || m.paused ||
-		m.c.history.Excuse(witness.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {
+		m.c.history.Excuse(checkers.HiddenClockJump, m.disturbed || m.c.now < m.steadyAt) {
 		return false
 	}
 	m.disturbed, m.steadyAt = true, m.c.now+d+2*m.c.swarm.Election

@@ -8,9 +8,9 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -39,7 +39,7 @@ type Cluster struct {
 	clients  []*client
 	ops      []*op // by serial - 1
 	restores []*restore
-	history  *witness.History
+	history  *checkers.History
 	first    raft.Configuration
 	report   record.Report
 	firing   bool // faults may fire
@@ -112,7 +112,7 @@ func Run(cfg Config) (r record.Report) {
 func (c *Cluster) failure(p any) *record.Failure {
 	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil}
 	switch v := p.(type) {
-	case *witness.Broken:
+	case *checkers.Broken:
 		f.Invariant, f.What = v.Invariant, v.What
 	case *invariant.Violation:
 		f.Invariant, f.What = v.What, v.Error()
@@ -149,11 +149,11 @@ func (c *Cluster) build() {
 		c.Budget = eventBudget
 	}
 	n := c.swarm.Machines()
-	var watched []*witness.Member
+	var watched []*checkers.Member
 	for i := range n {
-		watched = append(watched, witness.NewMember(i, c.swarm.ID(i)))
+		watched = append(watched, checkers.NewMember(i, c.swarm.ID(i)))
 	}
-	c.history = witness.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
+	c.history = checkers.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
 	c.history.Results, c.history.Databases = c.swarm.Results, c.swarm.Databases != 0
 	c.histories = append(c.histories, c.history)
 	for _, w := range watched {

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -40,7 +40,7 @@ func (c *Cluster) degraded() {
 		}
 	}
 	must, changes := c.mustServe(d.Served), mostChanges
-	if c.history.Excuse(witness.HostileLearner, c.hostileLearner() && d.Changed > changes) {
+	if c.history.Excuse(checkers.HostileLearner, c.hostileLearner() && d.Changed > changes) {
 		changes *= 2 + int((c.now-began)/(9*c.swarm.Election)) // for each term that it may end
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
@@ -95,7 +95,7 @@ func (c *Cluster) silenceHostile() {
 // leader's term once in ten election timeouts.
 func (c *Cluster) mustServe(served int) int {
 	const usual = servingTries * 9 / 10
-	if c.history.Excuse(witness.HostileLearner, served < usual && c.hostileLearner()) {
+	if c.history.Excuse(checkers.HostileLearner, served < usual && c.hostileLearner()) {
 		return servingTries * 2 / 3
 	}
 	return usual
@@ -128,9 +128,9 @@ func (c *Cluster) tryWrite() {
 	d.Asked++
 	if l := c.leader(); l != nil {
 		o, applied := c.writeOne(l), l.Status.Applied
-		c.runWhile(func() bool { return o.Fate == witness.Open || o.Fate == witness.Placed },
+		c.runWhile(func() bool { return o.Fate == checkers.Open || o.Fate == checkers.Placed },
 			c.now+w.Election+10*c.roundTime())
-		if o.Fate == witness.Acked {
+		if o.Fate == checkers.Acked {
 			d.Served++
 		}
 		c.checkVerdict(l, o.Fate, l.Status.Applied > applied)

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -20,7 +20,7 @@ func (l *link) disconnect() {
 	from, to := l.c.members[l.from], l.c.members[l.to]
 	l.c.after(at-l.c.now, func() {
 		if to.host != nil && !l.isCut(control) {
-			to.host.streamEnded(from, (*beat.Table).StreamBroken, decide.StreamBroken)
+			to.host.streamEnded(from, (*liveness.Table).StreamBroken, decide.StreamBroken)
 			return
 		}
 		if !to.up() || l.isCut(control) {
@@ -44,7 +44,7 @@ func (l *link) reset(reconnect time.Duration) {
 	l.c.after(reconnect, l.c.cut([]int{l.from}, []int{l.to}))
 	to.after(max(l.lastAt[control], l.lastAt[bulk], l.c.now)-l.c.now+1, func() {
 		if to.host != nil {
-			to.host.streamEnded(from, (*beat.Table).StreamReset, decide.StreamReset)
+			to.host.streamEnded(from, (*liveness.Table).StreamReset, decide.StreamReset)
 		} else if to.up() {
 			to.note("reset", uint64(from.Index))
 			to.streamEvent(decide.StreamReset, from)

@@ -11,7 +11,7 @@
 //
 // A further phase runs several such groups on hosts, which share a shard, a beat and a log.
 //
-// After every step of a member, package witness checks the invariants of
+// After every step of a member, package checkers tests the invariants of
 // docs/internals/INVARIANTS.md.
 // docs/internals/SIMULATION.md tells how to use all this.
 package sim

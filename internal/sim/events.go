@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // timeline is the virtual time of a run, and what happens in it. All groups of the run share it.
@@ -12,7 +12,7 @@ type timeline struct {
 	now       time.Duration
 	queue     eventQueue
 	trace     record.Trace
-	histories []*witness.History // one for each group; they are told the time
+	histories []*checkers.History // one for each group; they are told the time
 }
 
 // event is something that happens at a virtual time.

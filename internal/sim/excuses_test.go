@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // A checker excuses only what docs/ASSUMPTIONS.md tells users, and that page names no limit that
@@ -24,10 +24,10 @@ func TestExcusesAreDocumented(t *testing.T) {
 	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(table, -1) {
 		rows = append(rows, row[1])
 	}
-	for e := range witness.Excuses {
+	for e := range checkers.Excuses {
 		names = append(names, e.String())
 	}
-	require.Equal(t, names, rows, "witness/excuses.go and the known limits in docs/ASSUMPTIONS.md")
+	require.Equal(t, names, rows, "checkers/excuses.go and the known limits in docs/ASSUMPTIONS.md")
 }
 
 // An excuse that no checker needs any longer leaves the list.
@@ -41,12 +41,12 @@ func TestExcusesAreUsed(t *testing.T) {
 		file := parse(t, path, string(text))
 		for n := range ast.Preorder(file.syntax) {
 			if call, ok := n.(*ast.CallExpr); ok && strings.HasSuffix(file.of(call.Fun), ".Excuse") {
-				used[strings.TrimPrefix(file.of(call.Args[0]), "witness.")] = true
+				used[strings.TrimPrefix(file.of(call.Args[0]), "checkers.")] = true
 			}
 		}
 		return err
 	}
 	require.NoError(t, filepath.WalkDir(".", visit))
 	require.NoError(t, filepath.WalkDir("../../test/internal/history", visit))
-	require.Len(t, used, int(witness.Excuses))
+	require.Len(t, used, int(checkers.Excuses))
 }

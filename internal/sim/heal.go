@@ -7,8 +7,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,11 +54,11 @@ func (c *Cluster) liveness() {
 // checkPace requires that the cluster has converged in the usual time.
 func (c *Cluster) checkPace(took, handover time.Duration) {
 	h, usual := c.history, c.convergenceBound()/usualShare
-	if h.Excuse(witness.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
+	if h.Excuse(checkers.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
 		took -= handover
 	}
 	c.report.Converged, c.report.Election = took, c.swarm.Election
-	c.check(took <= usual || h.Excuse(witness.ForeignPace, c.Protocol != nil),
+	c.check(took <= usual || h.Excuse(checkers.ForeignPace, c.Protocol != nil),
 		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
@@ -68,8 +68,8 @@ const usualShare = 3
 
 // checkEnd compares what the members have at the end.
 func (c *Cluster) checkEnd() {
-	var group []*witness.Member
-	var back []witness.Shadow
+	var group []*checkers.Member
+	var back []checkers.Shadow
 	var applied []raft.Index
 	var state []uint64
 	for _, m := range c.group() {
@@ -193,7 +193,7 @@ func (c *Cluster) excuse(ok bool) {
 		return !slices.ContainsFunc(l.Status.Peers, waits) && !slices.Contains(c.unhealthy, m) &&
 			(m.host == nil || m.works())
 	}
-	if c.history.Excuse(witness.StateWithheld, !c.isQuorum(&l.Status.Configuration, takesPart)) {
+	if c.history.Excuse(checkers.StateWithheld, !c.isQuorum(&l.Status.Configuration, takesPart)) {
 		panic(errStateWithheld)
 	}
 }
@@ -202,8 +202,8 @@ func (c *Cluster) excuse(ok bool) {
 func (c *Cluster) retryUntilAcked(what string, deadline time.Duration, try func() *op) {
 	for {
 		if o := try(); o != nil {
-			c.runWhile(func() bool { return o.Fate == witness.Open || o.Fate == witness.Placed }, deadline)
-			if o.Fate == witness.Acked {
+			c.runWhile(func() bool { return o.Fate == checkers.Open || o.Fate == checkers.Placed }, deadline)
+			if o.Fate == checkers.Acked {
 				return
 			}
 		}

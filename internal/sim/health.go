@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -43,21 +43,21 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	case !disputed:
 		c.disputed[k] = c.now
 	default:
-		c.check(c.history.Excuse(witness.LateVerdict, c.now-since <= c.verdictDelay()), truthfulVerdict,
+		c.check(c.history.Excuse(checkers.LateVerdict, c.now-since <= c.verdictDelay()), truthfulVerdict,
 			"for %v the verdict %s %s: %+v", c.now-since, k.what, k.about, *v)
 	}
 }
 
 // checkVerdict is called after each of a steady series of writes, under faults that last. A leader
 // that applies a backlog answers late, and its verdict must say that it is behind.
-func (c *Cluster) checkVerdict(l *member, fate witness.Fate, applies bool) {
+func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
 		return
 	}
-	v, acked := l.verdict(), fate == witness.Acked
+	v, acked := l.verdict(), fate == checkers.Acked
 	behind := func(f health.Finding) bool { return f.Member == l.ID && f.Kind == health.Behind }
-	late := fate == witness.Placed && applies && l.Status.Committed == l.Status.Last.Index &&
+	late := fate == checkers.Placed && applies && l.Status.Committed == l.Status.Last.Index &&
 		slices.ContainsFunc(v.Problems, behind)
 	c.dispute(claim{"is green while writes fail at", l.ID}, v.CanCommit && !acked && !late, &v)
 	c.dispute(claim{"is red while writes succeed at", l.ID}, !v.CanCommit && acked, &v)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/shard"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
@@ -35,8 +35,8 @@ type host struct {
 type process struct {
 	shard    *shard.Shard[*member] // nil while the host is down
 	writes   shard.Batch[*member]
-	beat     *beat.Table // nil if the host is down or sleepless
-	beats    beat.Output
+	beat     *liveness.Table // nil if the host is down or sleepless
+	beats    liveness.Output
 	shedding shard.Shedding
 	heard    map[raft.PeerID]lastBeat // for the checkers; looked up, never ranged over
 
@@ -149,7 +149,7 @@ func (h *host) boot() {
 	}
 	m := h.timekeeper()
 	o := &m.c.swarm.Limits
-	h.beat = beat.New(h.clock(), beat.Options{
+	h.beat = liveness.New(h.clock(), liveness.Options{
 		Cluster: o.Cluster, ID: m.ID, Addr: m.addr, Run: uint32(h.draw.Pcg.Uint64()) | 1,
 		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
 		SuspicionTimeout: o.SuspicionTimeout,
@@ -247,7 +247,7 @@ func (h *host) tick() {
 		m.shown.raise(h.s.now, wall)
 	}
 	lag := max(h.volume.Lag(), now-h.shard.Deadline())
-	h.beat.Tick(now, wall, beat.Levels{Lag: lag, DiskFull: core.Full(h.volume.Room())}, &h.beats)
+	h.beat.Tick(now, wall, liveness.Levels{Lag: lag, DiskFull: core.Full(h.volume.Room())}, &h.beats)
 	for i := range h.beats.Beats {
 		h.send(h.beats.Beats[i].Addr, &h.beats.Beats[i].Message)
 	}
@@ -267,7 +267,7 @@ func (h *host) send(addr string, msg *raft.Message) {
 		return
 	}
 	data := transport.Encode(nil, msg)
-	if msg.Group == beat.Group {
+	if msg.Group == liveness.Group {
 		h.beatLinks[to.index].send(data, laneOf(msg), to.receiveBeat)
 		return
 	}
@@ -294,7 +294,7 @@ func (h *host) receiveBeat(data []byte) {
 
 // streamEnded reports the end of a peer's connection to the beat or, without one, to each member.
 func (h *host) streamEnded(
-	peer *member, toBeat func(*beat.Table, time.Duration, raft.PeerID), toCore decide.StreamInput,
+	peer *member, toBeat func(*liveness.Table, time.Duration, raft.PeerID), toCore decide.StreamInput,
 ) {
 	h.after(0, func() {
 		h.note("stream ends", uint64(peer.Index))

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/shard"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,7 +22,7 @@ type tenancy struct {
 	host  *host        // nil: the member has a machine of its own
 	label raft.GroupID // its group, for the trace
 	seat  *shard.Seat[*member]
-	links *beat.Links
+	links *liveness.Links
 
 	askedToShed bool // and has not done so yet
 
@@ -94,7 +94,7 @@ func (m *member) Turn(out *core.Output) (time.Duration, error) {
 
 // Left implements shard.Member.
 func (m *member) Left(err error) {
-	if broken := (*witness.Broken)(nil); errors.As(err, &broken) { // the shard has recovered it
+	if broken := (*checkers.Broken)(nil); errors.As(err, &broken) { // the shard has recovered it
 		m.c.check(false, broken.Invariant, "%s: %s", m.label, broken.What)
 	}
 	if p := (*apply.Panic)(nil); errors.As(err, &p) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -93,7 +93,7 @@ func (h *hostile) act() {
 // the commands of a learner, which are committed.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
-	if !to.up() || h.c.history.Excuse(witness.BelievedStranger, to.believesStrangers()) {
+	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.believesStrangers()) {
 		return false
 	}
 	p, ok := msg.Body.(*message.Propose)
@@ -223,7 +223,7 @@ func (h *hostile) configuration(s *core.Status) raft.Configuration {
 func (h *hostile) entries(prev raft.LogID) (list []raft.Entry) {
 	n, kind := h.draw.Pick(4), h.draw.Pick(6)
 	for i := range n {
-		k, data := raft.EntryCommand, witness.Command(witness.ForgedSerial, 0, 0)
+		k, data := raft.EntryCommand, checkers.Command(checkers.ForgedSerial, 0, 0)
 		switch kind + i {
 		case 0:
 			k, data = raft.EntryNoop, nil
@@ -245,7 +245,7 @@ func (h *hostile) entries(prev raft.LogID) (list []raft.Entry) {
 // command draws a command that a client could have written, a chunk of a backup with unknown flags,
 // or a command of a session with an unknown operation.
 func (h *hostile) command(s *core.Status) message.Command {
-	cmd := message.Command{Data: witness.Command(witness.ForgedSerial, 0, 0)}
+	cmd := message.Command{Data: checkers.Command(checkers.ForgedSerial, 0, 0)}
 	switch kind := h.draw.Unit(); {
 	case kind < 0.3:
 		cmd = message.Command{Kind: raft.EntryRestore, Data: unknownPiece()}

@@ -9,7 +9,7 @@ import (
 )
 
 // site is some hosts and the groups on them. Each group is a [Cluster] with its own clients,
-// operator, faults and witness; its i-th member runs on the i-th host.
+// operator, faults and history; its i-th member runs on the i-th host.
 type site struct {
 	*timeline
 	seed     uint64

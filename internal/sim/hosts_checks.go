@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -29,7 +29,7 @@ const notice = 12
 
 // noteAlone excuses a member that is a quorum by itself from hearing others.
 func (m *member) noteAlone() {
-	if witness.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
+	if checkers.Quorum(&m.Status.Configuration, func(id raft.PeerID) bool { return id == m.ID }) {
 		m.heardAt = m.c.now
 	}
 }
@@ -72,7 +72,7 @@ func (h *host) noteBeat(from *member, b *message.Beat) {
 	next := lastBeat{Beat: *b, ghostUntil: h.heard[from.ID].ghostUntil}
 	if t := from.host.beat; t == nil || t.Self().Run != b.Run {
 		next.ghostUntil = h.s.now + 2*h.s.election
-	} else if good && !from.c.history.Excuse(witness.LateBeat, h.s.now < next.ghostUntil) {
+	} else if good && !from.c.history.Excuse(checkers.LateBeat, h.s.now < next.ghostUntil) {
 		next.goodUntil = h.s.now + from.c.swarm.Limits.SuspicionTimeout*9/10
 	}
 	h.heard[from.ID] = next
@@ -193,7 +193,7 @@ func (s *site) lags(g *Cluster) string {
 			m.Status.Applied != commit || m.Durable.Last() != commit {
 			return fmt.Sprintf("m%d lags", m.Index)
 		}
-		if k := g.history.Members(); k.IsVoter(m.ID) && witness.Listed(k, m.ID) != m.Status.Incarnation {
+		if k := g.history.Members(); k.IsVoter(m.ID) && checkers.Listed(k, m.ID) != m.Status.Incarnation {
 			return fmt.Sprintf("the vote of m%d does not count", m.Index)
 		}
 	}
@@ -204,7 +204,7 @@ func (s *site) lags(g *Cluster) string {
 // timeouts, or has a timer although nobody is out. A member that can't sleep keeps its group awake.
 func (s *site) stirs(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
-	if g.history.Excuse(witness.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
+	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
@@ -212,7 +212,7 @@ func (s *site) stirs(g *Cluster) string {
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
 	for _, m := range s.working(g) {
-		if s.now-m.sentAt < 2*s.election && !g.history.Excuse(witness.NoSleep, asked) {
+		if s.now-m.sentAt < 2*s.election && !g.history.Excuse(checkers.NoSleep, asked) {
 			return fmt.Sprintf("m%d sent a message at %v", m.Index, m.sentAt)
 		}
 		if !m.Status.Asleep {
@@ -258,7 +258,7 @@ func misjudges(judge *member, v *health.Verdict) bool {
 
 // stores reports whether a quorum can store entries. That takes no state machine.
 func (s *site) stores(g *Cluster) bool {
-	return witness.Quorum(g.history.Members(), func(id raft.PeerID) bool {
+	return checkers.Quorum(g.history.Members(), func(id raft.PeerID) bool {
 		return g.member(id).works() || g.member(id).hung
 	})
 }
@@ -300,7 +300,7 @@ func (s *site) compares(g *Cluster) {
 // unanswered names a call without an answer. A removed member answers when it loses its leader.
 func unanswered(g *Cluster) string {
 	for _, o := range g.ops {
-		if o.Fate == witness.Open {
+		if o.Fate == checkers.Open {
 			return fmt.Sprintf("m%d has not answered operation %d", o.m.Index, o.Serial)
 		}
 	}
@@ -324,7 +324,7 @@ func (s *site) checkSpared(before []raft.Term, bestLed []*Cluster, failed *Clust
 	for i, term := range s.terms() {
 		g := s.groups[i]
 		g.check(g == failed || term == before[i] ||
-			g.history.Excuse(witness.SlowHandover, !slices.Contains(bestLed, g)), failsAlone,
+			g.history.Excuse(checkers.SlowHandover, !slices.Contains(bestLed, g)), failsAlone,
 			"%s moves from term %d to %d", g.swarm.Limits.Group, before[i], term)
 	}
 }

@@ -43,7 +43,7 @@ func TestInvariantTable(t *testing.T) {
 			require.Containsf(t, tests.String(), "func "+m[1]+"(", "%s names %s", cells[1], m[1])
 		}
 		for _, m := range checker.FindAllStringSubmatch(cells[4], -1) {
-			require.FileExists(t, filepath.Join("witness", m[1]))
+			require.FileExists(t, filepath.Join("checkers", m[1]))
 		}
 	}
 	require.Greater(t, rows, 30)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -59,7 +59,7 @@ func (c *Cluster) emptyRemoved() {
 		})
 		stayed := !member && !joins && m != l && !m.gone && m.OnDisk().Life != 0
 		switch {
-		case !c.history.Excuse(witness.SecondLife, stayed):
+		case !c.history.Excuse(checkers.SecondLife, stayed):
 		case c.survivesLossOf(m):
 			m.loseDisk(raft.Configuration{}, &episode{})
 		case c.worksWithout(m):
@@ -78,13 +78,13 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 			blank, unaware = blank+1, unaware || !x.LostBefore()
 		}
 	}
-	if n := len(c.first.Voters); c.isNew() || h.Excuse(witness.EarlyLoss, unaware) ||
-		h.Excuse(witness.SecondFounding, n > 1 && 2*blank > n) {
+	if n := len(c.first.Voters); c.isNew() || h.Excuse(checkers.EarlyLoss, unaware) ||
+		h.Excuse(checkers.SecondFounding, n > 1 && 2*blank > n) {
 		return false
 	}
 	for _, x := range c.members {
 		for _, voters := range x.Asked() { // which may be in force soon
-			if h.Excuse(witness.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
+			if h.Excuse(checkers.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
 			}
 		}
@@ -95,11 +95,11 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 // isNew reports whether it is still open which directories count: the first leader lists those that
 // have voted for it.
 func (c *Cluster) isNew() bool {
-	return c.history.Excuse(witness.EarlyLoss, c.history.Commit() < 2)
+	return c.history.Excuse(checkers.EarlyLoss, c.history.Commit() < 2)
 }
 
 func (m *member) undamaged() bool {
-	return !m.c.history.Excuse(witness.DamagedState, m.snapshots.Damaged())
+	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
 // majorityKeepsDirectories reports whether a majority of the voters that a change asks for has the
@@ -107,8 +107,8 @@ func (m *member) undamaged() bool {
 // does not count.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
-	return witness.Majority(voters, func(id raft.PeerID) bool {
-		m, known := c.member(id), witness.Listed(leader.Configuration(), id)
+	return checkers.Majority(voters, func(id raft.PeerID) bool {
+		m, known := c.member(id), checkers.Listed(leader.Configuration(), id)
 		for _, p := range leader.Status.Peers {
 			if p.ID == id && p.Incarnation != 0 {
 				known = p.Incarnation
@@ -127,7 +127,7 @@ func (c *Cluster) allVotersListed() bool {
 	}
 	for _, v := range l.Status.Configuration.Voters {
 		m := c.member(v.ID)
-		if !m.gone && witness.Listed(&l.Status.Configuration, v.ID) != m.Durable.Hard.Incarnation {
+		if !m.gone && checkers.Listed(&l.Status.Configuration, v.ID) != m.Durable.Hard.Incarnation {
 			return false
 		}
 	}

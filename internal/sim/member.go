@@ -8,10 +8,10 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -19,7 +19,7 @@ import (
 // member is one member as the host runs it: the machines that ship, and as events what package node
 // runs in goroutines.
 type member struct {
-	*witness.Member
+	*checkers.Member
 	c    *Cluster
 	draw *swarm.Stream
 	tenancy
@@ -62,7 +62,7 @@ type member struct {
 	open []*op // operations without an outcome
 }
 
-func newMember(c *Cluster, watched *witness.Member) *member {
+func newMember(c *Cluster, watched *checkers.Member) *member {
 	m := &member{Member: watched, c: c, timer: -1, addr: fmt.Sprintf("m%d:1", watched.Index)}
 	m.draw = swarm.NewStream(c.Seed, 3000+uint64(m.Index))
 	m.rate = [...]float64{0.9, 1, 1.1, 0.9 + 0.2*m.draw.Unit()}[m.draw.Pick(4)]
@@ -114,11 +114,11 @@ func (m *member) wallClock() time.Time {
 	if h := m.host; h != nil && m != h.timekeeper() {
 		return h.timekeeper().wallClock()
 	}
-	seed, sets := witness.Mix(m.c.Seed), uint64(0)
+	seed, sets := checkers.Mix(m.c.Seed), uint64(0)
 	if seed>>63 == 0 && !m.c.swarm.Leases.On {
 		sets = uint64(m.c.now / (4 * m.c.swarm.Election))
 	}
-	wrong := witness.Mix(seed^uint64(m.Index)<<32^sets) >> (20 + seed%20)
+	wrong := checkers.Mix(seed^uint64(m.Index)<<32^sets) >> (20 + seed%20)
 	shows := time.Duration(float64(m.c.now)*m.rate) + m.ahead + time.Duration(wrong)
 	return time.Unix(1_700_000_000, 0).Add(shows)
 }
@@ -235,8 +235,8 @@ func (m *member) options() core.Options {
 	if m.c.swarm.SameJitter && m.Index == 1 {
 		twin = 0
 	}
-	o.Addr, o.Seed = m.addr, witness.Mix(m.c.Seed)+twin
-	o.Sender = witness.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
+	o.Addr, o.Seed = m.addr, checkers.Mix(m.c.Seed)+twin
+	o.Sender = checkers.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)

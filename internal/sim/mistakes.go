@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // mistakes is a further phase of a seed: another group, whose operator makes mistakes. Its time
@@ -34,17 +34,17 @@ func (m *member) runsOldRelease() bool {
 	if !c.mixesReleases() {
 		return false
 	}
-	return c.history.Commit() < 2 || witness.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
+	return c.history.Commit() < 2 || checkers.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
 }
 
 func (c *Cluster) mixesReleases() bool {
-	return c.Script == nil && c.User == nil && c.site == nil && witness.Mix(c.Seed^0x01d)%8 == 0
+	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
 }
 
 // labels returns those of a member that starts now. In one seed of eight each start has new ones,
 // so that configurations with notes come between all other entries.
 func (m *member) labels() map[string]string {
-	if c := m.c; c.Script != nil || c.User != nil || witness.Mix(c.Seed^0x1abe1)%8 != 0 {
+	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil
 	}
 	return map[string]string{"start": strconv.FormatUint(m.Life, 10)}

@@ -10,7 +10,7 @@ var hostScripted = []mutant{
 	{"on a host, a withheld version keeps a group awake", "internal/core/version.go", [][2]string{
 		{"f.report.Allows() <= conf.Version", "false"}}},
 	{"on a host, a sleeping group misses that its version may rise",
-		"internal/core/notes/own.go", [][2]string{
+		"internal/core/metadata/own.go", [][2]string{
 			{"return now < o.tellUntil &&", "return false &&"}}},
 	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
 		{"c.notes.Defer(waits)", ""}}},
@@ -62,21 +62,22 @@ var hostScripted = []mutant{
 		{"case round < c.bond.round:", "case false:"}}},
 	{"on a host, a former learner keeps asking", "internal/core/links.go", [][2]string{
 		{"return !member && !c.electable()", "return !member && false"}}},
-	{"on a host, a beat counts that can't be answered", "internal/core/beat/peer.go", [][2]string{
+	{"on a host, a beat counts that can't be answered", "internal/core/liveness/peer.go", [][2]string{
 		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
 	{"on a host, a leader sleeps on a report of a full disk", "internal/core/sleep.go", [][2]string{
 		{"if p.DiskFull != link.DiskFull {", "if false {"}}},
-	{"on a host, a hung disk puts off every doubt", "internal/core/beat/digest.go", [][2]string{
+	{"on a host, a hung disk puts off every doubt", "internal/core/liveness/digest.go", [][2]string{
 		{"if !t.Self().Stalled {", "if true {"}}},
-	{"on a host, a member that ends keeps its bonds", "internal/core/beat/links.go", [][2]string{
+	{"on a host, a member that ends keeps its bonds", "internal/core/liveness/links.go", [][2]string{
 		{"\tl.SetTies(nil)\n", ""}}},
-	{"on a host, a silent peer is never given up", "internal/core/beat/peer.go", [][2]string{
+	{"on a host, a silent peer is never given up", "internal/core/liveness/peer.go", [][2]string{
 		{"if p.heard && t.now >= p.silentAt {", "if p.silentAt = t.now + time.Minute; false {"}}},
-	{"on a host, a link is up although the peer is deaf", "internal/core/beat/peer.go", [][2]string{
-		{" && p.last.Hears == t.o.Run", ""}}},
-	{"on a host, the beat ignores a hung disk", "internal/core/beat/table.go", [][2]string{
+	{"on a host, a link is up although the peer is deaf",
+		"internal/core/liveness/peer.go", [][2]string{
+			{" && p.last.Hears == t.o.Run", ""}}},
+	{"on a host, the beat ignores a hung disk", "internal/core/liveness/table.go", [][2]string{
 		{"Stalled: stalled,", "Stalled: stalled && false,"}}},
-	{"on a host, all groups wake at once", "internal/core/beat/wake.go", [][2]string{
+	{"on a host, all groups wake at once", "internal/core/liveness/wake.go", [][2]string{
 		{"n := min(w.batch, len(w.queue))", "n := len(w.queue)"}}},
 	{"on a host, an earlier deadline keeps its place", "internal/engine/shard/shard.go", [][2]string{
 		{"heap.Fix(h, t.position)", ""}}},

@@ -2,10 +2,10 @@ package sim
 
 // programScripted are defects in descriptions, the version gate and the comparison of states.
 var programScripted = []mutant{
-	{"a change of labels alone is not reported", "internal/core/notes/own.go", [][2]string{
+	{"a change of labels alone is not reported", "internal/core/metadata/own.go", [][2]string{
 		{" && maps.Equal(a.Labels, b.Labels)", " && (true || maps.Equal(a.Labels, b.Labels))"}}},
 	{"the version rises without a member that is down",
-		"internal/core/notes/version.go", [][2]string{
+		"internal/core/metadata/version.go", [][2]string{
 			{"if r == nil {\n\t\t\treturn false", "if r == nil {\n\t\t\tcontinue"}}},
 	{"a follower forwards a command of any version", "internal/core/forward.go", [][2]string{
 		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
@@ -17,15 +17,15 @@ var programScripted = []mutant{
 		{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
 	{"the schema of a member that is down does not count", "internal/core/schema.go", [][2]string{
 		{`p != nil && p.schema != ""`, `p != nil && (p.schema != "" || c.speaker(id) == nil)`}}},
-	{"the first digest is taken to be right", "internal/core/notes/compare.go", [][2]string{
+	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, witness)", "witness(p.ID)"}}},
-	{"a diverged member is a witness", "internal/core/notes/compare.go", [][2]string{
+	{"a diverged member is a witness", "internal/core/metadata/compare.go", [][2]string{
 		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
 	{"a diverged member offers its snapshot", "internal/core/diverged.go", [][2]string{
 		{"max(c.leading.earlierLifeEnd, c.soundFrom())", "c.leading.earlierLifeEnd"}}},
 	{"a member that was cleared offers its old snapshot", "internal/core/diverged.go", [][2]string{
 		{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
-	{"a diverged member is cleared while it is down", "internal/core/notes/compare.go", [][2]string{
+	{"a diverged member is cleared while it is down", "internal/core/metadata/compare.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
 	{"a diverged member goes on leading", "internal/core/merit.go", [][2]string{
 		{"return raft.NeverLeader", "return p.Priority"}}},

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -13,7 +13,7 @@ import (
 // olderCopy is a copy of a member's directory, and what it has.
 type olderCopy struct {
 	files   *vfs.Mem
-	content witness.Shadow
+	content checkers.Shadow
 }
 
 func (m *member) copyDisk() *olderCopy { return &olderCopy{m.disk.FS.Clone(), m.Durable.Copy()} }
@@ -60,9 +60,9 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 
 // remembersMoreOf reports whether this leader knows that a member has acknowledged more than an
 // older copy of its directory has, and can do without it.
-func (m *member) remembersMoreOf(of *member, older *witness.Shadow) bool {
+func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 	conf := &m.Status.Configuration
-	return witness.Listed(conf, of.ID) == older.Hard.Incarnation &&
+	return checkers.Listed(conf, of.ID) == older.Hard.Incarnation &&
 		m.c.isQuorum(conf, func(x *member) bool { return x != of && x.undamaged() }) &&
 		slices.ContainsFunc(m.Status.Peers, func(p core.PeerStatus) bool {
 			return p.ID == of.ID && p.Incarnation == older.Hard.Incarnation && p.Match > older.Last()
@@ -79,12 +79,12 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 		c.endForgetting()
 		return false
 	}
-	if !witness.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
+	if !checkers.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
 		c.forgetful = nil
 		return true
 	}
 	notices := (to == f.leader || msg.From == f.leader.ID) && msg.Term == f.term
-	return !c.history.Excuse(witness.UnnoticedRollback, !notices)
+	return !c.history.Excuse(checkers.UnnoticedRollback, !notices)
 }
 
 // endForgetting puts back the newest directory of a member that was rolled back, and has no
@@ -92,7 +92,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil
-	if f != nil && witness.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
+	if f != nil && checkers.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
 		c.putBack(f.m, f.newest)
 	}
 }

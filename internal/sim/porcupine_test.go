@@ -7,7 +7,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // input is an operation on the register of one key.
@@ -40,13 +40,13 @@ func secondOpinion(c *Cluster) {
 		switch {
 		case o.Chunk, o.Stale:
 			continue
-		case o.Write && o.Fate == witness.Acked:
+		case o.Write && o.Fate == checkers.Acked:
 			x.Input, x.Output = input{true, o.Serial}, uint64(0)
-		case o.Write && o.Fate != witness.NotAppended && o.Logged != 0:
+		case o.Write && o.Fate != checkers.NotAppended && o.Logged != 0:
 			// The client does not know the outcome, so the write may take effect at any time until the end.
 			// Writes that were never committed are left out to save time.
 			x.Input, x.Output, x.Return = input{true, o.Serial}, uint64(0), int64(c.now)+1
-		case !o.Write && o.Fate == witness.Acked:
+		case !o.Write && o.Fate == checkers.Acked:
 			x.Input, x.Output = input{}, o.Value
 		default:
 			continue

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -13,7 +13,7 @@ import (
 
 // suffice reports whether the group must work with only the members that are left.
 func (c *Cluster) suffice(left func(*member) bool) bool {
-	return c.areQuorum(left) && !c.history.Excuse(witness.NobodyMayLead, !c.canLead(left))
+	return c.areQuorum(left) && !c.history.Excuse(checkers.NobodyMayLead, !c.canLead(left))
 }
 
 // areQuorum reports whether the members that are left can decide.
@@ -21,8 +21,8 @@ func (c *Cluster) areQuorum(left func(*member) bool) bool {
 	h := c.history
 	lacking := func(k *raft.Configuration) bool { return !c.isQuorum(k, left) }
 	return !(h.Members().Founded() && lacking(h.Members())) &&
-		!h.Excuse(witness.UnfinishedChange, slices.ContainsFunc(c.upcoming(), lacking)) &&
-		!h.Excuse(witness.StrictMembers, c.strict() && slices.ContainsFunc(c.held(), lacking))
+		!h.Excuse(checkers.UnfinishedChange, slices.ContainsFunc(c.upcoming(), lacking)) &&
+		!h.Excuse(checkers.StrictMembers, c.strict() && slices.ContainsFunc(c.held(), lacking))
 }
 
 func (c *Cluster) strict() bool { return c.swarm.Limits.StrictMembership }
@@ -31,14 +31,14 @@ func (c *Cluster) strict() bool { return c.swarm.Limits.StrictMembership }
 // joint.
 func (c *Cluster) isQuorum(k *raft.Configuration, left func(*member) bool) bool {
 	counts := func(id raft.PeerID) bool { return c.counts(k, id, left) }
-	return witness.Quorum(k, counts) && witness.Majority(k.Voters, counts)
+	return checkers.Quorum(k, counts) && checkers.Majority(k.Voters, counts)
 }
 
 // counts reports whether a voter is left, and has the directory that k lists.
 func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*member) bool) bool {
 	m := c.member(id)
 	return left(m) && !m.gone && (c.forgetful == nil || m != c.forgetful.m) &&
-		(!k.Founded() || witness.Same(m.Durable.Hard.Incarnation, witness.Listed(k, id)))
+		(!k.Founded() || checkers.Same(m.Durable.Hard.Incarnation, checkers.Listed(k, id)))
 }
 
 // canLead reports whether one of the members that are left may lead, whichever configuration comes
@@ -76,7 +76,7 @@ func (c *Cluster) held() (list []*raft.Configuration) {
 // hasState reports whether a member has its state, or is sure to have it after its start.
 func (m *member) hasState() bool {
 	lacks := m.up() && m.Status.LacksState || !m.up() && m.snapshots.Damaged()
-	return !m.c.history.Excuse(witness.DamagedState, lacks)
+	return !m.c.history.Excuse(checkers.DamagedState, lacks)
 }
 
 // worksWithout reports whether the group must work without the member, if no other one fails.
@@ -87,7 +87,7 @@ func (c *Cluster) worksWithout(gone *member) bool {
 // retire switches off the machines that were removed, in the seeds that want it. They would
 // otherwise tell members that are behind who the voters are.
 func (c *Cluster) retire() {
-	if !c.swarm.Membership.Retires || c.history.Excuse(witness.StrictMembers, c.strict()) {
+	if !c.swarm.Membership.Retires || c.history.Excuse(checkers.StrictMembers, c.strict()) {
 		return
 	}
 	wanted := append(c.upcoming(), c.history.Members())

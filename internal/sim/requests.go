@@ -8,9 +8,9 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -19,13 +19,13 @@ import (
 // and the way to the member's server.
 type admin struct {
 	m     *member  // nil while it is down
-	ids   []uint64 // the witness's ids of the server's requests 1, 2, ...
+	ids   []uint64 // the history's ids of the server's requests 1, 2, ...
 	calls []*call  // of its own users, not returned yet
 }
 
 // call is a call of a user, with the client that asks the leader.
 type call struct {
-	*witness.Call
+	*checkers.Call
 	m      *member
 	client *decide.AdminClient
 	timer  time.Duration // the client's next deadline, in virtual time
@@ -47,14 +47,14 @@ const callIDs = 1 << 20
 
 // userCalls has a user call ChangePeers or TransferLeadership on the member, and stop waiting after
 // a while.
-func (m *member) userCalls(w *witness.Call, ifIndex raft.Index, patience time.Duration) *call {
+func (m *member) userCalls(w *checkers.Call, ifIndex raft.Index, patience time.Duration) *call {
 	x := m.newCall(w, ifIndex, patience)
 	m.after(0, x.run)
 	m.after(patience, x.giveUp)
 	return x
 }
 
-func (m *member) newCall(w *witness.Call, ifIndex raft.Index, patience time.Duration) *call {
+func (m *member) newCall(w *checkers.Call, ifIndex raft.Index, patience time.Duration) *call {
 	s := m.machine.Status()
 	m.c.history.Call(w, &s)
 	m.note("call", w.Number, record.Bit(w.Transfer), uint64(len(w.Edits)), uint64(ifIndex))
@@ -247,17 +247,18 @@ func (a *admin) serve(from raft.PeerID, request []byte, answer func(reply []byte
 	m.admin.receive(r, reply)
 }
 
-// rawID marks the id of a request that no client has sent. The other bits are the witness's id.
+// rawID marks the id of a request that no client has sent. The other bits are its id in the
+// history.
 const rawID = 1 << 63
 
 // askRaw adds a request to the inputs without a client, so the member also gets requests that a
-// client would never send. The witness sees the core's decision.
-func (a *admin) askRaw(w *witness.Request, r decide.AdminRequest) {
+// client would never send. The checkers see the core's decision.
+func (a *admin) askRaw(w *checkers.Request, r decide.AdminRequest) {
 	r.ID = rawID | w.ID
 	a.m.in.Admin = append(a.m.in.Admin, decide.AdminInput{Request: r, Caller: nobody{}})
 }
 
-func (a *admin) withdrawRaw(w *witness.Request) {
+func (a *admin) withdrawRaw(w *checkers.Request) {
 	r := decide.AdminRequest{ID: rawID | w.ID}
 	a.m.in.Admin = append(a.m.in.Admin, decide.AdminInput{Request: r, Withdrawn: errImpatient})
 }
@@ -267,7 +268,7 @@ type nobody struct{}
 // AdminReplied implements member.AdminCaller.
 func (nobody) AdminReplied(decide.AdminReply) {}
 
-// accepted shows the witness a task of the server. The core gets it under the witness's id.
+// accepted shows the checkers a task of the server. The core gets it under its id in the history.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
@@ -283,7 +284,7 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 		return t
 	}
 	s := m.machine.Status()
-	var r *witness.Request
+	var r *checkers.Request
 	if t.Request.Op == decide.OpTransfer {
 		r = h.AskTransfer(m.Member, &s, t.Request.To)
 	} else {
@@ -295,7 +296,7 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	return t
 }
 
-// decided shows the witness the core's decisions. The server gets them under its own numbers.
+// decided shows the checkers the core's decisions. The server gets them under its own numbers.
 func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
 	for i := range changes {
 		a.m.onChanged(&changes[i])

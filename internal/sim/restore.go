@@ -9,8 +9,8 @@ import (
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -82,7 +82,7 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	if backup.Len() > maxChunks*size {
 		return nil
 	}
-	r := &restore{c: c, id: witness.Mix(c.Seed ^ uint64(c.now) | 1), backup: backup.Bytes()}
+	r := &restore{c: c, id: checkers.Mix(c.Seed ^ uint64(c.now) | 1), backup: backup.Bytes()}
 	bad := c.fire(swarm.BadBackup, 0, e.sides[0] < c.swarm.Rate[swarm.BadBackup])
 	wrong := bad && e.more > 0.5 // the operator has picked a backup of another program
 	if wrong {
@@ -194,15 +194,15 @@ func (k *chunk) applied(at raft.LogID, value any) {
 }
 
 // settled reports the outcome of a chunk to the restore.
-func (k *chunk) settled(f witness.Fate) {
+func (k *chunk) settled(f checkers.Fate) {
 	r := k.r
 	if r == nil {
 		return // this chunk aborts a restore
 	}
 	var err error
 	switch f {
-	case witness.Acked:
-	case witness.NotAppended:
+	case checkers.Acked:
+	case checkers.NotAppended:
 		err = &raft.Error{Op: "apply", Outcome: raft.NotAppended, Err: raft.ErrNoLeader}
 	default:
 		err = &raft.Error{Op: "apply", Outcome: raft.Unknown, Err: raft.ErrLeadershipLost}
@@ -223,7 +223,7 @@ func (k *chunk) settled(f witness.Fate) {
 	}
 }
 
-// report has the witness check what the proposer is told, once the restore is over.
+// report shows the checkers what the proposer is told, once the restore is over.
 func (r *restore) report() {
 	if outcome, _, over := r.machine.Outcome(); over {
 		r.c.history.RestoreEnded(r.id, outcome)

@@ -3,8 +3,8 @@ package sim
 import (
 	"testing"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // A leader whose heartbeats arrive and whose entries don't steps down for a healthy member (I33).
@@ -22,9 +22,9 @@ func TestScenarioBlockedLeader(t *testing.T) {
 		c.check(next != nil && next != l, "I33 convergence", "a blocked leader does not step down%s",
 			c.summary())
 		o := c.writeOne(next)
-		c.runWhile(func() bool { return o.Fate == witness.Open || o.Fate == witness.Placed },
+		c.runWhile(func() bool { return o.Fate == checkers.Open || o.Fate == checkers.Placed },
 			c.now+c.swarm.Election)
-		c.check(o.Fate == witness.Acked, "I33 convergence", "the next leader is blocked, too%s",
+		c.check(o.Fate == checkers.Acked, "I33 convergence", "the next leader is blocked, too%s",
 			c.summary())
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -53,7 +53,7 @@ func roles(g *Cluster) (leader, follower, other *member) {
 // traffic counts the messages of groups during some election timeouts.
 func (s *site) traffic(timeouts time.Duration) (n int) {
 	s.loses = func(msg *raft.Message) bool {
-		if msg.Group != beat.Group {
+		if msg.Group != liveness.Group {
 			n++
 		}
 		return false
@@ -149,7 +149,7 @@ func TestScenarioHostsHearAnOldHeartbeat(t *testing.T) {
 			require.NotNil(t, old)
 			for range 8 { // half the time it is given its first peers, and so knows the address
 				s.loses = func(msg *raft.Message) bool {
-					return msg.From == m.ID && msg.Group != beat.Group
+					return msg.From == m.ID && msg.Group != liveness.Group
 				}
 				m.remove(s.election / 100)
 				for range 4 {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -44,7 +44,7 @@ func confirmsNoRead(t *testing.T, forget func(*Cluster, *member, *olderCopy)) {
 		c.cut([]int{old.Index}, c.others(old.Index))
 		next := c.elect(c.but(old)...)
 		w := c.writeOne(next)
-		c.runWhile(func() bool { return w.Fate != witness.Acked }, c.now+c.swarm.Election/4)
+		c.runWhile(func() bool { return w.Fate != checkers.Acked }, c.now+c.swarm.Election/4)
 		third := c.but(old, next)[0]
 		c.mend()
 		c.cut([]int{next.Index}, c.others(next.Index))
@@ -52,11 +52,11 @@ func confirmsNoRead(t *testing.T, forget func(*Cluster, *member, *olderCopy)) {
 		c.elapse(8 * c.swarm.LinkDelay) // nothing of the new leader is on its way
 		forget(c, third, copies[third])
 		c.runWhile(func() bool { return third.Status.Leader != old.ID }, c.now+c.swarm.Election/2)
-		c.check(w.Fate == witness.Acked && old.Status.Role == core.Leader &&
+		c.check(w.Fate == checkers.Acked && old.Status.Role == core.Leader &&
 			third.Status.Leader == old.ID, "I35 not vacuous", "nobody follows the old leader")
 		r := c.readIn(mode{}, nil, old, 0)
 		c.elapse(2 * c.swarm.Election)
-		c.check(r.Fate != witness.Acked, "I23 read index", "a lost log has confirmed a read")
+		c.check(r.Fate != checkers.Acked, "I23 read index", "a lost log has confirmed a read")
 		c.mend()
 	})
 }
@@ -73,7 +73,7 @@ func TestScenarioGroupBeginsOnce(t *testing.T) {
 		l := c.elect(c.but(late)...)
 		w := c.writeOne(l)
 		c.elapse(c.swarm.Election)
-		c.check(w.Fate == witness.Acked, "I35 not vacuous", "nothing was written")
+		c.check(w.Fate == checkers.Acked, "I35 not vacuous", "nothing was written")
 		l.crash(true, c.swarm.Election)
 		c.but(l, late)[0].loseDisk(c.firstConfiguration(), &episode{})
 		c.mend()

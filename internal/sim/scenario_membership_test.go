@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -34,7 +34,7 @@ func edit(kind message.EditKind, list ...*member) []message.Edit {
 }
 
 // change asks for a change and waits for the answer.
-func (c *Cluster) change(m *member, edits []message.Edit) *witness.Request {
+func (c *Cluster) change(m *member, edits []message.Edit) *checkers.Request {
 	r := c.askChange(m, edits, 0, 0)
 	c.runWhile(func() bool { return !r.Answered }, c.now+30*c.swarm.Election)
 	return r
@@ -146,7 +146,7 @@ func TestScenarioJoinerIsDead(t *testing.T) {
 		c.elapse(5 * c.swarm.Election)
 		o := c.writeOne(l)
 		c.elapse(c.swarm.Election)
-		c.check(o.Fate == witness.Acked && !r.Answered, "I33 convergence", "a write waits for a joiner")
+		c.check(o.Fate == checkers.Acked && !r.Answered, "I33 convergence", "a write waits for a joiner")
 		c.elapse(20 * c.swarm.Election)
 		c.check(errors.Is(r.Err, raft.ErrCatchUp) && l.Configuration().Index == before,
 			"I19 answers tell the truth", "a dead machine joins: %v", r.Err)
@@ -256,7 +256,7 @@ func TestScenarioFalseAlarm(t *testing.T) {
 		c.check(f.Status.Leader == l.ID, "I34 stable leadership",
 			"m%d follows nobody after a false alarm", f.Index)
 		c.elapse(c.swarm.Election)
-		c.check(o.Fate == witness.Acked, "I33 convergence", "a write is lost by a false alarm")
+		c.check(o.Fate == checkers.Acked, "I33 convergence", "a write is lost by a false alarm")
 	})
 }
 
@@ -442,7 +442,7 @@ func TestScenarioOlderCopyIsPutBack(t *testing.T) {
 		for range 5 {
 			o := c.writeOne(l)
 			c.elapse(c.swarm.Election / 5)
-			c.check(o.Fate == witness.Acked, "I38 a healthy majority serves", "no answer to %d", o.Serial)
+			c.check(o.Fate == checkers.Acked, "I38 a healthy majority serves", "no answer to %d", o.Serial)
 		}
 		c.filter = func(_, _ int, data []byte) int {
 			if m := c.decoded(data); len(entriesOf(&m)) > 0 {

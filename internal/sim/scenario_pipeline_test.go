@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // A follower has many batches and questions in flight, and some of them or of their answers are
@@ -34,7 +34,7 @@ func TestScenarioPipelinedRequests(t *testing.T) {
 		}
 		c.filter = nil
 		c.await("every call succeeds", func() bool {
-			return !slices.ContainsFunc(ops, func(o *op) bool { return o.Fate != witness.Acked })
+			return !slices.ContainsFunc(ops, func(o *op) bool { return o.Fate != checkers.Acked })
 		}, c.now+5*c.swarm.Election)
 	})
 }
@@ -51,7 +51,7 @@ func TestScenarioFollowerAsksForAnExpiredLease(t *testing.T) {
 		l.pause(time.Minute)
 		f.pause(time.Minute)
 		write := c.writeOne(c.elect(rest...))
-		c.await("the successor commits", func() bool { return write.Fate == witness.Acked },
+		c.await("the successor commits", func() bool { return write.Fate == checkers.Acked },
 			c.now+c.swarm.Election)
 		l.paused, f.paused = false, false // their timers are still held
 		c.readIn(mode{lease: true}, nil, f, 0)
@@ -104,7 +104,7 @@ func TestScenarioReadsAskABareQuorum(t *testing.T) {
 			const reads = 100
 			for i := range reads {
 				read := c.readIn(mode{}, nil, l, 0)
-				c.await("a read is served", func() bool { return read.Fate == witness.Acked },
+				c.await("a read is served", func() bool { return read.Fate == checkers.Acked },
 					c.now+3*time.Millisecond)
 				if i%20 == 10 {
 					deaf = asked[len(asked)-1]
@@ -132,7 +132,8 @@ func TestScenarioBatchFromBeforeARestart(t *testing.T) {
 			f.crash(true, 0)
 			c.elapse(c.swarm.Election)
 			write := c.writeOne(f)
-			c.await("it commits", func() bool { return write.Fate == witness.Acked }, c.now+c.swarm.Election)
+			c.await("it commits", func() bool { return write.Fate == checkers.Acked },
+				c.now+c.swarm.Election)
 		}
 		c.links[f.Index*len(c.members)+l.Index].deliver(first)
 		c.elapse(c.swarm.Election)

@@ -7,7 +7,7 @@ import (
 
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -48,7 +48,7 @@ func repeatedChange(c *Cluster, learns bool) {
 	deaf := c.cut([]int{a.Index}, []int{f.Index})
 	adds := edit(message.EditAdd, joiner)
 	adds[0].Peers[0].Priority = raft.NeverLeader
-	x := f.userCalls(&witness.Call{Edits: adds}, 0, never)
+	x := f.userCalls(&checkers.Call{Edits: adds}, 0, never)
 	c.await("the change is made", func() bool {
 		conf := a.Configuration()
 		return conf.IsVoter(joiner.ID) && !conf.Joint() && conf.Index <= a.Status.Committed
@@ -87,7 +87,7 @@ func TestScenarioRequestArrivesLate(t *testing.T) {
 		a := c.elect()
 		c.elapse(c.swarm.Election)
 		f, b, joiner := c.but(a)[0], c.but(a)[1], c.members[3]
-		x := f.newCall(&witness.Call{Edits: edit(message.EditAdd, joiner)}, 0, never)
+		x := f.newCall(&checkers.Call{Edits: edit(message.EditAdd, joiner)}, 0, never)
 		late := x.attempt(a)
 		c.handOver(a, b)
 		x.run()
@@ -114,7 +114,7 @@ func TestScenarioRefusedButStillOnItsWay(t *testing.T) {
 		c.elapse(c.swarm.Election)
 		f, joiner, dead := c.but(a)[0], c.members[3], c.members[4]
 		dead.crash(true, never)
-		x := f.newCall(&witness.Call{Edits: edit(message.EditAdd, joiner)}, 0, never)
+		x := f.newCall(&checkers.Call{Edits: edit(message.EditAdd, joiner)}, 0, never)
 		late := x.attempt(a)
 		other := c.askChange(a, edit(message.EditAdd, dead), 0, 8*c.swarm.Election)
 		c.elapse(4 * c.swarm.Election) // no reply comes
@@ -151,10 +151,11 @@ func TestScenarioCallsOnAnyMember(t *testing.T) {
 		c.elect()
 		c.elapse(c.swarm.Election)
 		for i := range 3 {
-			x := c.members[i].userCalls(&witness.Call{Transfer: true}, 0, never)
+			x := c.members[i].userCalls(&checkers.Call{Transfer: true}, 0, never)
 			c.returned(x)
 			c.check(x.client.Reply().Err == nil, "I33 convergence", "%v", x.client.Reply().Err)
-			x = c.members[i].userCalls(&witness.Call{Edits: edit(message.EditAdd, c.members[3+i])}, 0, never)
+			add := &checkers.Call{Edits: edit(message.EditAdd, c.members[3+i])}
+			x = c.members[i].userCalls(add, 0, never)
 			c.returned(x)
 			c.check(x.client.Reply().Err == nil, "I33 convergence", "%v", x.client.Reply().Err)
 			c.isVoter(c.members[3+i], true)

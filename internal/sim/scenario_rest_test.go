@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -53,7 +53,7 @@ func TestScenarioHostsRestBetweenWrites(t *testing.T) {
 				}
 			case *message.HeartbeatReply:
 			default:
-				if msg.Group != beat.Group {
+				if msg.Group != liveness.Group {
 					others++
 				}
 			}
@@ -70,7 +70,7 @@ func TestScenarioHostsRestBetweenWrites(t *testing.T) {
 func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, m, _ := roles(g)
-		s.loses = func(msg *raft.Message) bool { return msg.To == m.ID && msg.Group != beat.Group }
+		s.loses = func(msg *raft.Message) bool { return msg.To == m.ID && msg.Group != liveness.Group }
 		s.writeEvery(s.election/10, g, 1)
 		s.loses = nil
 		s.elapse(s.election / 2)
@@ -87,7 +87,7 @@ func TestScenarioHostsRestThroughABlip(t *testing.T) {
 		s.elapse(s.election * 3 / 2)
 		s.loses = func(msg *raft.Message) bool {
 			_, asks := msg.Body.(*message.RequestVote)
-			return msg.To == l.ID && msg.Group == beat.Group || asks && msg.To != l.ID
+			return msg.To == l.ID && msg.Group == liveness.Group || asks && msg.To != l.ID
 		}
 		for _, i := range g.others(l.Index) {
 			s.hosts[i].beatLinks[l.Index].disconnect()

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // The state machine of a follower hangs while its group goes on writing.
@@ -19,7 +19,7 @@ func TestScenarioHostsBoundAHungStateMachine(t *testing.T) {
 		for range 3 * bound / command {
 			o := g.writeTo(leader, commands{n: 1, bytes: command})
 			s.elapse(s.election / 20)
-			g.check(o.Fate == witness.Acked, "I38 a healthy majority serves", "no answer to %d", o.Serial)
+			g.check(o.Fate == checkers.Acked, "I38 a healthy majority serves", "no answer to %d", o.Serial)
 		}
 		waiting := hung.Status.Last.Index - hung.Status.Applied
 		g.check(waiting < 5*bound/command/2, "I31 bounds", "m%d keeps %d entries", hung.Index, waiting)

@@ -9,10 +9,10 @@ import (
 
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -292,13 +292,13 @@ func TestScenarioReplyAfterTheSnapshot(t *testing.T) {
 		c.await("the follower has the snapshot", func() bool {
 			return o.Logged > 0 && f.Status.Applied >= o.Logged
 		}, c.now+10*c.swarm.Election)
-		c.check(o.Fate == witness.Open, "I35 not vacuous", "the reply has arrived before")
+		c.check(o.Fate == checkers.Open, "I35 not vacuous", "the reply has arrived before")
 		replies = true
 		c.elapse(c.swarm.Election)
 		c.filter = nil
 		c.writeOne(l)
 		c.elapse(c.swarm.Election)
-		c.check(o.Fate == witness.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
+		c.check(o.Fate == checkers.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
 	})
 }
 
@@ -331,7 +331,7 @@ func TestScenarioSnapshotOfALaterTerm(t *testing.T) {
 			c.now+10*c.swarm.Election)
 		c.filter = nil
 		c.check(errors.Is(o.err, raft.ErrCompacted), "I35 not vacuous", "it has failed with %v", o.err)
-		c.check(o.Fate == witness.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
+		c.check(o.Fate == checkers.Unknown, "I21 one outcome", "the outcome of the command is %d", o.Fate)
 	})
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 	"github.com/jraft-go/jraft/transport"
@@ -139,7 +139,7 @@ func TestScenarioIsolatedLeaderStepsDown(t *testing.T) {
 		c.check(l.Status.Role != core.Leader, "I33 convergence", "m%d leads without a quorum", l.Index)
 		o := c.writeOne(l)
 		c.elapse(c.swarm.Election)
-		c.check(o.Fate == witness.NotAppended, "I21 one outcome",
+		c.check(o.Fate == checkers.NotAppended, "I21 one outcome",
 			"a member without a leader accepts a write: %d", o.Fate)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -60,7 +60,7 @@ func (v *visitor) next() {
 		s := uint64(v.index+1)<<40 | uint64(v.begun)<<20 | number
 		v.send(&visit{v: v, serial: s, tries: decide.Attempts{All: true}, entry: message.Session{
 			Op: message.SessionCommand, ID: id, Number: number, Answered: answered,
-			Command: v.c.command(s, witness.SessionKey, 0),
+			Command: v.c.command(s, checkers.SessionKey, 0),
 		}})
 	})
 }
@@ -84,7 +84,7 @@ func (v *visitor) send(x *visit) {
 	m.propose([]*op{o}, []core.Proposal{{Data: data, Kind: raft.EntrySession}})
 }
 
-// answered has the witness check an answer, also if the visitor no longer waits for it.
+// answered shows the checkers an answer, also if the visitor no longer waits for it.
 func (x *visit) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)
@@ -104,9 +104,9 @@ func (x *visit) settled(o *op) {
 		x.v.c.history.ResultLost(&o.Op, x.serial)
 		x.v.c.report.Sessions.NoResult++
 		x.succeeded()
-	case o.Fate == witness.NotAppended:
+	case o.Fate == checkers.NotAppended:
 		x.failed(o, raft.NotAppended, o.err)
-	case o.Fate != witness.Acked:
+	case o.Fate != checkers.Acked:
 		x.failed(o, raft.Unknown, o.err)
 	default:
 		x.succeeded()

@@ -16,9 +16,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // docs/internals/SIMULATION.md explains the flags.
@@ -161,10 +161,10 @@ type totals struct {
 	membership record.Membership
 	sessions   record.Sessions
 	batches    record.Batches
-	excused    [witness.Excuses]int // runs
+	excused    [checkers.Excuses]int // runs
 	degraded   record.Degraded
 	leases     record.Leases
-	settled    [witness.Fates]int
+	settled    [checkers.Fates]int
 	fired      [swarm.Classes]int
 	virtual    time.Duration
 	members    [8]int
@@ -224,11 +224,11 @@ func (s *totals) String() string {
 		"degraded: %+v\nleases: %+v\nbatches: %+v\nhosts: %v\nruns that met a known limit:", s.runs,
 		s.virtual.Round(time.Second),
 		s.events,
-		s.writes, s.reads, s.settled[witness.NotAppended], s.settled[witness.Unknown], s.elections,
+		s.writes, s.reads, s.settled[checkers.NotAppended], s.settled[checkers.Unknown], s.elections,
 		s.cuts, s.fetches, s.overflows, s.crashes,
 		s.stopped, s.restarts, s.members, s.snapshots, s.membership, s.sessions, s.degraded,
 		s.leases, s.batches, s.hosts)
-	for e := range witness.Excuses {
+	for e := range checkers.Excuses {
 		fmt.Fprintf(&b, "\n%6d %s", s.excused[e], e)
 	}
 	b.WriteString("\nfaults:")

@@ -124,7 +124,7 @@ func (m *member) checkDrained(now time.Duration, out *core.Output) {
 func (m *member) observe(o *core.Output) {
 	before, out := m.Status, *o
 	out.Placed = slices.Clone(out.Placed)
-	for i := range out.Placed { // the witness knows commands by their serial numbers
+	for i := range out.Placed { // the history knows commands by their serial numbers
 		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
 	}
 	committed := m.c.history.Members().Index

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // User is what a user brings into a run: a state machine, which every member has beside the
@@ -17,9 +17,9 @@ type User struct {
 // command encodes a write to a key.
 func (c *Cluster) command(serial uint64, key, size int) []byte {
 	if c.User == nil {
-		return witness.Command(serial, key, size)
+		return checkers.Command(serial, key, size)
 	}
-	return append(witness.Command(serial, key, 0), c.User.Command()...)
+	return append(checkers.Command(serial, key, 0), c.User.Command()...)
 }
 
 // userMachine returns a new state machine of the user; nil: there is no user.

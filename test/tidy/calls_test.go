@@ -12,7 +12,7 @@ var mayPanic = allowance{
 	"contrib/hashicorp/raft.go:Raft.crashOn":          "its programs expect a failure to end them",
 	"contrib/hashicorp/machine.go:abandon":            "Apply can't say otherwise that it did nothing",
 	"raft/configuration_codec.go:EncodeConfiguration": "its own types always encode",
-	"internal/sim/witness/history.go:History.fail":    "ends a simulated run; recovered by it",
+	"internal/sim/checkers/history.go:History.fail":   "ends a simulated run; recovered by it",
 	"internal/hosttest/hosttest.go:text.Apply":        "a test asks for it",
 	"test/internal/history/program.go:state.Apply":    "a history asks for it",
 	"admin/cluster.go:clusterHandler.relay":           "how net/http is told to break a connection",

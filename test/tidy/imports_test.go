@@ -39,17 +39,17 @@ var mayImport = map[string][]string{
 	"internal/format":              {"raft"},
 	"snapshot":                     {"raft", "internal/vfs", "internal/invariant"},
 	"test/enumerate":               {"raft", "internal/vfs", "logmanager", "snapshot"},
-	"internal/core/beat":           {"raft", "internal/prefetch"},
+	"internal/core/liveness":       {"raft", "internal/prefetch"},
 	// The themes of the core can't import it, so each gets what it needs as arguments.
 	"internal/core/addresses": {"raft", "internal/prefetch"},
 	"internal/core/clock":     {"raft"},
 	"internal/core/forward":   {"raft", "replicator"},
-	"internal/core/notes":     {"raft", "ballotbox"},
+	"internal/core/metadata":  {"raft", "ballotbox"},
 	"internal/core/observe":   {"raft", "replicator"},
 	"internal/core": {
 		"internal/core/addresses", "internal/core/clock", "internal/core/forward",
-		"internal/core/notes", "internal/core/observe", "internal/prefetch",
-		"raft", "internal/core/beat", "internal/invariant", "ballotbox", "replicator", "logmanager",
+		"internal/core/metadata", "internal/core/observe", "internal/prefetch",
+		"raft", "internal/core/liveness", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
 	"transport/tcptransport":     {"raft", "transport", "internal/net/mesh"},
@@ -94,7 +94,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {
-		"raft", "internal/core", "internal/member", "internal/core/beat", "internal/operate/health",
+		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
 		"internal/engine/snapshotter", "internal/prefetch",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
@@ -146,8 +146,9 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member", "internal/member/apply", "internal/vfs",
 		"internal/invariant", // a violation is reported with its seed
 		"replicator", "fsm", "snapshot", "transport", "internal/operate/health", "logmanager",
-		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
-		"internal/sim/storage", "internal/sim/mistakes", "internal/engine/shard", "internal/core/beat",
+		"internal/sim/checkers", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
+		"internal/sim/storage", "internal/sim/mistakes", "internal/engine/shard",
+		"internal/core/liveness",
 	},
 	"internal/operate/discovery": {"raft", "internal/address"},
 	"internal/operate/policy":    {"raft", "internal/operate/health"},
@@ -178,7 +179,7 @@ var mayImport = map[string][]string{
 		"internal/operate/directory", "internal/operate/health", "internal/operate/notice",
 	},
 	"test/internal/history": {
-		"raft", "node", "fsm", "transport", "internal/hosttest/fleet", "internal/sim/witness",
+		"raft", "node", "fsm", "transport", "internal/hosttest/fleet", "internal/sim/checkers",
 		// only in tests
 		"admin", "autopilot", "placement", "cluster", "snapshot", "typed", "internal/disk/backupfile",
 		"internal/operate/adminjson", "internal/operate/directory", "internal/operate/health",
@@ -200,18 +201,18 @@ var mayImport = map[string][]string{
 	"internal/sim/mistakes": {
 		"internal/operate/discovery", "internal/operate/policy", "internal/operate/health",
 		"raft", "internal/core", "logmanager", "replicator", "transport", "internal/sim/swarm",
-		"internal/member/membertest", "internal/sim/witness", // for its list of excuses
+		"internal/member/membertest", "internal/sim/checkers", // for its list of excuses
 	},
 	"internal/sim/storage": {
 		"internal/engine/shard",
 		"raft", "internal/core", "internal/member/apply", "internal/vfs", "logmanager", "fsm", "snapshot",
 		"internal/member", // what decides about snapshots, as it ships
-		"internal/sim/witness", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
+		"internal/sim/checkers", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 	},
-	"internal/sim/witness":  {"raft", "internal/core", "logmanager"},
-	"internal/sim/swarm":    {"raft", "internal/core", "replicator", "internal/sim/witness"},
-	"internal/sim/record":   {"raft", "internal/sim/witness", "internal/sim/swarm"},
-	"internal/sim/register": {"raft", "fsm", "internal/sim/witness"},
+	"internal/sim/checkers": {"raft", "internal/core", "logmanager"},
+	"internal/sim/swarm":    {"raft", "internal/core", "replicator", "internal/sim/checkers"},
+	"internal/sim/record":   {"raft", "internal/sim/checkers", "internal/sim/swarm"},
+	"internal/sim/register": {"raft", "fsm", "internal/sim/checkers"},
 }
 
 // testsMayImport is what a test of any package may import in addition.

@@ -16,7 +16,7 @@ import (
 
 // ordered are the packages in which the same seed must always give the same run.
 var ordered = []string{
-	"internal/core/beat",
+	"internal/core/liveness",
 	"internal/core", "internal/member", "ballotbox", "replicator", "logmanager", "internal/sim",
 	"internal/engine/shard",
 }

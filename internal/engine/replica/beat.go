@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
@@ -16,7 +16,7 @@ import (
 // shards are busy must not seem dead.
 type beater struct {
 	host           *Host
-	table          *beat.Table
+	table          *liveness.Table
 	changed        chan struct{} // the table's deadline may have
 	stopping, done chan struct{}
 }
@@ -28,12 +28,12 @@ func (h *Host) newBeater() (*beater, error) {
 		host: h, changed: make(chan struct{}, 1),
 		stopping: make(chan struct{}), done: make(chan struct{}),
 	}
-	b.table = beat.New(b.now(), beat.Options{
+	b.table = liveness.New(b.now(), liveness.Options{
 		Cluster: o.Cluster, ID: o.ID, Addr: o.Transport.Addr(), Run: max(uint32(random()), 1),
 		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
 		SuspicionTimeout: o.SuspicionTimeout,
 	})
-	member := transport.Member{Cluster: o.Cluster, Group: beat.Group, ID: o.ID}
+	member := transport.Member{Cluster: o.Cluster, Group: liveness.Group, ID: o.ID}
 	if err := o.Transport.Register(member, b); err != nil {
 		return nil, fmt.Errorf("raft: register with the transport, which can serve one Host: %w", err)
 	}
@@ -53,7 +53,7 @@ func (b *beater) run() {
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var out beat.Output
+	var out liveness.Output
 	for {
 		select {
 		case <-b.stopping:
@@ -67,9 +67,9 @@ func (b *beater) run() {
 	}
 }
 
-func (b *beater) tick(out *beat.Output) {
+func (b *beater) tick(out *liveness.Output) {
 	h, wall := b.host, time.Now()
-	levels := beat.Levels{Lag: h.engine.Lag(), DiskFull: core.Full(h.engine.Room())}
+	levels := liveness.Levels{Lag: h.engine.Lag(), DiskFull: core.Full(h.engine.Room())}
 	b.table.Tick(wall.Sub(h.epoch), wall, levels, out)
 	for i := range out.Beats {
 		h.opts.Transport.Send(out.Beats[i].Addr, []raft.Message{out.Beats[i].Message})
@@ -84,7 +84,7 @@ func (b *beater) tick(out *beat.Output) {
 func (b *beater) stop() {
 	close(b.stopping)
 	<-b.done
-	b.host.opts.Transport.Unregister(beat.Group)
+	b.host.opts.Transport.Unregister(liveness.Group)
 }
 
 func (b *beater) rearm() {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -184,7 +184,7 @@ func (h *Host) exchange(
 	ctx, cancel := context.WithTimeout(ctx, 2*noticePatience*h.opts.ElectionTimeout)
 	defer cancel()
 	reply, err := h.opts.Transport.Call(ctx, to.Addr, &transport.Request{
-		Cluster: h.opts.Cluster, Group: beat.Group, From: h.opts.ID, To: to.ID,
+		Cluster: h.opts.Cluster, Group: liveness.Group, From: h.opts.ID, To: to.ID,
 		Kind: transport.AdminRequest, Body: append([]byte{kind}, notice.Encode(b)...),
 	})
 	if errors.Is(err, transport.ErrNoServer) {

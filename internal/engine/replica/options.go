@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -95,7 +95,7 @@ type HostOptions struct {
 }
 
 // BeatGroup is the name under which Hosts talk to each other. No group may have it.
-const BeatGroup = beat.Group
+const BeatGroup = liveness.Group
 
 func (o *Options) member() transport.Member {
 	return transport.Member{Cluster: o.Cluster, Group: o.Group, ID: o.ID}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
@@ -21,9 +21,9 @@ type Replica struct {
 	// Every turn or command uses the first two groups of fields. Among thousands of replicas each
 	// cache line is a miss, so they stay together.
 	host        *Host
-	links       *beat.Links // nil: there is no beat
-	epoch       time.Time   // what now counts from
-	over        atomic.Bool // says what ending does
+	links       *liveness.Links // nil: there is no beat
+	epoch       time.Time       // what now counts from
+	over        atomic.Bool     // says what ending does
 	lock        memberLock
 	inbox       inbox
 	settled     settled

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/beat"
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -15,7 +15,7 @@ import (
 type tenancy interface {
 	terms() *terms
 	// links returns a replica's view of the beat; nil: there is no beat.
-	links(g raft.GroupID) *beat.Links
+	links(g raft.GroupID) *liveness.Links
 	// beginLog takes the first write of a log. It returns what the log holds after it, and the write
 	// if that is left to the replica's first turn.
 	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
@@ -55,7 +55,7 @@ type sole struct{ *Host }
 var soleTerms = terms{shrinkAfter: time.Minute, emptying: "empty the whole data directory"}
 
 func (sole) terms() *terms                      { return &soleTerms }
-func (sole) links(raft.GroupID) *beat.Links     { return nil }
+func (sole) links(raft.GroupID) *liveness.Links { return nil }
 func (sole) tendCache(*loop)                    {}
 func (s sole) moveOut(r *Replica)               { s.End(r.fault) }
 func (s sole) vacated(*Replica) <-chan struct{} { return s.Closed() }
@@ -88,12 +88,12 @@ var sharedTerms = terms{
 	emptying: "call Host.Remove for the group",
 }
 
-func (shared) terms() *terms                      { return &sharedTerms }
-func (s shared) links(g raft.GroupID) *beat.Links { return s.beater.table.Join(g) }
-func (shared) tendCache(l *loop)                  { l.member.TrimCache(l.affordCache) }
-func (shared) moveOut(*Replica)                   {}
-func (shared) vacated(r *Replica) <-chan struct{} { return r.closed }
-func (s shared) silence()                         { s.beater.stop() }
+func (shared) terms() *terms                          { return &sharedTerms }
+func (s shared) links(g raft.GroupID) *liveness.Links { return s.beater.table.Join(g) }
+func (shared) tendCache(l *loop)                      { l.member.TrimCache(l.affordCache) }
+func (shared) moveOut(*Replica)                       {}
+func (shared) vacated(r *Replica) <-chan struct{}     { return r.closed }
+func (s shared) silence()                             { s.beater.stop() }
 
 // beginLog lets many groups share the sync.
 func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -122,7 +122,7 @@ func (w *world) recover(before *raft.Configuration) bool {
 		}
 	}
 	life := before.Life
-	if w.Excuse(witness.LostMajority, 2*intact <= len(before.Voters)) {
+	if w.Excuse(checkers.LostMajority, 2*intact <= len(before.Voters)) {
 		if w.pass(10 * election); w.leader(0) == nil {
 			w.count("the group stops")
 			w.await(namesCause, "members with data say why nobody leads", func() bool {
@@ -132,7 +132,7 @@ func (w *world) recover(before *raft.Configuration) bool {
 		}
 		w.count("another life begins")
 		life = w.leader(0).life()
-		w.check(life == before.Life || w.Excuse(witness.SecondFounding, w.mayFound), neverMix,
+		w.check(life == before.Life || w.Excuse(checkers.SecondFounding, w.mayFound), neverMix,
 			"empty members have founded another group, although they have BootstrapNever")
 	}
 	w.rebuildOthers(life)

@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/operate/policy"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,7 +54,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
 	}
-	if f.Excuse(witness.LateVerdict, f.stormy || f.Now() < f.quietAt) { // a storm is all faults
+	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) { // a storm is all faults
 		return
 	}
 	works := func(p raft.Peer) bool {

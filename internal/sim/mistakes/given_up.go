@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -19,7 +19,7 @@ func RunGivenUp(env Env) map[string]int {
 	survivors, lost := all[:len(all)/2], all[len(all)/2:]
 	stopAll(lost)
 	w.pass(3 * election)
-	w.Excuse(witness.OlderRecovery, true) // so the survivors run this release
+	w.Excuse(checkers.OlderRecovery, true) // so the survivors run this release
 	w.recoverOn(survivors)
 
 	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {
@@ -29,7 +29,7 @@ func RunGivenUp(env Env) map[string]int {
 			m.start()
 		}
 		w.awaitCommitAmong(lost)
-		if w.Excuse(witness.OldMajority, older) {
+		if w.Excuse(checkers.OldMajority, older) {
 			w.count("the old majority can't be told")
 			return w.meetOlder(survivors, lost)
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -52,7 +52,7 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	w.Excuse(witness.EarlyCopy, true) // so the original waits
+	w.Excuse(checkers.EarlyCopy, true) // so the original waits
 	w.awaitWhole(0)
 	w.pass(2 * election)
 	w.awaitWhole(0)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -27,7 +27,7 @@ type Env struct {
 	RunUntil func(time.Duration)
 	Note     func(machine int, what string, nums ...uint64)
 	Fail     func(invariant, what string) // does not return
-	Excuse   func(witness.Excuse, bool) bool
+	Excuse   func(checkers.Excuse, bool) bool
 }
 
 // world is the machines, the network between them, and what their clients were told.

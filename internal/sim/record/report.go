@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 )
 
 // Report is what one run did. It guards against empty runs (I35): a batch of seeds fails if a class
@@ -21,7 +21,7 @@ type Report struct {
 	Election   time.Duration // the election timeout
 	Writes     int           // acknowledged
 	Reads      int           // served
-	Outcomes   [witness.Fates]int
+	Outcomes   [checkers.Fates]int
 	Elections  int // won
 	Term       uint64
 	Crashes    int
@@ -40,7 +40,7 @@ type Report struct {
 	Hosts      map[string]int // what happened on the machines with several groups
 	Fired      [swarm.Classes]int
 	Faults     []swarm.Fault
-	Excused    [witness.Excuses]bool
+	Excused    [checkers.Excuses]bool
 	Failure    *Failure // nil: all invariants held
 }
 

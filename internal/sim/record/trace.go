@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -42,13 +42,13 @@ func (t *Trace) NoteIn(
 ) {
 	x := note{at: at, group: group, member: member, what: what, count: len(nums)}
 	copy(x.nums[:], nums)
-	h := witness.Mix(t.Hash ^ uint64(at))
-	h = witness.Mix(h ^ uint64(member)<<32 ^ uint64(len(what))<<40)
+	h := checkers.Mix(t.Hash ^ uint64(at))
+	h = checkers.Mix(h ^ uint64(member)<<32 ^ uint64(len(what))<<40)
 	for i := range len(what) {
 		h = (h ^ uint64(what[i])) * 0x100000001b3
 	}
 	for _, v := range nums {
-		h = witness.Mix(h ^ v)
+		h = checkers.Mix(h ^ v)
 	}
 	t.Hash = h
 	t.ring[t.n%traceKept] = x

@@ -8,25 +8,25 @@ import (
 	"io"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Machine is the replicated state: a register for each key. Its hash is that of all commands
 // applied, in order.
 type Machine struct {
-	witness.State
+	checkers.State
 	Last raft.Index        // the last entry in the state
 	Saw  func(*raft.Entry) // if set, is called with every command
 	User fsm.StateMachine  // if set, applies what follows the head of each command
 
-	Results witness.Results
+	Results checkers.Results
 	Leads   func(raft.Term) // if set, is told which term its member leads; 0: none
 }
 
 // NewMachine returns a machine with all registers zero.
 func NewMachine(keys int) *Machine {
-	return &Machine{State: witness.State{Cells: make([]witness.Cell, keys)}}
+	return &Machine{State: checkers.State{Cells: make([]checkers.Cell, keys)}}
 }
 
 // Apply implements fsm.StateMachine.
@@ -34,14 +34,14 @@ func (s *Machine) Apply(e raft.Entry) any {
 	if s.Saw != nil {
 		s.Saw(&e)
 	}
-	serial, key := witness.Serial(&e), witness.Key(&e)
-	if key != witness.SessionKey {
+	serial, key := checkers.Serial(&e), checkers.Key(&e)
+	if key != checkers.SessionKey {
 		key %= len(s.Cells)
 	}
 	s.State.Apply(key, serial, e.ID())
 	s.Last = e.Index
 	if s.User != nil {
-		e.Data = e.Data[witness.CommandHead:]
+		e.Data = e.Data[checkers.CommandHead:]
 		s.User.Apply(e)
 	}
 	return s.Results.Of(serial)
@@ -75,13 +75,13 @@ const (
 )
 
 // AppendCell encodes a cell.
-func AppendCell(b []byte, c witness.Cell) []byte {
+func AppendCell(b []byte, c checkers.Cell) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.Serial),
 		uint64(c.Index))
 }
 
-func readCell(b []byte) witness.Cell {
-	return witness.Cell{Serial: binary.LittleEndian.Uint64(b),
+func readCell(b []byte) checkers.Cell {
+	return checkers.Cell{Serial: binary.LittleEndian.Uint64(b),
 		Index: raft.Index(binary.LittleEndian.Uint64(b[8:]))}
 }
 
@@ -90,8 +90,8 @@ func readCell(b []byte) witness.Cell {
 type Pinned struct {
 	fsm.Saver // the simulator writes it step by step
 	Stream    []byte
-	Cells     []witness.Cell // of the files
-	User      fsm.Saver      // writes the end of the stream; nil: there is no user
+	Cells     []checkers.Cell // of the files
+	User      fsm.Saver       // writes the end of the stream; nil: there is no user
 }
 
 // Snapshot implements fsm.StateMachine.

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -95,7 +95,7 @@ func (env *Env) segmentOptions() logmanager.SegmentOptions {
 // Begin prepares an empty disk, as a real member does at its first start. The configuration is that
 // of the group's first voters; a member that waits to be added has none.
 func (d *Disk) Begin(first raft.Configuration) {
-	random := witness.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
+	random := checkers.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
 	if d.env.Swarm.Limits.Foreign || d.env.Swarm.Portable {
 		random = message.ForeignIncarnation
 	}
@@ -144,14 +144,14 @@ func (d *Disk) Open() (stored logmanager.Stored, again time.Duration, ok bool) {
 }
 
 // Contents returns what the store of a running member holds.
-func (d *Disk) Contents() witness.Shadow {
+func (d *Disk) Contents() checkers.Shadow {
 	stored, err := d.store.Load(d.env.group())
 	d.env.check(err == nil, "I30 replicas agree", "m%d: load: %v", d.env.Index, err)
 	return d.readBack(d.store, &stored)
 }
 
 // readBack reads the whole log.
-func (d *Disk) readBack(store logStore, stored *logmanager.Stored) witness.Shadow {
+func (d *Disk) readBack(store logStore, stored *logmanager.Stored) checkers.Shadow {
 	s := d.env.History.Shadow(d.env.Member, stored.HardState, stored.Base)
 	for s.Last() < stored.Last.Index {
 		entries, err := store.Read(d.env.group(), s.Last()+1, stored.Last.Index, 1<<20, nil)

@@ -6,19 +6,19 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Env is the member that the storage belongs to, and the cluster around it.
 type Env struct {
-	*witness.Member
+	*checkers.Member
 	Seed    uint64
 	Swarm   *swarm.Swarm
-	History *witness.History
+	History *checkers.History
 	Report  *record.Report
 	Volume  *Volume // has its log; nil: it has a log of its own
 

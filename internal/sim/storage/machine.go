@@ -3,9 +3,9 @@ package storage
 import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -22,7 +22,7 @@ func (s *Snapshots) newApplier() {
 		s.Machine = register.NewMachine(env.Swarm.Keys)
 		s.Machine.User, machine = env.UserMachine(), s.Machine
 	}
-	limits := apply.SessionLimits{Sessions: witness.MaxSessions, Answers: witness.MaxAnswers}
+	limits := apply.SessionLimits{Sessions: checkers.MaxSessions, Answers: checkers.MaxAnswers}
 	if env.Swarm.Batchers>>env.Index&1 == 1 {
 		s.Applier = apply.NewWithLimits(machine.InBatches(s.beginBatch), 0, limits)
 	} else {
@@ -44,7 +44,7 @@ func (s *Snapshots) beginBatch(b *fsm.Batch) error {
 	}
 	sessions := 0
 	for i := range b.Entries {
-		if witness.Key(&b.Entries[i]) == witness.SessionKey {
+		if checkers.Key(&b.Entries[i]) == checkers.SessionKey {
 			sessions++
 		}
 	}

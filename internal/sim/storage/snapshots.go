@@ -10,9 +10,9 @@ import (
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
-	"github.com/jraft-go/jraft/internal/sim/witness"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -186,7 +186,7 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 	env.History.SnapshotRecovered(env.Member, newest, state.Damaged, s.Damaged())
 	s.every = env.Swarm.SnapshotEvery
 	s.schedule = member.NewSaveSchedule(s.policy(), s.base != nil,
-		witness.Mix(env.Seed^env.Life<<8^uint64(env.Index)), s.scheduleClock(), newest)
+		checkers.Mix(env.Seed^env.Life<<8^uint64(env.Index)), s.scheduleClock(), newest)
 	s.wakeSaverAt = 0
 	return state, nil
 }

@@ -3,7 +3,7 @@ package storage
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/logmanager"
 )
 
@@ -16,14 +16,14 @@ const (
 const Bounded = "I98 the shared log is bounded"
 
 // findIn reads the member's part of a shared log. It returns false if there rightly is none.
-func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, witness.Shadow, bool) {
+func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, checkers.Shadow, bool) {
 	env, group := d.env, d.env.group()
 	stored, err := store.Load(group)
 	env.check(err == nil, kept, "m%d: load %s: %v", env.Index, group, err)
 	if d.initial != nil {
 		env.check(stored.Empty() && !slices.Contains(store.Groups(), group), removed,
 			"m%d has %s again, up to %v", env.Index, group, stored.Last)
-		return stored, witness.Shadow{}, false
+		return stored, checkers.Shadow{}, false
 	}
 	return stored, d.readBack(store, &stored), true
 }
@@ -41,7 +41,7 @@ func (v *Volume) Audit() {
 	}
 }
 
-// CheckSize compares the size of the files with that of the entries that the witness knows to be
+// CheckSize compares the size of the files with that of the entries that the history knows to be
 // live: three times that, four segments of slack, the last one and the spare.
 func (v *Volume) CheckSize() {
 	const overhead, otherFiles = 300, 5 << 10 // of a group; the lock and the watermark

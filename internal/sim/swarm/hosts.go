@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -18,7 +18,7 @@ type Hosts struct {
 
 // GroupSeed returns the seed of one of the groups on the hosts.
 func GroupSeed(seed uint64, group int) uint64 {
-	return witness.Mix(witness.Mix(seed^0x4057) + uint64(group))
+	return checkers.Mix(checkers.Mix(seed^0x4057) + uint64(group))
 }
 
 // GroupID returns the id of one of the groups on the hosts.

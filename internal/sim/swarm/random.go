@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
 // Stream is one source of random numbers. Every link direction, disk, member, fault class and
@@ -17,7 +17,7 @@ type Stream struct{ Pcg rand.PCG }
 // NewStream returns the stream with that id under a seed.
 func NewStream(seed, id uint64) *Stream {
 	s := &Stream{}
-	s.Pcg.Seed(witness.Mix(seed^0x9e3779b97f4a7c15), witness.Mix(id+0x632be59bd9b4e019))
+	s.Pcg.Seed(checkers.Mix(seed^0x9e3779b97f4a7c15), checkers.Mix(id+0x632be59bd9b4e019))
 	return s
 }
 

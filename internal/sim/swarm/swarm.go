@@ -5,7 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
@@ -139,7 +139,7 @@ type Swarm struct {
 	AuditRate         float64       // probability of checking what a power loss would leave on disk
 
 	Batchers uint // the machines whose state machine applies batches, as bits
-	Results  witness.Results
+	Results  checkers.Results
 
 	Membership Membership
 	Degraded   bool // only a majority heals at first
@@ -255,7 +255,7 @@ func (w *Swarm) drawLimits(r *Stream) {
 			WindowBytes:    limit(4096, 1<<20),
 			BatchBytes:     limit(2048, 64<<10),
 		},
-		MaxCommandBytes: max(w.ValueBytes+witness.CommandHead-limit(40, 0), witness.CommandHead),
+		MaxCommandBytes: max(w.ValueBytes+checkers.CommandHead-limit(40, 0), checkers.CommandHead),
 		MaxPendingBytes: int64(max(limit(8<<10, 1<<20), 4*(w.ValueBytes+100))),
 		MaxApplyBytes:   limit(2048, 1<<20),
 		MaxPendingReads: limit(4, 1000),
@@ -325,7 +325,7 @@ func (w *Swarm) drawRestores(r *Stream) {
 func (w *Swarm) drawVisitors(r *Stream) {
 	if some, n := r.Chance(0.5), r.Number(1, 4); some {
 		w.Visitors = n
-		w.Limits.MaxCommandBytes = max(w.Limits.MaxCommandBytes, message.SessionHead+witness.CommandHead)
+		w.Limits.MaxCommandBytes = max(w.Limits.MaxCommandBytes, message.SessionHead+checkers.CommandHead)
 	}
 }
 
@@ -351,7 +351,7 @@ const heartbeatBytes = 150
 func (w *Swarm) MakeRoom(bytes int) {
 	w.ValueBytes = max(w.ValueBytes, bytes)
 	w.Limits.MaxCommandBytes = max(w.Limits.MaxCommandBytes,
-		message.SessionHead+witness.CommandHead+bytes)
+		message.SessionHead+checkers.CommandHead+bytes)
 	w.Limits.MaxPendingBytes = max(w.Limits.MaxPendingBytes, 4*int64(w.ValueBytes+100))
 }
 

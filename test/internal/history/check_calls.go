@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,7 +25,7 @@ type judge struct {
 	writes  map[int]*call // by item
 	// staleFor is for how long after a deletion a process that hears nobody may serve stale reads.
 	staleFor time.Duration
-	Excuse   func(witness.Excuse, bool) bool
+	Excuse   func(checkers.Excuse, bool) bool
 	failures []Failure
 }
 
@@ -91,7 +91,7 @@ func (j *judge) checkOneHistory(r record, a, b *call) {
 }
 
 func (j *judge) recovered(r record, from, to time.Duration) bool {
-	return j.Excuse(witness.LostMajority, len(r.during(from, to, recovery)) > 0)
+	return j.Excuse(checkers.LostMajority, len(r.during(from, to, recovery)) > 0)
 }
 
 // restores reports whether a restore between two moments can have led to a state.
@@ -129,7 +129,7 @@ func (j *judge) checkDeleted(r record, a, b *call) {
 	case created && !slices.ContainsFunc(r, seenBefore):
 	case j.restores(r, a.began, b.ended, b.items):
 	case b.kind == staleRead && !reused &&
-		j.Excuse(witness.StaleAfterDeletion, b.began < a.ended+j.staleFor):
+		j.Excuse(checkers.StaleAfterDeletion, b.began < a.ended+j.staleFor):
 	default:
 		j.failf(doneIsTrue, "after %v, %v is served by the deleted group, or by one that nobody has "+
 			"created", a, b)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -62,7 +62,7 @@ func TestJudge(t *testing.T) {
 	} {
 		j := judge{records: map[raft.GroupID]record{}, writes: map[int]*call{},
 			staleFor: 2500 * time.Millisecond,
-			Excuse:   func(_ witness.Excuse, applies bool) bool { return applies }}
+			Excuse:   func(_ checkers.Excuse, applies bool) bool { return applies }}
 		var source *call
 		for i, next := range c.calls {
 			next.began = time.Duration(i+1) * time.Second

@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -42,7 +42,7 @@ func (r *run) checkDrained(c *command, m *machine) {
 	}
 	m.drained, m.retiredForSure = true, m.retiredForSure || c.Verb == Retire
 	for _, g := range r.live() {
-		if r.Excuse(witness.UnseenReplica, r.hidesLostReplica(c, g, m)) {
+		if r.Excuse(checkers.UnseenReplica, r.hidesLostReplica(c, g, m)) {
 			m.drained = false
 			continue
 		}
@@ -97,7 +97,7 @@ func (r *run) checkDeletionsLast() {
 }
 
 func (r *run) checkRebalanced(c *command) {
-	if !c.alone || r.Excuse(witness.LateVerdict, r.disturbed.After(c.began.Add(-lateness))) {
+	if !c.alone || r.Excuse(checkers.LateVerdict, r.disturbed.After(c.began.Add(-lateness))) {
 		return
 	}
 	r.Counts["undisturbed rebalances"]++

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -57,7 +57,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	works := func(p raft.Peer) bool { return r.surelyWorks(g, before, p, since) }
 	mayWork := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
-		return r.Excuse(witness.LateVerdict, m.changed.After(since)) ||
+		return r.Excuse(checkers.LateVerdict, m.changed.After(since)) ||
 			m.up && !m.cut && r.system.Holds(m.ID, g.name)
 	}
 	gain := len(filter(in, mayWork)) - len(filter(out, works)) - (len(next)/2 - len(old)/2)
@@ -73,7 +73,8 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 // surelyWorks reports whether a voter has had nothing wrong with it since some time.
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
-	return m.up && !m.cut && !r.badLinks && !r.Excuse(witness.LateVerdict, !m.changed.Before(since)) &&
+	return m.up && !m.cut && !r.badLinks &&
+		!r.Excuse(checkers.LateVerdict, !m.changed.Before(since)) &&
 		m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
 		s != nil && s.of == g && s.started.Before(since) && n != nil && n.Err() == nil
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -69,7 +69,7 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 		r.unlocked(func() { items, err = r.directed.Items(ctx, m.ID, name, mode) })
 	}
 	bySurvivor := func(g *group) bool { return len(items) == 0 || r.arrived[items[len(items)-1]] == g }
-	if r.Excuse(witness.MissedDeletion, err == nil && slices.ContainsFunc(survivors, bySurvivor)) {
+	if r.Excuse(checkers.MissedDeletion, err == nil && slices.ContainsFunc(survivors, bySurvivor)) {
 		items, err = nil, errOutlived
 	}
 	c.items = items

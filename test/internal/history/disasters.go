@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -122,7 +122,7 @@ func (r *run) discardPassedOver(recovered []*group) {
 		for _, m := range filter(r.machines, (*machine).runs) {
 			h, holds := m.holdings[g]
 			_, member := latest.Peer(m.ID)
-			if r.Excuse(witness.OtherSide, holds && !member && h.conf.Recovery != latest.Recovery) {
+			if r.Excuse(checkers.OtherSide, holds && !member && h.conf.Recovery != latest.Recovery) {
 				delete(r.states, replica{m.ID, g.name}) // the operator has deleted it, and not the system
 				_ = r.execute(r.begin(Command{Verb: Discard, From: m.ID, Replica: g.name}), 0)
 			}
@@ -153,7 +153,7 @@ func (r *run) replaceLostGroup(g *group, d dice) {
 // returnGivenUp starts machines that were taken for lost, and stops them for good after a while.
 func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
 	now := r.lastStates(recovered)
-	r.Excuse(witness.OldMajority, true) // so it may serve those groups meanwhile
+	r.Excuse(checkers.OldMajority, true) // so it may serve those groups meanwhile
 	defer r.rewind(recovered)()
 	for _, m := range lost {
 		r.boot(m)

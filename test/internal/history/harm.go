@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -114,7 +114,7 @@ func (r *run) mayHarm(victims ...*machine) bool {
 	safe := func() bool {
 		return (r.Directed || time.Since(r.harmed) >= lateness) && r.frail(!r.Directed, victims...) == nil
 	}
-	if r.Excuse(witness.LostMajority, !r.await(lateness, safe)) {
+	if r.Excuse(checkers.LostMajority, !r.await(lateness, safe)) {
 		return false
 	}
 	r.harmed = time.Now()
@@ -137,7 +137,7 @@ func (r *run) wipe(m *machine) {
 }
 
 // Excuse returns applies, and counts if it is true that the history has used the excuse.
-func (r *run) Excuse(e witness.Excuse, applies bool) bool {
+func (r *run) Excuse(e checkers.Excuse, applies bool) bool {
 	if applies {
 		r.Counts["excused: "+e.String()] = 1
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -324,7 +324,7 @@ func (r *run) create(d dice) bool {
 	r.logf("found %s on %v", name, ids(founders))
 	var err error
 	r.unlocked(func() { err = r.system.Found(name, ids(founders)) })
-	r.Excuse(witness.EarlyLoss, true)
+	r.Excuse(checkers.EarlyLoss, true)
 	r.checkFounded(g, err)
 	return true
 }

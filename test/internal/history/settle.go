@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/sim/witness"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -41,11 +41,11 @@ func (r *run) awaitMending(quiet time.Duration) {
 			len(r.owed) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
 	}
 	restores := func(c Command) bool { return c.Verb == Restore }
-	if r.Excuse(witness.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.owed, restores)) {
+	if r.Excuse(checkers.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.owed, restores)) {
 		r.upgradeRest()
 	}
 	silent := filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
-	if r.Excuse(witness.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
+	if r.Excuse(checkers.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
 		for _, m := range silent {
 			r.retire(m)
 		}

@@ -1,0 +1,114 @@
+package liveness
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A bond begins and ends on one side first, so digests often differ for a moment. If a bucket keeps
+// differing by the hash of one bond of this side, that bond is doubted. If it differs for long in
+// any way, all its bonds are. A doubt costs a sound group one round of heartbeats.
+const (
+	singleAfter = 2 // heartbeat intervals
+	// bucketAfter is in election timeouts. By then a single doubt has ended its bond.
+	bucketAfter = 3
+)
+
+// digest sums up the bonds with one peer.
+type digest struct {
+	sum     uint32
+	buckets [message.BeatBuckets]uint32
+	differs *[message.BeatBuckets]difference // nil: the peer's is the same
+}
+
+// difference is how a bucket differs from the peer's; zero: it does not.
+type difference struct {
+	by      uint32
+	since   time.Duration // it has differed, and its bonds were not all doubted
+	bySince time.Duration // it has differed by this much, and no bond was doubted for that
+}
+
+// toggle adds a bond, or removes it.
+func (d *digest) toggle(l *Links, term raft.Term) {
+	d.sum ^= l.bondHash(term)
+	d.buckets[l.bucket()] ^= l.bondHash(term)
+}
+
+// compare doubts the bonds that a peer does not seem to have.
+func (t *Table) compare(p *peer, b *message.Beat) {
+	d := &p.digest
+	if b.Digest == d.sum || !p.link.Up {
+		d.differs = nil
+		return
+	}
+	if b.Buckets == nil {
+		return // they come once the peer has seen the difference, too
+	}
+	if d.differs == nil {
+		d.differs = new([message.BeatBuckets]difference)
+	}
+	queues := 2 * p.link.Lag
+	if !t.Self().Stalled { // else patience would not help
+		queues += 2 * t.lag
+	}
+	for i := range d.differs {
+		switch was, by := &d.differs[i], d.buckets[i]^b.Buckets[i]; {
+		case by == 0 || was.by == 0:
+			*was = difference{by, t.now, t.now}
+		case t.now-was.since >= bucketAfter*t.o.ElectionTimeout+queues:
+			*was = difference{by, t.now, t.now}
+			t.doubt(p, t.groups[i])
+		case by != was.by:
+			was.by, was.bySince = by, t.now
+		case t.now-was.bySince >= singleAfter*t.o.HeartbeatInterval+queues:
+			was.bySince = t.now
+			if at := slices.IndexFunc(t.groups[i], func(l *Links) bool {
+				tie := l.tie(p.id)
+				return tie != nil && l.bondHash(tie.Term) == by
+			}); at >= 0 {
+				t.doubt(p, t.groups[i][at:at+1])
+			}
+		}
+	}
+}
+
+// doubt makes those of the groups that have a bond with a peer confirm it.
+func (t *Table) doubt(p *peer, groups []*Links) {
+	for _, l := range groups {
+		if tie := l.tie(p.id); tie != nil && tie.Term != 0 {
+			l.doubted.Store(true)
+			t.wake(l)
+		}
+	}
+}
+
+// These hashes are part of the wire format, see docs/internals/FORMAT.md.
+
+func (l *Links) bucket() int { return int(l.hash % message.BeatBuckets) }
+
+func (l *Links) bondHash(term raft.Term) uint32 { return max(uint32(mix(l.hash+uint64(term))), 1) }
+
+// Lot orders the members of a group that are equally fit to lead. Each group has an order of its
+// own.
+func Lot(group raft.GroupID, id raft.PeerID) uint64 {
+	return mix(hashOf(string(group)) ^ hashOf(string(id)))
+}
+
+// hashOf is FNV-1a, mixed: ids often differ in their last byte only.
+func hashOf(id string) uint64 {
+	h := uint64(0xcbf29ce484222325)
+	for i := range len(id) {
+		h = (h ^ uint64(id[i])) * 0x100000001b3
+	}
+	return mix(h)
+}
+
+// mix is the finalizer of SplitMix64.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>27) * 0x94d049bb133111eb
+	return h ^ h>>31
+}

@@ -1,0 +1,115 @@
+package liveness
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/prefetch"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Links is one member's view of the [Table]. Any goroutine may call Self and To; the rest is for
+// the one that owns the member. It takes no lock unless the member's ties change.
+type Links struct {
+	table   *Table
+	group   raft.GroupID
+	hash    uint64
+	doubted atomic.Bool
+
+	// These change under the table's lock.
+	ties           []Tie
+	queued, closed bool
+}
+
+// Tie says that a member wants a turn when the link to a peer changes.
+type Tie struct {
+	Peer raft.PeerID
+	// Term is that of their bond; 0: they have none. A bond says that the peer is a Host at Addr.
+	Term raft.Term
+	Addr string
+}
+
+// Join adds a member. It must be followed by [Links.Close], however the member ends.
+func (t *Table) Join(group raft.GroupID) *Links {
+	l := &Links{table: t, group: group, hash: hashOf(string(group))}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.groups[l.bucket()] = append(t.groups[l.bucket()], l)
+	return l
+}
+
+// Close ends the member's bonds, which its peers then notice. It may be repeated.
+func (l *Links) Close() {
+	l.SetTies(nil)
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	l.closed = true
+	bucket := &l.table.groups[l.bucket()]
+	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
+}
+
+// Announce tells all peers that a member has started which knows nobody. Leaders that sleep without
+// their member in this process then look for it.
+func (l *Links) Announce() { l.table.joined.Store(true) }
+
+// Self returns the state of the member's own process.
+func (l *Links) Self() *Self { return l.table.Self() }
+
+// To returns the link to a peer, which is never nil, and never changes.
+func (l *Links) To(id raft.PeerID) *Link {
+	if p := l.table.peer(id); p != nil {
+		return p.published.Load()
+	}
+	return &unknown
+}
+
+// TakeDoubt reports whether, since the last call, a peer has seemed to lack a bond of this member.
+func (l *Links) TakeDoubt() bool { return l.doubted.Load() && l.doubted.Swap(false) }
+
+// SetTies replaces the member's ties, one for each peer, and reports whether they have changed. A
+// link that was read before may then be outdated. The slice is not kept.
+func (l *Links) SetTies(ties []Tie) bool {
+	if l.closed || slices.Equal(l.ties, ties) {
+		return false
+	}
+	t := l.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, tie := range l.ties {
+		p := t.peer(tie.Peer)
+		p.ties, p.untiedAt = p.ties-1, t.now
+		if tie.Term != 0 {
+			p.digest.toggle(l, tie.Term)
+		}
+	}
+	l.ties = append(l.ties[:0], ties...)
+	for _, tie := range l.ties {
+		p := t.ensurePeer(tie.Peer)
+		p.ties++
+		if tie.Term != 0 {
+			p.isHost = true
+			p.digest.toggle(l, tie.Term)
+			// One group's wrong address must not cut off the others.
+			if tie.Addr != "" && (!p.link.Up || p.selfNamed) {
+				p.addr, p.selfNamed = tie.Addr, false
+			}
+		}
+	}
+	return true
+}
+
+// tie returns the member's tie to a peer; nil: it has none.
+func (l *Links) tie(id raft.PeerID) *Tie {
+	for i := range l.ties {
+		if l.ties[i].Peer == id {
+			return &l.ties[i]
+		}
+	}
+	return nil
+}
+
+// Footprint lists the memory that each turn of the member uses.
+func (l *Links) Footprint(list *prefetch.List) {
+	prefetch.Add(list, l)
+	prefetch.AddSlice(list, l.ties)
+}

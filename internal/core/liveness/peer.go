@@ -1,0 +1,223 @@
+package liveness
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// silentBeats and latenessMargin are those of a single follower's failure detector.
+	silentBeats    = 3
+	latenessMargin = 4
+	// latenessDecay: each beat takes one part in so many from the worst lateness. By default that
+	// halves it in about a minute.
+	latenessDecay = 1024
+	// The groups are told after pingStep election timeouts without a ping, and after twice that: once
+	// before the verdict on their health loses patience, and once after.
+	pingStep = 4
+	// clockStep is by how much a peer's wall clock must move until the groups are told.
+	clockStep = time.Second
+)
+
+// Link is what members know of a peer process. Times are 0 for what has not happened.
+type Link struct {
+	Run      uint32        // of its last beat; 0: there was none, so it may be no Host
+	Up       bool          // the two hear each other, and it is not stalled
+	Since    time.Duration // when Run or Up last changed
+	JoinedAt time.Duration // when it last announced members, see [Links.Announce]
+
+	// As of its last beat:
+	HeardAt  time.Duration
+	Wall     uint64
+	Lag      time.Duration
+	Stalled  bool // and it is still heard
+	DiskFull bool
+
+	// When the streams for entries and commands last carried a ping, after Since:
+	// to the peer, and from it.
+	PingedAt, PingAt time.Duration
+
+	// The last events of its streams, whether or not it is a Host.
+	BrokenAt, ResetAt, DeliveringAt time.Duration
+}
+
+var unknown Link
+
+// Down reports whether the peer is a Host that is of no use now.
+func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
+
+// Vouches reports whether a member that answered from the given run can be relied on.
+func (k *Link) Vouches(run uint32) bool { return k.Up && k.Run == run }
+
+// peer is another process.
+type peer struct {
+	id        raft.PeerID
+	addr      string
+	selfNamed bool // addr is from its own beat, and may not be valid here
+	isHost    bool // it has shown that it understands beats
+	link      Link
+	published atomic.Pointer[Link]
+
+	told      news      // what the groups were last woken for
+	toldClock time.Time // likewise, what its wall clock showed at time 0
+
+	last      message.Beat
+	formerRun uint32
+	heard     bool
+	silentAt  time.Duration // unless a beat arrives before
+	excused   bool          // the present silence was given more time
+	lateness  time.Duration // the worst of recent beats
+	urgent    bool          // it is sent a beat at once
+
+	pings  uint64        // that have arrived
+	pingAt time.Duration // when it is sent the next one
+
+	ties     int
+	untiedAt time.Duration
+	digest   digest
+}
+
+// news is the part of a link whose change the groups must learn.
+type news struct {
+	run                   uint32
+	up, stalled, diskFull bool
+	to, from              pingNews
+	streamEndedAt         time.Duration
+}
+
+type pingNews struct {
+	worked bool
+	steps  time.Duration // of silence, see pingStep
+}
+
+func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
+	return pingNews{at != 0, min((t.now-max(at, k.Since))/(pingStep*t.o.ElectionTimeout), 2)}
+}
+
+// Receive handles a message for [Group]. It is called on arrival, not when a shard has time.
+func (t *Table) Receive(now time.Duration, m raft.Message) {
+	if m.Cluster != t.o.Cluster || m.Group != Group || m.To != t.o.ID || m.From == t.o.ID {
+		return
+	}
+	t.lock(now)
+	defer t.mu.Unlock()
+	p := t.peer(m.From)
+	switch b := m.Body.(type) {
+	case *message.Beat:
+		// A stranger is answered: it may lead groups of which this process has lost its data.
+		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
+			t.onBeat(t.ensurePeer(m.From), b)
+		}
+	case *message.Propose:
+		if p != nil {
+			p.pings++
+			p.link.PingAt = t.now
+		}
+	}
+}
+
+func (t *Table) onBeat(p *peer, b *message.Beat) {
+	k, election := &p.link, t.o.ElectionTimeout
+	interval := min(b.Interval, election)
+	switch {
+	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
+		return // it was overtaken
+	case b.Addr == "" && p.addr == "":
+		return // a link that can't be answered would stay down; the peer soon sends its address
+	case b.Run != k.Run:
+		p.formerRun, p.heard, p.last = k.Run, false, message.Beat{}
+	default:
+		t.learnLateness(p, t.now-k.HeardAt-interval)
+	}
+	if b.Pings != p.last.Pings {
+		k.PingedAt = t.now
+	}
+	if b.Joins != p.last.Joins {
+		k.JoinedAt = t.now
+		t.wakeIf(func(l *Links) bool { return slices.Contains(l.ties, Tie{Peer: p.id}) })
+	}
+	if b.Addr != "" && (p.addr == "" || p.ties == 0) { // else the groups know better
+		p.addr, p.selfNamed = b.Addr, true
+	}
+	p.urgent = p.urgent || !p.heard
+	p.last, p.isHost, p.heard, p.excused = *b, true, true, false
+	k.Run, k.HeardAt, k.Wall, k.DiskFull = b.Run, t.now, b.Wall, b.DiskFull
+	k.Lag = min(b.Lag, stalledAfter*election)
+	p.silentAt = t.now + max(t.o.SuspicionTimeout, silentBeats*interval) +
+		min(latenessMargin*max(p.lateness, k.Lag, t.lag), election)
+	t.publish(p)
+	t.compare(p, b)
+}
+
+// learnLateness makes the judgement of a peer more patient. An outage teaches nothing.
+func (t *Table) learnLateness(p *peer, late time.Duration) {
+	p.lateness -= p.lateness / latenessDecay
+	if late < 2*t.o.ElectionTimeout {
+		p.lateness = max(p.lateness, min(late, t.o.ElectionTimeout/latenessMargin))
+	}
+}
+
+// judgeSilence gives a peer up if it has been silent for too long. If this tick is late itself,
+// beats may wait in a socket, so it listens once more.
+func (t *Table) judgeSilence(p *peer, late time.Duration) {
+	if late > t.o.HeartbeatInterval/2 && !p.excused {
+		p.excused, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)
+	}
+	if p.heard && t.now >= p.silentAt {
+		p.heard, p.urgent = false, true
+		t.publish(p)
+	}
+}
+
+// StreamBroken reports that the connection from a peer has ended, and no other has taken its place.
+func (t *Table) StreamBroken(now time.Duration, from raft.PeerID) {
+	t.streamEvent(now, from, func(p *peer) { p.link.BrokenAt, p.heard = t.now, false })
+}
+
+// StreamReset reports that the connection from a peer has ended, and that a new one is tried.
+func (t *Table) StreamReset(now time.Duration, from raft.PeerID) {
+	t.streamEvent(now, from, func(p *peer) {
+		p.link.ResetAt, p.silentAt = t.now, max(p.silentAt, p.link.HeardAt+t.o.ElectionTimeout)
+	})
+}
+
+// Delivering reports that a peer has received more of a large message.
+func (t *Table) Delivering(now time.Duration, to raft.PeerID) {
+	t.streamEvent(now, to, func(p *peer) { p.link.DeliveringAt = t.now })
+}
+
+func (t *Table) streamEvent(now time.Duration, id raft.PeerID, note func(*peer)) {
+	t.lock(now)
+	defer t.mu.Unlock()
+	if p := t.peer(id); p != nil {
+		note(p)
+		t.publish(p)
+	}
+}
+
+// publish shows a link to the members, and wakes those for which it has news.
+func (t *Table) publish(p *peer) {
+	k := &p.link
+	k.Stalled = p.heard && p.last.Stalled
+	k.Up = p.heard && p.last.Hears == t.o.Run && !k.Stalled
+	if k.Run != p.told.run || k.Up != p.told.up {
+		k.Since, k.PingedAt, k.PingAt, p.pingAt = t.now, 0, 0, 0
+	}
+	is := news{run: k.Run, up: k.Up, stalled: k.Stalled, diskFull: k.DiskFull}
+	if k.Up {
+		is.to, is.from = t.pingNews(k, k.PingedAt), t.pingNews(k, k.PingAt)
+	} else {
+		is.streamEndedAt = max(k.BrokenAt, k.ResetAt)
+	}
+	p.published.Store(new(*k))
+	wall, _ := raft.DecodeTime(k.Wall)
+	clock := wall.Add(-k.HeardAt)
+	if is != p.told || k.Wall != 0 && clock.Sub(p.toldClock).Abs() > clockStep {
+		p.told, p.toldClock = is, clock
+		t.wakeTied(p)
+	}
+}

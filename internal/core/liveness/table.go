@@ -1,0 +1,234 @@
+package liveness
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Group is the group that beats are addressed to. No member of a Host may have it.
+const Group raft.GroupID = "jraft.beat"
+
+const (
+	// stalledAfter is for how many election timeouts work may wait before a process is stalled: as
+	// long as it takes until a single leader is blocked.
+	stalledAfter = 5
+	// forgetAfter is after how many election timeouts a silent peer that no group needs is dropped.
+	forgetAfter = 60
+	// maxPeers is the size of the table from which on a beat adds no peer. The groups' own peers are
+	// always added: their configurations bound them.
+	maxPeers = 1024
+)
+
+// Options are the settings of a process.
+type Options struct {
+	Cluster string
+	ID      raft.PeerID
+	Addr    string
+	Run     uint32 // drawn anew at each start; not 0
+
+	ElectionTimeout, HeartbeatInterval time.Duration
+	SuspicionTimeout                   time.Duration // 0: the election timeout
+}
+
+// Levels is how this process does.
+type Levels struct {
+	Lag      time.Duration // the age of the oldest work that a shard or the disk has not finished
+	DiskFull bool
+}
+
+// Output is what must be done. The next Tick reuses the slices.
+type Output struct {
+	Beats []Outgoing
+	Wake  []raft.GroupID // to be given a turn
+}
+
+// Outgoing is a message, and where it goes.
+type Outgoing struct {
+	Addr    string
+	Message raft.Message
+}
+
+// Table is what a process knows of its peers. All methods may be called concurrently. Times are
+// those of the members' clock, and may arrive slightly out of order.
+type Table struct {
+	o Options
+
+	// Members read these without the lock. What they point to never changes.
+	self atomic.Pointer[Self]
+	byID atomic.Pointer[map[raft.PeerID]*peer]
+
+	mu     sync.Mutex
+	now    time.Duration
+	peers  []*peer                       // sorted by id
+	groups [message.BeatBuckets][]*Links // by bucket
+	waker  waker
+	seq    uint64
+	lag    time.Duration // the recent peak
+
+	// The oldest unfinished work has dated from oldest since advancedAt.
+	oldest, advancedAt time.Duration
+
+	joined atomic.Bool // see [Links.Announce]
+	joins  uint64
+
+	beatAt, joinsAt time.Duration
+}
+
+// Self is what members know of their own process.
+type Self struct {
+	Run      uint32
+	Lag      time.Duration // the recent peak of [Levels].Lag
+	Stalled  bool
+	DiskFull bool
+}
+
+// New returns the table of a process that was just started.
+func New(now time.Duration, o Options) *Table {
+	o.SuspicionTimeout = cmp.Or(o.SuspicionTimeout, o.ElectionTimeout)
+	t := &Table{o: o, now: now, beatAt: now}
+	t.self.Store(&Self{Run: o.Run})
+	t.index()
+	return t
+}
+
+// Self returns the state of this process as of the last Tick.
+func (t *Table) Self() *Self { return t.self.Load() }
+
+func (t *Table) lock(now time.Duration) {
+	t.mu.Lock()
+	t.now = max(t.now, now)
+}
+
+func (t *Table) peer(id raft.PeerID) *peer { return (*t.byID.Load())[id] }
+
+func (t *Table) index() {
+	byID := make(map[raft.PeerID]*peer, len(t.peers))
+	for _, p := range t.peers {
+		byID[p.id] = p
+	}
+	t.byID.Store(&byID)
+}
+
+// ensurePeer returns a peer, which it adds if it is new.
+func (t *Table) ensurePeer(id raft.PeerID) *peer {
+	at, found := slices.BinarySearchFunc(t.peers, id, func(p *peer, id raft.PeerID) int {
+		return cmp.Compare(p.id, id)
+	})
+	if !found {
+		p := &peer{id: id}
+		p.published.Store(&unknown)
+		t.peers = slices.Insert(t.peers, at, p)
+		t.index()
+	}
+	return t.peers[at]
+}
+
+// Deadline returns when the next Tick is needed. Any other input may bring it forward.
+func (t *Table) Deadline() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at := t.beatAt
+	if len(t.waker.queue) > 0 {
+		at = min(at, t.waker.at)
+	}
+	for _, p := range t.peers {
+		if p.urgent {
+			return t.now
+		}
+		if p.heard {
+			at = min(at, p.silentAt)
+		}
+	}
+	return max(at, t.now)
+}
+
+// Tick reports that time has passed, and fills out with what must be done.
+func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
+	t.lock(now)
+	defer t.mu.Unlock()
+	clear(out.Beats)
+	out.Beats, out.Wake = out.Beats[:0], out.Wake[:0]
+	late := t.now - t.beatAt
+	due := late >= 0
+	t.lag = max(t.lag, l.Lag)
+	if due {
+		t.beatAt = t.now + t.o.HeartbeatInterval
+		t.publishSelf(l)
+		t.forgetPeers()
+		if t.now >= t.joinsAt && t.joined.Swap(false) {
+			t.joins, t.joinsAt = t.joins+1, t.now+t.o.ElectionTimeout
+		}
+	}
+	for _, p := range t.peers {
+		t.judgeSilence(p, late)
+		if (due || p.urgent) && p.isHost && p.addr != "" {
+			t.beat(p, wall, out)
+		}
+		p.urgent = false
+	}
+	t.wakeSome(l.Lag, out)
+}
+
+// publishSelf is called once in a heartbeat interval.
+func (t *Table) publishSelf(l Levels) {
+	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
+		t.oldest, t.advancedAt = oldest, t.now
+	}
+	// Work that waits for long, but gets done, is overload. Moving all leaders would add to it.
+	stalled := min(l.Lag, t.now-t.advancedAt) >= stalledAfter*t.o.ElectionTimeout
+	self := &Self{Run: t.o.Run, Lag: t.lag, Stalled: stalled, DiskFull: l.DiskFull}
+	t.lag = min(t.lag, stalledAfter*t.o.ElectionTimeout) * 3 / 4
+	if old := t.self.Swap(self); old.Stalled != self.Stalled || old.DiskFull != self.DiskFull {
+		t.wakeIf(func(*Links) bool { return true })
+	}
+}
+
+func (t *Table) forgetPeers() {
+	before := len(t.peers)
+	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool {
+		return p.ties == 0 && t.now-max(p.link.HeardAt, p.untiedAt) > forgetAfter*t.o.ElectionTimeout
+	})
+	if len(t.peers) < before {
+		t.index()
+	}
+}
+
+// beat sends a beat and, once in an election timeout, a ping on the stream for entries.
+func (t *Table) beat(p *peer, wall time.Time, out *Output) {
+	send := func(body raft.Body) {
+		out.Beats = append(out.Beats, Outgoing{p.addr, raft.Message{
+			Cluster: t.o.Cluster, Group: Group, From: t.o.ID, To: p.id, Body: body,
+			Envelope: envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Revision1},
+		}})
+	}
+	t.seq++
+	self := t.Self()
+	b := &message.Beat{
+		Run: t.o.Run, Seq: t.seq, Interval: t.o.HeartbeatInterval, Lag: self.Lag,
+		Stalled: self.Stalled, DiskFull: self.DiskFull, Wall: raft.EncodeTime(wall),
+		Pings: p.pings, Joins: t.joins, Digest: p.digest.sum,
+	}
+	if p.heard {
+		b.Hears = p.link.Run
+		if p.last.Digest != b.Digest {
+			b.Buckets = new(p.digest.buckets)
+		}
+	}
+	if !p.link.Up {
+		b.Addr = t.o.Addr
+	}
+	send(b)
+	if p.link.Up && t.now >= p.pingAt {
+		if t.now-p.link.Since >= t.o.ElectionTimeout { // the first ones may come too early to count
+			p.pingAt = t.now + t.o.ElectionTimeout
+		}
+		send(&message.Propose{})
+	}
+}

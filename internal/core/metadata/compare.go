@@ -1,0 +1,115 @@
+package metadata
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// States are compared with two configuration entries. The first names its own index as pending:
+// each member pins its state when it applies that entry, and reports the digest when it has it. The
+// second has the result. Commands go on in between, and any leader can finish what another began.
+
+// slowDigest is how many times longer than a majority the other members may take for their digests.
+const slowDigest = 10
+
+// LastComparison returns the time from which a leader's schedule counts. That includes its own part
+// in the last comparison, so that changes of the leader don't postpone the next one.
+func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
+
+// verify begins or finishes a comparison, and reports whether it did.
+func (r *Review) verify(next *raft.Configuration, h *Heard) bool {
+	v := &next.Verification
+	if v.Pending != 0 {
+		digests, complete := r.collectDigests(next, h)
+		if complete {
+			*v = compare(next, digests)
+		}
+		return complete
+	}
+	asks := func(p raft.Peer) bool {
+		said := h.Reports[p.ID]
+		return said != nil && said.VerifyAfter <= h.Commit && unmet(said.VerifyAfter, v)
+	}
+	if !h.ComparisonDue && !slices.ContainsFunc(next.Members(), asks) {
+		return false
+	}
+	v.Pending = h.Last + 1
+	return true
+}
+
+// collectDigests returns the reports that have a digest for the pending comparison, and whether no
+// other is worth waiting for.
+func (r *Review) collectDigests(
+	conf *raft.Configuration, h *Heard,
+) (map[raft.PeerID]*message.Report, bool) {
+	if r.index != conf.Verification.Pending {
+		*r = Review{index: conf.Verification.Pending, since: h.Now}
+	}
+	digests := map[raft.PeerID]*message.Report{}
+	var awaited []raft.PeerID
+	for _, p := range conf.Members() {
+		switch said := h.Reports[p.ID]; {
+		case said == nil || said.Digest.Index != r.index:
+			if slices.Contains(h.Expected, p.ID) {
+				awaited = append(awaited, p.ID)
+			}
+		case said.Digest.Sum != message.Sum{}:
+			digests[p.ID] = said
+		}
+	}
+	answered := func(id raft.PeerID) bool { return !slices.Contains(awaited, id) }
+	if r.until == 0 && len(digests) > 0 && ballotbox.Agreed(conf, answered) {
+		r.until = h.Now + max(slowDigest*(h.Now-r.since), h.Patience)
+	}
+	return digests, len(awaited) == 0 || r.until != 0 && h.Now >= r.until
+}
+
+// compare returns the result of the pending comparison. Digests of different versions may be equal,
+// but if they are not, that proves nothing. What is not decided now stays as it was.
+func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) raft.Verification {
+	right := majorityDigest(conf, digests)
+	before := &conf.Verification
+	v := raft.Verification{Index: before.Pending}
+	for _, p := range conf.Members() {
+		own, differs, outvoted := digests[p.ID], false, false
+		for _, other := range digests { // order: it only asks whether there is one
+			if own != nil && other.Version == own.Version && other.Digest != own.Digest {
+				differs, outvoted = true, outvoted || other.Digest == right
+			}
+		}
+		switch {
+		case own != nil && own.Digest == right:
+			v.Agreed = append(v.Agreed, p.ID)
+		case outvoted || slices.Contains(before.Diverged, p.ID):
+			v.Diverged = append(v.Diverged, p.ID)
+		case differs || slices.Contains(before.Disputed, p.ID):
+			v.Disputed = append(v.Disputed, p.ID)
+		}
+	}
+	return v
+}
+
+// majorityDigest returns the digest that a majority of the voters has; zero: there is none.
+//
+// A member that is known to have diverged is no witness: another one may agree with it because it
+// has a copy of its state. It counts only if all voters agree, so that no voter is outvoted.
+func majorityDigest(
+	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
+) message.Digest {
+	for _, p := range conf.Voters {
+		r := digests[p.ID]
+		same := func(id raft.PeerID) bool { return digests[id] != nil && digests[id].Digest == r.Digest }
+		dissents := func(v raft.Peer) bool { return !same(v.ID) }
+		witness := func(id raft.PeerID) bool {
+			return same(id) && !slices.Contains(conf.Verification.Diverged, id)
+		}
+		if r != nil && (ballotbox.Agreed(conf, witness) || !slices.ContainsFunc(conf.Voters, dissents)) {
+			return r.Digest
+		}
+	}
+	return message.Digest{}
+}

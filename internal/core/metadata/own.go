@@ -1,0 +1,129 @@
+// Package metadata keeps up to date what a configuration says about its members, besides who they
+// are: their descriptions and schemas, the version of the group, and whose state has diverged.
+//
+// All are kept up to date in one way. A follower reports to the leader for as long as its
+// configuration lacks something that it knows ([Own]), and the leader appends a configuration with
+// the same members and new notes ([Review]). So nothing is acknowledged, a lost report or a lost
+// leader needs no special case, and a group that uses none of this sends and writes nothing. Docs:
+// docs/internals/decisions/0016-notes-in-the-configuration.md.
+package metadata
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Own is what a member has to say about itself.
+type Own struct {
+	self raft.Description
+
+	withheld  uint32        // by how much it keeps its group below the version that it runs
+	tellUntil time.Duration // a leader that sleeps has to be woken, because that has fallen
+
+	digest      message.Digest // the newest one
+	digestedAt  time.Duration  // when that was ready, or the schedule began
+	wantedAfter raft.Index     // see [Own.VerifyAfter]
+	waits       bool           // see [Own.Defer]
+	appealed    bool           // see [Own.Appeal]
+	named       bool           // as diverged or disputed, at the last heartbeat
+}
+
+// NewOwn returns the notes of a member whose schedule of comparisons begins at the given time.
+func NewOwn(self raft.Description, begin time.Duration) Own {
+	return Own{self: self, digestedAt: begin}
+}
+
+// Report returns what the member tells its leader in answer to a round of heartbeats.
+func (o *Own) Report(round uint64) *message.Report {
+	return &message.Report{
+		Round: round, Version: o.self.Version, Withheld: o.withheld, Labels: o.self.Labels,
+		Digest: o.digest, VerifyAfter: o.asksAfter(),
+	}
+}
+
+// HasNews reports whether the member knows something that the notes don't reflect.
+func (o *Own) HasNews(conf *raft.Configuration) bool {
+	return o.self.Version != conf.Version || o.unnoted(conf)
+}
+
+// Waits reports whether the member waits for new notes. A version above the group's is no reason to
+// wait once it is noted: an upgrade may take days.
+func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
+	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
+}
+
+func (o *Own) unnoted(conf *raft.Configuration) bool {
+	noted := &conf.Verification
+	return !sameDescription(conf.Description(o.self.ID), o.self) ||
+		noted.Pending != 0 && noted.Pending == o.digest.Index || unmet(o.asksAfter(), noted)
+}
+
+func sameDescription(a, b raft.Description) bool {
+	return a.ID == b.ID && a.Version == b.Version && maps.Equal(a.Labels, b.Labels)
+}
+
+// Withhold keeps the group's version that far below the member's. If that allows more than before,
+// the member keeps saying so until the given time.
+func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
+	if versions < o.withheld {
+		o.tellUntil = tellUntil
+	}
+	o.withheld = min(versions, o.self.Version)
+}
+
+// Allows returns the highest version that the member lets its group have.
+func (o *Own) Allows() uint32 { return o.self.Version - o.withheld }
+
+// Digested notes the digest of the member's state.
+func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digestedAt = d, now }
+
+// VerifyAfter asks for a comparison of the states at a later index than i.
+func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) }
+
+// Defer keeps the member from asking for a comparison, or lets it again.
+func (o *Own) Defer(waits bool) { o.waits = waits }
+
+// Deferred reports whether the member may not ask for a comparison now.
+func (o *Own) Deferred() bool { return o.waits }
+
+// WantsComparison reports whether the member would ask for one, if it were not deferred.
+func (o *Own) WantsComparison(conf *raft.Configuration) bool {
+	return unmet(o.wantedAfter, &conf.Verification)
+}
+
+// asksAfter returns the index after which the member asks for a comparison now; 0: for none.
+func (o *Own) asksAfter() raft.Index {
+	if o.waits {
+		return 0
+	}
+	return o.wantedAfter
+}
+
+// unmet reports whether a comparison is wanted after an index, and none has begun since.
+func unmet(after raft.Index, noted *raft.Verification) bool {
+	return after != 0 && max(noted.Index, noted.Pending) <= after
+}
+
+// Appeal asks for a comparison if the last one has not confirmed the member's state. It may have
+// been rebuilt since it was named, or have shed the finding by being removed and added. It asks
+// when it has caught up: once after its start, and once whenever a finding about it has ended.
+func (o *Own) Appeal(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
+	id, noted := o.self.ID, &conf.Verification
+	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)
+	if o.named && !named {
+		o.appealed = false
+	}
+	o.named = named
+	if o.appealed || !caughtUp || applied < conf.Index {
+		return
+	}
+	_, member := conf.Peer(id)
+	o.appealed = member && noted.Pending == 0
+	if o.appealed && noted.Index != 0 && !slices.Contains(noted.Agreed, id) {
+		o.VerifyAfter(applied)
+	}
+}

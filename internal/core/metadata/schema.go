@@ -1,0 +1,61 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A configuration has each schema once, the earliest program first. That is the order in which they
+// were noted, except that members who report for the first time bring no newer program: among the
+// founders of a group, the majority comes before a canary that happens to lead.
+
+// SchemaOf returns the schema that is noted for a member; empty: none.
+func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
+	for _, s := range conf.Schemas {
+		if slices.Contains(s.Members, id) {
+			return s.Data
+		}
+	}
+	return ""
+}
+
+// SchemaFits reports whether a schema is small enough to be made known, see [MaxBytes]. Three of
+// that size fit beside the descriptions.
+func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
+
+// SetSchema replaces the schema of a member, and reports whether that has changed the notes. If the
+// schema is empty, or there is no room for it, the member has none.
+func SetSchema(next *raft.Configuration, id raft.PeerID, schema string, maxBytes int) bool {
+	old := SchemaOf(next, id)
+	if _, member := next.Peer(id); !member || old == schema {
+		return false
+	}
+	dropSchema(next, id)
+	if schema == "" {
+		return true
+	}
+	i := slices.IndexFunc(next.Schemas, func(s raft.Schema) bool { return s.Data == schema })
+	if i < 0 {
+		i, next.Schemas = len(next.Schemas), append(next.Schemas, raft.Schema{Data: schema})
+	}
+	next.Schemas[i].Members = append(next.Schemas[i].Members, id)
+	if len(raft.EncodeConfiguration(*next)) > maxBytes/6*5 {
+		dropSchema(next, id)
+		return old != ""
+	}
+	list := next.Schemas
+	for ; old == "" && i > 0 && len(list[i].Members) > len(list[i-1].Members); i-- {
+		list[i-1], list[i] = list[i], list[i-1]
+	}
+	return true
+}
+
+func dropSchema(conf *raft.Configuration, id raft.PeerID) {
+	for i := range conf.Schemas {
+		s := &conf.Schemas[i]
+		s.Members = slices.DeleteFunc(s.Members, func(other raft.PeerID) bool { return other == id })
+	}
+	unused := func(s raft.Schema) bool { return len(s.Members) == 0 }
+	conf.Schemas = slices.DeleteFunc(conf.Schemas, unused)
+}

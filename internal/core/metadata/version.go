@@ -1,0 +1,54 @@
+package metadata
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The version of a group is one that all its state machines understand. It never falls. So a member
+// that knows a version to be committed may propose commands that need it, without asking anybody:
+// they follow that configuration in the log, and a program that is too old stops there.
+
+// raiseVersion raises the version to the lowest that the members allow, and reports whether it did.
+// Each has to have said so lately. Its description is not enough: a member that is down may be on
+// its way back to the earlier program.
+func raiseVersion(next *raft.Configuration, h *Heard) bool {
+	lowest := uint32(math.MaxUint32)
+	for _, r := range h.Reports { // order: it takes the minimum
+		if r == nil {
+			return false
+		}
+		lowest = min(lowest, r.Allows())
+	}
+	if lowest <= next.Version {
+		return false
+	}
+	next.Version = lowest
+	return true
+}
+
+// ErrVersion explains to the caller of a command that the group has a lower version than it needs.
+// The configuration is the newest one, and hosted says whether the member is in a Host.
+func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error {
+	var lagging []string
+	for _, p := range conf.Members() {
+		if v := conf.Description(p.ID).Version; v < needs {
+			lagging = append(lagging, fmt.Sprintf("%s (version %d)", p.ID, v))
+		}
+	}
+	advice := "all members have been upgraded, and it rises as soon as they all answer the leader"
+	if hosted {
+		advice += ", and no process that shares a group with one of them runs the earlier program"
+	}
+	if conf.Life == 0 { // there are no descriptions yet, so upgraded members would be named, too
+		advice = "members tell their versions only once none runs an earlier release of this library: " +
+			"finish that upgrade"
+	} else if len(lagging) > 0 {
+		advice = "upgrade or remove " + strings.Join(lagging, ", ")
+	}
+	return fmt.Errorf("%w: the command needs version %d, but the group has version %d: %s",
+		raft.ErrVersion, needs, has, advice)
+}

@@ -1,0 +1,154 @@
+package checkers
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// nobody is the configuration of a log that has none.
+var nobody = &raft.Configuration{}
+
+// inForce returns the newest configuration in the log up to i, committed or not (§6). The result is
+// shared.
+func (s *Shadow) inForce(i raft.Index) *raft.Configuration {
+	if i == 0 || int(i) > len(s.log) {
+		return nobody
+	}
+	return s.log[i-1].config
+}
+
+// Configuration returns the configuration that the member uses now.
+func (m *Member) Configuration() *raft.Configuration { return m.Current.inForce(m.Current.Last()) }
+
+// OnDisk returns the configuration that the member would use after a restart.
+func (m *Member) OnDisk() *raft.Configuration { return m.Durable.inForce(m.Durable.Last()) }
+
+// Quorum reports whether a majority of the voters has something and, while joint, a majority of the
+// old voters, too (§6). The code under test has its own implementation, so that a mistake there is
+// not repeated here.
+func Quorum(c *raft.Configuration, has func(raft.PeerID) bool) bool {
+	return Majority(c.Voters, has) && (len(c.Outgoing) == 0 || Majority(c.Outgoing, has))
+}
+
+// Majority reports whether more than half of the list has something.
+func Majority(list []raft.Peer, has func(raft.PeerID) bool) bool {
+	n := 0
+	for i := range list {
+		if has(list[i].ID) {
+			n++
+		}
+	}
+	return 2*n > len(list)
+}
+
+// Overlap reports whether every quorum of a shares a member with every quorum of b. It tries each
+// way to split all members in two: it must never happen that one side is a quorum of a and the
+// other side one of b. A member that lost its directory counts as another member.
+func Overlap(a, b *raft.Configuration) bool {
+	var all []raft.Incarnation
+	for _, c := range [...]*raft.Configuration{a, b} {
+		for _, p := range c.Members() {
+			who := as(a, b, c, p.ID)
+			if who.Number != 0 && !slices.Contains(all, who) {
+				all = append(all, who)
+			}
+		}
+	}
+	for set := range uint(1) << len(all) {
+		side := func(c *raft.Configuration, side uint) func(raft.PeerID) bool {
+			return func(id raft.PeerID) bool {
+				at := slices.Index(all, as(a, b, c, id))
+				return at >= 0 && set>>at&1 == side
+			}
+		}
+		if Quorum(a, side(a, 1)) && Quorum(b, side(b, 0)) {
+			return false
+		}
+	}
+	return true
+}
+
+// as returns a member with the directory that c lists for it, where c is a or b. A configuration
+// lists none until the group has its first leader. Then the other configuration decides.
+func as(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
+	switch {
+	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
+		return raft.Incarnation{ID: id, Number: 1}
+	case Same(Listed(b, id), Listed(a, id)):
+		return raft.Incarnation{ID: id, Number: Listed(a, id)}
+	case len(c.Incarnations) > 0:
+		return raft.Incarnation{ID: id, Number: Listed(c, id)}
+	case c == a:
+		return raft.Incarnation{ID: id, Number: Listed(b, id)}
+	}
+	return raft.Incarnation{ID: id, Number: Listed(a, id)}
+}
+
+// settled returns what a joint configuration becomes when the change ends.
+func settled(c *raft.Configuration) *raft.Configuration {
+	if !c.Joint() {
+		return c
+	}
+	return &raft.Configuration{Index: c.Index, Voters: c.Voters, Learners: c.Learners,
+		Incarnations: c.Incarnations}
+}
+
+// configurations runs the checkers on every configuration that a leader appends.
+func (h *History) configurations(s *step) {
+	l := h.leaders[s.after.Term]
+	if s.after.Role != core.Leader {
+		return
+	}
+	for i := range s.out.Write.Entries {
+		e := &s.out.Write.Entries[i]
+		if e.Term != s.after.Term {
+			continue
+		}
+		before, next := s.m.Current.inForce(e.Index-1), s.m.Current.inForce(e.Index)
+		if l.first == 0 {
+			l.first = e.Index
+			h.Check(next.Index == e.Index && next.SameMembers(before), "I15 effective configuration",
+				"m%d begins term %d with %v, and %v is in force", s.m.Index, e.Term, next, before)
+			h.incarnations(s.m, before, next)
+			continue
+		}
+		if e.Kind != raft.EntryConfiguration {
+			continue
+		}
+		h.oneChange(s, l, before, next)
+		h.Check(Overlap(before, next), "I16 overlap",
+			"m%d: %v and the next configuration %v have disjoint quorums", s.m.Index, before, next)
+		h.jointFirst(s, before, next)
+		h.incarnations(s.m, before, next)
+		if !next.SameMembers(before) { // else only the directories that count are different
+			h.askedFor(s, before, next)
+		}
+	}
+}
+
+// Uncommitted returns the configurations in a member's log, on disk or not, that may still be
+// committed. None may in a log that contradicts what is committed.
+func (h *History) Uncommitted(m *Member) (list []*raft.Configuration) {
+	commit := h.Commit()
+	for _, s := range [...]*Shadow{&m.Current, &m.Durable} {
+		if commit > 0 && s.chain(commit) != h.committed[commit-1].chain {
+			continue
+		}
+		for c := s.inForce(s.Last()); c.Index > commit; c = s.inForce(c.Index - 1) {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// WasMember reports whether any committed configuration has the peer.
+func (h *History) WasMember(id raft.PeerID) bool {
+	for c := h.Members(); c.Index > 0; c = h.committed[c.Index-2].config {
+		if _, member := c.Peer(id); member || c.Index == 1 {
+			return member
+		}
+	}
+	return false
+}

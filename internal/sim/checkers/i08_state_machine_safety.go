@@ -1,0 +1,19 @@
+package checkers
+
+import "github.com/jraft-go/jraft/raft"
+
+// stateMachineSafety is I8, State Machine Safety (§5.4.3): if a server has applied a log entry at a
+// given index to its state machine, no other server will ever apply a different log entry for the
+// same index.
+//
+// Members apply up to their commit index, so this is proved for commit indexes already; I22 adds
+// that members apply just those entries. The first leader that commits an index defines what is
+// committed there. From then on no commit index may pass that index in a log that differs there, or
+// anywhere before it.
+func (h *History) stateMachineSafety(m *Member, i raft.Index) {
+	h.Check(i <= h.Commit(), "I8 state machine safety",
+		"m%d has the commit index %d, which no leader has committed", m.Index, i)
+	h.Check(m.Current.Last() >= i && m.Current.chain(i) == h.committed[i-1].chain,
+		"I8 state machine safety",
+		"m%d commits %d, and its entry there or before it differs from the committed one", m.Index, i)
+}

@@ -1,0 +1,56 @@
+package checkers
+
+import (
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// acksTrue is I11 (§5.3, §7): a member that acknowledges an index to a leader has exactly the
+// leader's entries up to that index, on its disk.
+//
+// The leader counts these acknowledgements to commit, so I6 rests on them. Each is compared with
+// the leader's recorded log and with the disk of the member at the moment when the message leaves.
+// An index that a heartbeat reply reports as received, not as matched, needs no disk: the member
+// must only have been given those entries.
+func (h *History) acksTrue(m *Member, msg *raft.Message) {
+	l := h.leaders[msg.Term]
+	switch b := msg.Body.(type) {
+	case *message.AppendEntriesReply:
+		if !b.Reject && b.Match > 0 {
+			h.ackTrue(m, l, b.Match, msg.Term)
+		}
+	case *message.InstallSnapshotReply:
+		if b.Done {
+			h.Check(b.Match >= b.Last.Index, "I11 acks tell the truth",
+				"m%d acknowledges the snapshot at %v with a match index of %d", m.Index, b.Last, b.Match)
+			h.ackTrue(m, l, b.Match, msg.Term)
+		}
+	case *message.HeartbeatReply:
+		if b.Received > 0 && msg.Term == m.Current.Hard.Term { // later the log may have changed
+			given := b.Received <= m.Current.Last()
+			h.Check(l != nil && given && m.Current.chain(b.Received) == l.chain(b.Received),
+				"I11 acks tell the truth",
+				"m%d reports that it received entries up to %d in term %d, and it has not", m.Index, b.Received,
+				msg.Term)
+		}
+		if b.Match > 0 && msg.Term == m.Current.Hard.Term {
+			h.ackTrue(m, l, b.Match, msg.Term)
+		}
+	}
+}
+
+// ackTrue checks one acknowledged index. The term must be durable with it: after a crash back into
+// an earlier term, the leader of that term could truncate what is acknowledged here. The vote must
+// be given, too: a member that follows a leader could otherwise help to elect a second one in the
+// same term.
+func (h *History) ackTrue(m *Member, l *leadership, match raft.Index, term raft.Term) {
+	h.Check(l != nil && h.durableChain(m, match) == l.chain(match) && l.chain(match) != 0,
+		"I11 acks tell the truth",
+		"m%d acknowledges %d in term %d, and its disk does not hold the leader's entries up to there",
+		m.Index, match, term)
+	h.Check(m.Durable.Hard.Term >= term, "I11 acks tell the truth",
+		"m%d acknowledges %d in term %d, and a crash would take it back to term %d", m.Index, match, term,
+		m.Durable.Hard.Term)
+	h.Check(m.Current.Hard.Vote != "" || m.Current.Hard.Term > term, "I2 a follower has voted",
+		"m%d acknowledges %d in term %d, and could still vote for another leader", m.Index, match, term)
+}

@@ -1,0 +1,25 @@
+package checkers
+
+// stateOrder is I13: the positions that a member reports are in order. Figure 2 has them as
+// commitIndex and lastApplied; log compaction (§7) adds the first entry and the snapshot.
+//
+//	first <= snapshot+1; snapshot, applied <= committed <= last; durable <= last
+//
+// What counts as durable must be on the disk, in the log or covered by a snapshot.
+func (h *History) stateOrder(s *step) {
+	a := &s.after
+	snap := a.Snapshot.Last.Index
+	h.Check((a.First <= snap+1 || a.LacksState) && snap <= a.Committed && a.Applied <= a.Committed &&
+		a.Committed <= a.Last.Index && a.Durable <= a.Last.Index, "I13 state order",
+		"m%d: snapshot %d first %d applied %d committed %d durable %d last %d", s.m.Index, snap, a.First,
+		a.Applied, a.Committed, a.Durable, a.Last.Index)
+	log := s.m.Current.chain(a.Durable)
+	// A damaged snapshot still counts for what was promised before, see internal/core/lacking.go.
+	h.Check(a.LacksState || h.durableChain(s.m, a.Durable) == log ||
+		s.m.Durable.chain(a.Durable) == log, "I13 state order",
+		"m%d counts %d as durable, its disk does not hold that", s.m.Index, a.Durable)
+	h.Check(a.First == s.m.Current.base+1, "I13 state order",
+		"m%d: the first entry is %d, and it compacted up to %d", s.m.Index, a.First, s.m.Current.base)
+	h.Check(s.out.Committed == a.Committed, "I13 state order",
+		"m%d: output and status have different commit indexes", s.m.Index)
+}

@@ -1,0 +1,243 @@
+package checkers
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// askedFor is I19: a leader changes the membership only if a caller asked for it and still waits
+// for the answer. §6 leaves open how changes are requested; this and the checks below are the
+// contract of our API.
+//
+// Each configuration that a leader appends is compared with the open requests. A joint
+// configuration that a former leader left behind is completed without one.
+func (h *History) askedFor(s *step, before, next *raft.Configuration) {
+	goal := settled(next)
+	h.Check(h.wanted(goal), "I19 changes are requested", "m%d appends %v, and nobody asked for it",
+		s.m.Index, next)
+	if before.Joint() {
+		return
+	}
+	var waiting, all []*Request
+	for _, r := range s.m.openRequests {
+		if r.Transfer || r.Life != s.m.Life || !r.Target.SameMembers(goal) {
+			continue
+		}
+		all = append(all, r)
+		if !slices.ContainsFunc(s.out.Changes, func(c core.Changed) bool { return c.ID == r.ID }) {
+			waiting = append(waiting, r)
+		}
+	}
+	if len(waiting) == 0 {
+		waiting = all // answered in the same step
+	}
+	for _, r := range waiting {
+		r.appended = true
+		h.once(s, r, before)
+	}
+	h.madeOnce(s, waiting, next)
+	h.Check(len(all) > 0, "I19 changes are requested",
+		"m%d appends %v, and no caller who asked for it still waits", s.m.Index, next)
+}
+
+// Request is a membership change or a transfer of leadership that a member was asked for.
+type Request struct {
+	ID       uint64
+	Member   *Member
+	Life     uint64 // of the member when it was asked
+	Transfer bool
+	To       raft.PeerID        // the target of a transfer; empty: the leader chooses
+	Target   raft.Configuration // of a change: the configuration that is to result
+	IfIndex  raft.Index         // the configuration that is to be changed; 0: any
+	Term     raft.Term          // the member's term when it was asked
+	Led      bool               // whether it led then
+	Answered bool
+	Err      error // of the answer
+	appended bool  // a configuration was appended for it
+	call     *Call // nil: the member was asked directly
+}
+
+// Ask notes a change that a member is asked for now, based on the configuration that it has.
+func (h *History) Ask(m *Member, now *core.Status, edits []message.Edit) *Request {
+	r := h.newRequest(m, now)
+	if target, err := message.ApplyEdits(&now.Configuration, edits); err == nil {
+		r.Target = target
+		h.targets = append(h.targets, target)
+	}
+	return r
+}
+
+// AskTransfer notes a transfer of leadership that a member is asked for now.
+func (h *History) AskTransfer(m *Member, now *core.Status, to raft.PeerID) *Request {
+	r := h.newRequest(m, now)
+	r.Transfer, r.To = true, to
+	return r
+}
+
+// newRequest records a request and drops those of earlier lives.
+func (h *History) newRequest(m *Member, now *core.Status) *Request {
+	r := &Request{Member: m, Life: m.Life, Term: now.Term, Led: now.Role == core.Leader}
+	h.requests = append(h.requests, r)
+	r.ID = uint64(len(h.requests))
+	m.openRequests = slices.DeleteFunc(m.openRequests,
+		func(o *Request) bool { return o.Life != m.Life })
+	m.openRequests = append(m.openRequests, r)
+	return r
+}
+
+// Founded notes the first configuration. It is the first entry of members that others may join: no
+// leader has appended it, and nobody asked for it.
+func (h *History) Founded(m *Member) {
+	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
+	h.targets = append(h.targets, m.OnDisk().Clone())
+}
+
+// Asked returns the voters that each unanswered request to the member wants the group to have.
+func (m *Member) Asked() (targets [][]raft.Peer) {
+	for _, r := range m.openRequests {
+		if !r.Transfer && !r.Answered && r.Life == m.Life && len(r.Target.Voters) > 0 {
+			targets = append(targets, r.Target.Voters)
+		}
+	}
+	return targets
+}
+
+// wanted reports whether somebody asked for the configuration.
+func (h *History) wanted(c *raft.Configuration) bool {
+	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
+}
+
+// once checks a change that names the configuration to be changed: no other configuration may have
+// been in force since. New leaders repeat the configuration in force, which does not count. A
+// different one counts even if it was undone later: its callers were told that it took effect.
+func (h *History) once(s *step, r *Request, before *raft.Configuration) {
+	if r.IfIndex == 0 {
+		return
+	}
+	then := s.m.Current.inForce(r.IfIndex)
+	for c := before; c.Index > r.IfIndex; c = s.m.Current.inForce(c.Index - 1) {
+		h.Check(c.SameMembers(then), "I19 changes are made once",
+			"m%d makes change %d of the configuration at %d, and %v was in force since", s.m.Index, r.ID,
+			r.IfIndex, c)
+	}
+}
+
+// answer returns the request that is answered, and checks that this happens once.
+func (h *History) answer(m *Member, id uint64, transfer bool) *Request {
+	h.Check(id > 0 && id <= uint64(len(h.requests)), "I21 one outcome",
+		"m%d answers the unknown request %d", m.Index, id)
+	r := h.requests[id-1]
+	h.Check(r.Member == m && r.Life == m.Life && !r.Answered && r.Transfer == transfer,
+		"I21 one outcome", "m%d answers request %d a second time, or in the name of another member",
+		m.Index, id)
+	r.Answered = true
+	m.openRequests = slices.DeleteFunc(m.openRequests, func(o *Request) bool { return o == r })
+	return r
+}
+
+// Changed is the part of I19 about answers to changes. A success means that the target is
+// committed. An error of known outcome means that this leader appended nothing for the change.
+func (h *History) Changed(m *Member, ch *core.Changed) *Request {
+	const name = "I19 answers tell the truth"
+	r := h.answer(m, ch.ID, false)
+	r.Err = ch.Err
+	if ch.Err != nil {
+		h.Check(ch.Unknown || !r.appended, name,
+			"m%d reports that change %d had no effect (%v), and has appended %v", m.Index, ch.ID, ch.Err,
+			&r.Target)
+		return r
+	}
+	i := ch.Configuration.Index
+	h.Check(!ch.Unknown && !ch.Configuration.Joint() && ch.Configuration.SameMembers(&r.Target), name,
+		"m%d answers change %d to %v with %v", m.Index, ch.ID, &r.Target, &ch.Configuration)
+	h.Check(i > 0 && i <= h.Commit() && h.committed[i-1].config.Index == i &&
+		equal(h.committed[i-1].config, &ch.Configuration), name,
+		"m%d answers change %d with %v of %d, which is not committed there", m.Index, ch.ID,
+		&ch.Configuration, i)
+	return r
+}
+
+// Transferred is the part of I19 about answers to transfers. After a success the named member leads
+// or has led. An error that implies this member's own role must be true.
+func (h *History) Transferred(m *Member, t *core.Transferred) *Request {
+	const name = "I19 answers tell the truth"
+	r := h.answer(m, t.ID, true)
+	r.Err = t.Err
+	s := &m.Status
+	leads := h.led(t.To, r.Term, s.Term)
+	switch {
+	case t.Err == nil:
+		h.Check(!t.Unknown && leads && (r.To == "" || r.To == t.To), name,
+			"m%d reports that %s leads, the target was %q; its own leader is %q", m.Index, t.To, r.To,
+			s.Leader)
+	case errors.Is(t.Err, raft.ErrNotLeader) || errors.Is(t.Err, raft.ErrNoLeader) && !t.Unknown:
+		h.Check(!r.Led, name, "m%d led when it was asked, and answers %v", m.Index, t.Err)
+	case errors.Is(t.Err, raft.ErrCatchUp) && !t.Unknown:
+		h.Check(s.Role == core.Leader && s.Term == r.Term, name,
+			"m%d in term %d is %v, transfer %d of term %d to %q failed with %v", m.Index, s.Term, s.Role,
+			t.ID, r.Term, r.To, t.Err)
+	}
+	return r
+}
+
+// led reports whether the peer has led in one of the terms.
+func (h *History) led(id raft.PeerID, from, to raft.Term) bool {
+	for term := from; term <= to; term++ {
+		if l := h.leaders[term]; l != nil && l.m.ID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// handsOver is leadership transfer (thesis §3.10): the prior leader sends a TimeoutNow request once
+// the target's log is up to date, and stops accepting new client requests until the transfer has
+// succeeded or failed.
+//
+// The checker compares the target's disk with the leader's whole log when TimeoutNow leaves, and
+// looks for commands in what a leader appends during a transfer.
+func (h *History) handsOver(s *step) {
+	const name = "I19 only an up-to-date voter takes over"
+	for i := range s.out.Messages {
+		msg := &s.out.Messages[i]
+		if _, ok := msg.Body.(*message.TimeoutNow); !ok || s.after.Role != core.Leader {
+			continue
+		}
+		to, last := h.member(msg.To), s.m.Current.Last()
+		h.Check(to != nil && s.m.Configuration().IsVoter(msg.To), name,
+			"m%d transfers leadership to %s, which has no vote", s.m.Index, msg.To)
+		h.Check(slices.ContainsFunc(h.lives(msg.To), func(to *Member) bool {
+			return to.Durable.Hard.Term > msg.Term || h.durableChain(to, last) == s.m.Current.chain(last)
+		}), name,
+			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
+	}
+	to := s.before.Transferring
+	if !s.leads() || to == "" || s.after.Transferring != to {
+		return
+	}
+	for i := range s.out.Write.Entries {
+		h.Check(s.out.Write.Entries[i].Kind != raft.EntryCommand, name,
+			"m%d appends commands while it transfers leadership to %s", s.m.Index, to)
+	}
+}
+
+// allAnswered is I19 at the end of a run: every request is answered, and the last configuration is
+// not joint and was asked for.
+func (h *History) allAnswered(group []*Member) {
+	for _, r := range h.requests {
+		h.Check(r.Answered || r.Life != r.Member.Life, "I21 one outcome",
+			"m%d has not answered request %d", r.Member.Index, r.ID)
+	}
+	for _, c := range h.calls {
+		h.nothingDone(c)
+	}
+	for _, m := range group {
+		c := m.Configuration()
+		h.Check(!c.Joint() && h.wanted(c), "I19 joint state ends",
+			"m%d ends with %v, which is joint, or nobody asked for it", m.Index, c)
+	}
+}

@@ -1,0 +1,164 @@
+package checkers
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	refusals = "I21 refusals have a reason"
+
+	// repliesKept is how many replies of a member are remembered, to recognize repeated ones.
+	repliesKept = 512
+)
+
+// forwarded notes the commands that a member sends to its leader. Only of those it may report later
+// that the outcome is unknown.
+func (h *History) forwarded(msg *raft.Message) {
+	b, ok := msg.Body.(*message.Propose)
+	if !ok {
+		return
+	}
+	for i := range b.Commands {
+		e := raft.Entry{Kind: raft.EntryCommand, Data: b.Commands[i].Data}
+		if n := Serial(&e); b.Commands[i].Kind == 0 && n > 0 && n <= uint64(len(h.ops)) {
+			h.ops[n-1].Forwarded = true
+		}
+	}
+}
+
+// refusedForAReason is the part of I21 that callers notice: a command or a read is refused only for
+// a reason that exists, and a command counts as unknown only if the leader may have it.
+//
+// The reason is looked for in the member's status before and after the step, in what came in during
+// the step, and in the replies of its leader.
+func (h *History) refusedForAReason(s *step) {
+	replied := s.noteRefusals()
+	for i := range s.out.Placed {
+		if p := &s.out.Placed[i]; p.Err != nil && p.ID > 0 && p.ID <= uint64(len(h.ops)) {
+			o := h.ops[p.ID-1]
+			h.Check(!p.Unknown || o.Forwarded || o.Chunk, refusals,
+				"m%d reports an unknown outcome for %d, and has never forwarded it", s.m.Index, o.Serial)
+			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
+			h.Check(byLeader || h.mayRefuse(s, o, p.Err), refusals,
+				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
+				s.m.Index, o.Serial, o.Bytes, p.Err, s.before.Leader, s.after.Leader, s.after.Term,
+				s.before.PendingBytes, s.after.PendingBytes)
+		}
+	}
+	for _, r := range s.out.Reads {
+		reason := s.lacksLeader()
+		if errors.Is(r.Err, raft.ErrBusy) {
+			reason = s.mostReads() >= h.limits.MaxPendingReads
+		}
+		h.Check(r.Err == nil || reason, refusals,
+			"m%d refuses read %d with %v: leader %q, %d reads are pending", s.m.Index, r.ID, r.Err,
+			s.before.Leader, s.before.PendingReads)
+	}
+}
+
+// changesLeader reports whether the member's role, leader or term changed in the step. A member
+// that gives up an uncommitted life of the group forgets its leader, too, and follows it anew.
+func (s *step) changesLeader() bool {
+	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
+	return s.before.Situation != s.after.Situation || dropsLife
+}
+
+// lacksLeader reports whether the member had no leader at some time in the step. It forgets one
+// that refuses a read, and an older message may have it follow that one again.
+func (s *step) lacksLeader() bool {
+	refusesRead := func(msg *raft.Message) bool {
+		b, ok := msg.Body.(*message.ReadIndexReply)
+		return ok && b.Refused && msg.From == s.before.Leader
+	}
+	return s.before.Leader == "" || s.changesLeader() || slices.ContainsFunc(s.received, refusesRead)
+}
+
+// mostPending bounds the bytes of commands that were pending at any time in the step.
+func (s *step) mostPending() int64 {
+	most := s.before.PendingBytes + s.m.proposed
+	for i := range s.out.Write.Entries { // a leader's may have been forwarded to it
+		if s.before.Role == core.Leader || s.after.Role == core.Leader {
+			most += int64(s.out.Write.Entries[i].FrameBytes())
+		}
+	}
+	return max(most, s.after.PendingBytes)
+}
+
+// mostReads does that for reads. Each message may have brought one.
+func (s *step) mostReads() int {
+	if s.singleInput {
+		return max(s.before.PendingReads, s.after.PendingReads)
+	}
+	return max(s.before.PendingReads+len(s.received), s.after.PendingReads+len(s.out.Reads)-1)
+}
+
+// mayRefuse reports whether the error agrees with the state of the member.
+func (h *History) mayRefuse(s *step, o *Op, err error) bool {
+	a, b := &s.before, &s.after
+	switch {
+	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
+		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
+	case errors.Is(err, raft.ErrBusy):
+		return h.full(s.m.mostPending, 0) // that has the command itself
+	case errors.Is(err, raft.ErrNotAllowed):
+		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
+	case errors.Is(err, raft.ErrDiskFull):
+		full := func(p core.PeerStatus) bool { return p.DiskFull }
+		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
+	case errors.Is(err, raft.ErrTransferring):
+		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
+			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()) // it began and ended
+	case errors.Is(err, raft.ErrTooLarge):
+		return o.Bytes > h.limits.MaxCommandBytes
+	case errors.Is(err, raft.ErrTermChanged):
+		return o.ExpectTerm != 0 && (o.ExpectTerm != a.Term || o.ExpectTerm != b.Term)
+	case errors.Is(err, raft.ErrNotLeader):
+		return (o.NoForward || h.limits.Foreign) && !s.leads()
+	}
+	return s.lacksLeader()
+}
+
+// full reports whether the pending commands leave no room for one more of that size.
+func (h *History) full(pending int64, bytes int) bool {
+	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
+}
+
+// noteRefusals notes why the leader has refused forwarded commands, and reports whether it has
+// replied in this step. A reply may release later ones, which had overtaken it.
+func (s *step) noteRefusals() (replied bool) {
+	if s.before.PendingBytes == 0 {
+		clear(s.m.refusals[:])
+	}
+	for _, msg := range s.received {
+		if b, ok := msg.Body.(*message.ProposeReply); ok {
+			replied = true
+			for _, r := range b.Refused {
+				s.m.refusals[r] = true
+			}
+		}
+	}
+	return replied
+}
+
+// busyIsTrue checks a leader that refuses forwarded commands because it is busy: it is, or was when
+// it first said so.
+func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
+	b, ok := msg.Body.(*message.ProposeReply)
+	if !ok || m.Status.Term != msg.Term || slices.Contains(m.replies, b) {
+		return
+	}
+	if m.replies = append(m.replies, b); len(m.replies) > repliesKept {
+		m.replies = m.replies[1:]
+	}
+	largest := max(h.limits.MaxCommandBytes, CommandHead+h.valueBytes)
+	for _, r := range b.Refused {
+		h.Check(r != message.RefusedBusy || h.full(m.mostPending, largest), refusals,
+			"m%d replies to %s that it is busy, with only %d bytes pending", m.Index, msg.To,
+			m.Status.PendingBytes)
+	}
+}

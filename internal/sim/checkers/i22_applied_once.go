@@ -1,0 +1,23 @@
+package checkers
+
+import "github.com/jraft-go/jraft/raft"
+
+// Applied is I22 (§5.3): if commitIndex > lastApplied: increment lastApplied, apply
+// log[lastApplied] to state machine.
+//
+// So each state machine applies every index once, in order and without a gap. Each entry is
+// compared with what was committed at its index, which completes the proof of I8.
+func (h *History) Applied(m *Member, before raft.Index, batch []raft.Entry) {
+	next := before + 1
+	for i := range batch {
+		e := &batch[i]
+		h.Check(e.Index == next, "I22 exactly-once apply", "m%d applies %d, the next entry is %d",
+			m.Index, e.Index, next)
+		h.Check(e.Index <= h.Commit(), "I22 exactly-once apply", "m%d applies %d, which is not committed",
+			m.Index, e.Index)
+		x := &h.committed[e.Index-1]
+		h.Check(x.term == e.Term && x.kind == e.Kind && x.serial == Serial(e), "I22 exactly-once apply",
+			"m%d applies %v, and another entry was committed there", m.Index, e.ID())
+		next++
+	}
+}

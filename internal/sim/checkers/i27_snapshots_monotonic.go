@@ -1,0 +1,69 @@
+package checkers
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// snapshotsMonotonic is I27 (§7): once a server completes writing a snapshot, it may delete all log
+// entries up through the last included index. Not before, and not more.
+//
+// Each write that compacts or resets the log is compared with the snapshots that are durable on
+// that member. Installing a snapshot may replace neither a committed entry nor a newer state.
+func (h *History) snapshotsMonotonic(s *step) {
+	const name = "I27 snapshots never go back"
+	a, b, w := &s.before, &s.after, &s.out.Write
+	if w.Reset.Index > 0 {
+		h.Check(slices.Contains(s.m.snapshots, w.Reset), name,
+			"m%d resets its log to %v without a durable snapshot", s.m.Index, w.Reset)
+		h.Check(w.Reset.Index >= a.Committed && w.Reset.Index >= s.m.Current.base, name,
+			"m%d resets its log to %v, although it begins after %d and is committed up to %d", s.m.Index,
+			w.Reset, s.m.Current.base, a.Committed)
+	}
+	h.Check(w.Compact <= s.m.newestSnapshot, name,
+		"m%d compacts its log up to %d, and its newest snapshot is at %d", s.m.Index, w.Compact,
+		s.m.newestSnapshot)
+	h.Check(w.Compact <= s.m.Durable.Last() && w.Compact <= b.Applied, name,
+		"m%d compacts its log up to %d, durable up to %d, applied up to %d", s.m.Index, w.Compact,
+		s.m.Durable.Last(), b.Applied)
+	if r := s.out.Restore; r != nil {
+		h.Check(slices.Contains(s.m.snapshots, r.Last), name,
+			"m%d restores a snapshot at %v, which it does not have", s.m.Index, r.Last)
+		// A damaged snapshot covered what the state lacks.
+		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
+		h.Check(lacked || r.Last.Index > a.Committed &&
+			r.Configuration.Index >= h.configurationAt(a.Committed), name,
+			"m%d has committed up to %d and goes back to a snapshot at %v", s.m.Index, a.Committed, r.Last)
+	}
+	h.Check(b.First >= a.First && b.Applied >= a.Applied &&
+		b.Snapshot.Last.Index <= s.m.newestSnapshot && b.Snapshot.Last.Index >= a.Snapshot.Last.Index,
+		name, "m%d: first entry %d, then %d; applied %d, then %d; snapshot %d, then %d of %d", s.m.Index,
+		a.First, b.First, a.Applied, b.Applied, a.Snapshot.Last.Index, b.Snapshot.Last.Index,
+		s.m.newestSnapshot)
+}
+
+// Published notes that a snapshot is durable on a member's disk, whether taken there or installed.
+func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
+	h.described(m, meta)
+	m.snapshots = append(m.snapshots, meta.Last)
+	m.newestSnapshot = max(m.newestSnapshot, meta.Last.Index)
+}
+
+// SnapshotRecovered checks the newest snapshot that a member finds after a restart. It must be at
+// least as new as any that was durable, and the log must begin at or before the entry after it.
+//
+// A damaged snapshot is passed over, and the member then lacks state. Its log may still be reset to
+// the snapshot that was passed over.
+func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
+	i := meta.Last.Index
+	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",
+		"m%d restarts from the snapshot at %d, and the one at %d was durable", m.Index, i,
+		m.newestSnapshot)
+	h.Check(damaged || m.Durable.base <= i, "I27 snapshots never go back",
+		"m%d restarts with a log that begins after %d, and a snapshot at %d", m.Index, m.Durable.base, i)
+	if had := m.newestSnapshot; i < had && m.Durable.chain(had) != h.committed[had-1].chain {
+		h.forgets(m) // only the damaged snapshot had these entries
+	}
+	m.newestSnapshot, m.snapshots = i, []raft.LogID{meta.Last, passedOver.Last}
+}

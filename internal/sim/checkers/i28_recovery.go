@@ -1,0 +1,78 @@
+package checkers
+
+import (
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// recoveryIsPrefix is I28, what §5 calls stable storage: a store recovers everything that was
+// durable, and a prefix of the writes that were in flight.
+//
+// The checker applies the writes in flight part by part to its copy of the durable log, until it
+// equals what was recovered. So there is never a gap, an entry that was not appended, or one that
+// was durably truncated. Compacted entries may reappear, except for those that a reset removed.
+func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Write) {
+	could := m.Durable.Copy()
+	same := func() bool {
+		return got.Same(&could) && got.base >= could.reset && got.base <= could.base
+	}
+	if same() {
+		return
+	}
+	for i := range maybe {
+		w := maybe[i]
+		if w.HardState != nil {
+			could.Hard = *w.HardState
+			if same() {
+				return
+			}
+		}
+		if w.Reset.Index > 0 {
+			could.startOver(w.Reset.Index, h.committed)
+			if same() {
+				return
+			}
+		}
+		if w.Truncate > 0 {
+			could.truncate(w.Truncate)
+			if same() {
+				return
+			}
+		}
+		for n := range w.Entries {
+			could.Append(&w.Entries[n])
+			if same() {
+				return
+			}
+		}
+		could.base = max(could.base, w.Compact)
+		if same() {
+			return
+		}
+	}
+	h.fail("I28 recovery is a prefix",
+		"m%d recovers %v and the entries %d..%d; durable were %v and entries up to %d, "+
+			"and %d writes were in flight", m.Index, got.Hard, got.base+1, got.Last(), m.Durable.Hard,
+		m.Durable.Last(),
+		len(maybe))
+}
+
+// Shadow returns the shadow of a log that begins after base, a committed entry.
+func (h *History) Shadow(m *Member, hard raft.HardState, base raft.LogID) Shadow {
+	s := Shadow{Hard: hard}
+	h.Check(base.Index <= h.Commit() &&
+		(base.Index == 0 || h.committed[base.Index-1].term == base.Term), "I28 recovery is a prefix",
+		"m%d: the log begins after %v, which was not committed", m.Index, base)
+	s.startOver(base.Index, h.committed)
+	return s
+}
+
+// Fetched checks that entries read from the disk are those that were written.
+func (h *History) Fetched(m *Member, got []raft.Entry) {
+	for i := range got {
+		e := &got[i]
+		h.Check(e.Index <= m.Durable.Last() && m.Durable.log[e.Index-1].term == e.Term &&
+			m.Durable.log[e.Index-1].serial == Serial(e), "I28 recovery is a prefix",
+			"m%d reads %v from its disk, and wrote another entry there", m.Index, e.ID())
+	}
+}

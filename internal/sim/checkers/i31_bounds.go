@@ -1,0 +1,107 @@
+package checkers
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// bounds is I31: everything that may pile up has a limit, and stays within it. The status after
+// each step is compared with the limits that the seed has drawn.
+func (h *History) bounds(s *step) {
+	o, a := &h.limits, &s.after
+	largest := CommandHead + h.valueBytes + 1024
+	h.Check(a.PendingReads <= o.MaxPendingReads, "I31 bounds",
+		"m%d has %d pending reads, the limit is %d", s.m.Index, a.PendingReads, o.MaxPendingReads)
+	h.Check(a.PendingBytes >= 0 && a.PendingBytes <= o.MaxPendingBytes+int64(largest), "I31 bounds",
+		"m%d has %d bytes of pending commands, the limit is %d", s.m.Index, a.PendingBytes,
+		o.MaxPendingBytes)
+	cache := 2*o.CacheBytes + largest
+	h.Check(a.CachedBytes <= cache || a.CachedBytes <= cache+s.m.bytesFrom(a.Durable+1), "I31 bounds",
+		"m%d keeps %d bytes of entries in memory, the limit is %d", s.m.Index, a.CachedBytes, cache)
+	for i := range a.Peers {
+		p := &a.Peers[i]
+		h.Check(p.Inflight <= o.Replication.WindowMessages &&
+			p.InflightBytes <= o.Replication.WindowBytes+largest, "I31 bounds",
+			"m%d has %d messages with %d bytes in flight to %s", s.m.Index, p.Inflight, p.InflightBytes,
+			p.ID)
+	}
+}
+
+// Remembers is the part of I31 about what a member remembers of others. Every table is bounded by
+// the number of machines, however often they come and go, and whatever they send.
+func (h *History) Remembers(m *Member, z core.Sizes) {
+	n := len(h.members)
+	// A leader may fill a second window if a disk hangs while the member installs a snapshot.
+	windows := 2 * h.limits.Replication.WindowMessages
+	for _, x := range []struct {
+		what     string
+		is, most int
+	}{
+		{"promises that wait for the disk", z.Promises, 4*n + windows},
+		{"senders of commands", z.Senders, 2 * n},
+		{"addresses of peers", z.Addresses, 2 * n},
+		{"transfers of leadership", z.Handovers, n},
+		{"members that leave", z.Leavers, n},
+		{"reads of the log", z.Fetches, n},
+	} {
+		h.Check(x.is <= x.most, "I31 bounds", "m%d remembers %d %s, and there are only %d machines",
+			m.Index, x.is, x.what, n)
+	}
+}
+
+// batchBounds checks that a message stays within the limit for a batch, unless it carries a single
+// entry that is larger.
+func (h *History) batchBounds(m *Member, msg *raft.Message) {
+	b, ok := msg.Body.(*message.AppendEntries)
+	if !ok || len(b.Entries) < 2 {
+		return
+	}
+	bytes := 0
+	for i := range b.Entries {
+		bytes += b.Entries[i].FrameBytes()
+	}
+	h.Check(bytes <= h.limits.Replication.BatchBytes, "I31 bounds",
+		"m%d sends %d bytes of entries in one message", m.Index, bytes)
+}
+
+// bytesFrom returns the size of the member's entries from index i on.
+func (m *Member) bytesFrom(i raft.Index) (sum int) {
+	for n := int(i) - 1; n < len(m.Current.log); n++ {
+		sum += m.Current.log[n].bytes
+	}
+	return sum
+}
+
+// Bytes returns the size of the entries that a compaction has left in the member's log.
+func (h *History) Bytes(m *Member) (sum int) {
+	for _, x := range m.Durable.log[m.Durable.base:] {
+		sum += x.bytes
+	}
+	return sum
+}
+
+// quiescent is the other half of I31. At the end of a run nothing is in flight, so every count must
+// be back to zero, and every operation must be answered (I21).
+func (h *History) quiescent(group []*Member) {
+	for _, m := range group {
+		a := &m.Status
+		h.Check(a.PendingReads == 0 && a.PendingBytes == 0, "I31 bounds",
+			"m%d counts %d reads and %d bytes as pending, and nothing is in flight", m.Index, a.PendingReads,
+			a.PendingBytes)
+		for i := range a.Peers {
+			if n := h.member(a.Peers[i].ID); n != nil && n.Hostile {
+				continue
+			}
+			h.Check(a.Peers[i].Inflight == 0 && a.Peers[i].InflightBytes == 0, "I31 bounds",
+				"m%d counts %d messages with %d bytes as in flight to %s, and all are answered", m.Index,
+				a.Peers[i].Inflight, a.Peers[i].InflightBytes, a.Peers[i].ID)
+		}
+	}
+	for _, o := range h.ops {
+		h.Check(o.Fate != Open && (o.Fate != Placed || !slices.Contains(group, o.Member)),
+			"I21 one outcome", "m%d has not answered operation %d", o.Member.Index, o.Serial)
+	}
+}

@@ -1,0 +1,64 @@
+package checkers
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// heartbeat is the last one that a member got from a leader that wants to stay; zero: none.
+type heartbeat struct {
+	life uint64
+	term raft.Term
+	at   time.Duration
+}
+
+// Hears records a message that a member is about to get.
+func (h *History) Hears(m *Member, msg *raft.Message) {
+	switch b, ok := msg.Body.(*message.Heartbeat); {
+	case !ok || b.Round == 0:
+	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked: // it lacks the life
+	case b.Blocked:
+		m.heartbeat = heartbeat{}
+	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:
+		m.heartbeat = heartbeat{m.Life, msg.Term, h.Now}
+	}
+}
+
+// HearsHost records a beat that stands in for a heartbeat of the member's leader.
+func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
+
+// Disconnected records that a member was told of a broken stream.
+func (m *Member) Disconnected() { m.heartbeat = heartbeat{} }
+
+// loyalty is the part of I34 that holds under any faults: there is no election while a majority
+// hears the leader. An election needs the pre-votes of a majority. So it is enough that no follower
+// asks for one or grants one within the suspicion timeout of a heartbeat, unless the leader wants a
+// successor.
+func (h *History) loyalty(s *step) {
+	last := s.m.heartbeat
+	// The member's clock may be a tenth fast.
+	least := cmp.Or(h.limits.SuspicionTimeout, h.limits.ElectionTimeout) * 9 / 10
+	if !s.singleInput || s.after.Leader == "" || last.life != s.m.Life || last.term != s.after.Term ||
+		h.Now-last.at >= least {
+		return
+	}
+	for _, msg := range s.received {
+		if b, ok := msg.Body.(*message.RequestVote); ok && b.Transfer {
+			return
+		}
+	}
+	for i := range s.out.Messages {
+		disloyal := false
+		switch b := s.out.Messages[i].Body.(type) {
+		case *message.RequestVote:
+			disloyal = !b.Transfer
+		case *message.RequestVoteReply:
+			disloyal = b.Pre && b.Granted
+		}
+		h.Check(!disloyal, "I34 stable leadership",
+			"m%d supports an election %v after a heartbeat of its leader", s.m.Index, h.Now-last.at)
+	}
+}

@@ -1,0 +1,179 @@
+package checkers
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// sessionsOnce is I42 (§8, thesis §6.3): if a server receives a command whose serial number has
+// already been executed, it responds immediately without re-executing the request.
+//
+// The checker follows the sessions in the committed log, with a table of its own that is as plain
+// as possible. So it knows which entries take effect. The others must not change any state (I26,
+// I30), and their callers must get the answer of the first. A command may take effect again only if
+// a restored backup has undone it, and never after it was reported as not appended.
+const sessionsOnce = "I42 sessions apply once"
+
+// The limits of the simulated members are low, so that sessions expire.
+const (
+	MaxSessions = 3
+	MaxAnswers  = 5
+)
+
+// SessionKey is the key of a command that writes to none: only the hash of the state shows it.
+const SessionKey = 255
+
+// sessions are those that the group remembers, the least recently used first.
+type sessions []knownSession
+
+type knownSession struct {
+	id       raft.SessionID
+	answered uint64
+	done     []doneCommand
+}
+
+type doneCommand struct {
+	number uint64
+	at     raft.Index
+}
+
+func (s sessions) clone() sessions {
+	s = slices.Clone(s)
+	for i := range s {
+		s[i].done = slices.Clone(s[i].done)
+	}
+	return s
+}
+
+func (s sessions) find(id raft.SessionID) int {
+	return slices.IndexFunc(s, func(k knownSession) bool { return k.id == id })
+}
+
+// take carries out an entry, and returns where its command takes effect; 0: nowhere.
+func (s *sessions) take(c *message.Session, i raft.Index) raft.Index {
+	at := s.find(c.ID)
+	switch {
+	case c.Op == message.SessionBegin && at < 0:
+		*s = append(*s, knownSession{id: c.ID})
+		*s = (*s)[max(len(*s)-MaxSessions, 0):]
+		return 0
+	case c.Op == message.SessionEnd && at >= 0:
+		*s = slices.Delete(*s, at, at+1)
+		return 0
+	case c.Op != message.SessionCommand || at < 0:
+		return 0
+	}
+	k := (*s)[at]
+	*s = append(slices.Delete(*s, at, at+1), k)
+	last := &(*s)[len(*s)-1]
+	last.answered = max(last.answered, c.Answered)
+	last.done = slices.DeleteFunc(last.done, func(d doneCommand) bool {
+		return d.number <= last.answered
+	})
+	for _, d := range last.done {
+		if d.number == c.Number {
+			return d.at
+		}
+	}
+	if c.Number <= last.answered {
+		return 0
+	}
+	last.done = append(last.done, doneCommand{c.Number, i})
+	for len(*s) > 1 && s.answers() > MaxAnswers {
+		*s = (*s)[1:]
+	}
+	return i
+}
+
+func (s sessions) answers() (n int) {
+	for _, k := range s {
+		n += len(k.done)
+	}
+	return n
+}
+
+// session carries out an entry of a session.
+func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
+	if effect = s.sessions.take(x.session, i); effect == i {
+		e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
+		s.Apply(SessionKey, Serial(&e), raft.LogID{Term: x.term, Index: i})
+	}
+	return effect
+}
+
+// visits are the commands that clients sent in sessions, by their serial.
+type visits struct {
+	now     sessions              // at the commit index
+	effect  map[uint64]raft.Index // where a command took effect last
+	refused map[uint64]bool       // those that were reported as not appended
+}
+
+// visited notes that an entry of a session was committed.
+func (h *History) visited(x *commitment, i raft.Index) {
+	v := &h.visits
+	x.inSession = v.now.find(x.session.ID) >= 0
+	if x.effect = v.now.take(x.session, i); x.effect != i {
+		return
+	}
+	e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
+	serial := Serial(&e)
+	before, undone := v.effect[serial], h.restores.before(i)
+	h.Check(before == 0 || undone != nil && undone.Index > before, sessionsOnce,
+		"command %d takes effect at %d and again at %d", serial, before, i)
+	h.Check(!v.refused[serial], sessionsOnce,
+		"command %d takes effect at %d, and was reported as not appended", serial, i)
+	v.effect[serial] = i
+}
+
+// SessionAnswered checks the answer to an entry of a session, whose command has that serial.
+func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any) {
+	x := &h.committed[o.At.Index-1]
+	h.Check(x.session != nil && x.term == o.At.Term, sessionsOnce, "entry %v has no command", o.At)
+	if x.session.Op != message.SessionCommand {
+		return
+	}
+	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
+		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
+		value, at.Index, x.effect)
+	if at == o.At && o.Member.Status.Role == core.Leader { // a follower's caller may be told late
+		spoil(value)
+	}
+}
+
+// ResultLost checks a command that is reported as applied, without its result. That must have no
+// encoding, or a database must have kept the command's effect over a restart.
+func (h *History) ResultLost(o *Op, serial uint64) {
+	h.Check(h.committed[o.At.Index-1].effect != 0, sessionsOnce,
+		"command %d at %d is reported as applied, and has not taken effect", serial, o.At.Index)
+	h.Check(h.Excuse(LostResult, h.Databases || h.Results.perishable(serial)), sessionsOnce,
+		"the result of command %d at %d is lost", serial, o.At.Index)
+}
+
+// Replayed checks what a reader of the log is told about an applied entry: whether the state
+// machine got its command, and whether it replaced the state.
+func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
+	x, r := &h.committed[i-1], h.restores.before(i)
+	h.Check(command == (x.serial != 0 || x.effect == i) && replaces == (r != nil && r.Index == i),
+		sessionsOnce, "m%d says of entry %d: it is a command: %v; it replaces the state: %v", m.Index, i,
+		command, replaces)
+}
+
+// SessionExpired checks that a session is reported as expired only if it is, or if the client has
+// said that it would not repeat the command.
+func (h *History) SessionExpired(o *Op, waits bool) {
+	x := &h.committed[o.At.Index-1]
+	h.Check(x.effect == 0 && !(waits && x.inSession), sessionsOnce,
+		"the session of the command at %v is reported as expired, and is not", o.At)
+}
+
+// SessionGivenUp notes what the client of a command is told in the end.
+func (h *History) SessionGivenUp(serial uint64, o raft.Outcome) {
+	if o == raft.NotAppended {
+		h.Check(h.visits.effect[serial] == 0, sessionsOnce,
+			"command %d is reported as not appended, and took effect at %d", serial, h.visits.effect[serial])
+		h.visits.refused[serial] = true
+	}
+}

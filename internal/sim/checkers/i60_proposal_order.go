@@ -1,0 +1,31 @@
+package checkers
+
+import "github.com/jraft-go/jraft/raft"
+
+// proposals is the order in which a member was given commands.
+type proposals struct {
+	count  uint64
+	logged *Op // the last one that was committed; nil: none
+}
+
+// Proposed notes that a command is given to its member's core.
+func (h *History) Proposed(o *Op) {
+	o.Member.proposed += int64(raft.FrameHead + o.Bytes)
+	o.Member.proposals.count++
+	o.turn = o.Member.proposals.count
+}
+
+// loggedInOrder is I60: the commands that a member was given since its start are committed in that
+// order, as far as they are committed at all.
+//
+// Each is compared with the member's command that was committed before it, unless that was lost
+// together with a majority.
+func (h *History) loggedInOrder(o *Op, i raft.Index) {
+	p := &o.Member.proposals
+	if last := p.logged; last != nil && last.Life == o.Life && last.Logged != 0 && last.Logged < i {
+		h.Check(last.turn < o.turn, "I60 proposal order",
+			"m%d proposed write %d before %d, and they are committed at %d and %d", o.Member.Index, o.Serial,
+			last.Serial, i, last.Logged)
+	}
+	p.logged = o
+}

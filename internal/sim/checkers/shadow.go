@@ -1,0 +1,121 @@
+package checkers
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// slot is what a Shadow keeps of one entry.
+type slot struct {
+	term       raft.Term
+	kind       raft.EntryKind
+	serial     uint64
+	bytes      int                 // of its frame
+	time       time.Time           // as its leader has set it
+	configData string              // the data of a configuration entry
+	chunkHead  string              // the head of a chunk of a backup
+	session    *message.Session    // of an entry of a session
+	config     *raft.Configuration // the newest one up to this entry
+	// chain is a hash of this entry and of all before it. Two logs whose chains are equal at an index
+	// are equal up to that index.
+	chain uint64
+}
+
+// Shadow is a checker's own copy of a member's hard state and log. It is built from the writes that
+// the member asked for.
+//
+// A shadow has an entry at every index from 1 on. Compacted entries stay in it, and those that an
+// installed snapshot covers are copied from the committed log. I27 proves that such a snapshot is
+// durable, so no other checker needs to care.
+type Shadow struct {
+	Hard  raft.HardState
+	log   []slot     // of index i+1
+	base  raft.Index // the store may have removed the entries up to here
+	reset raft.Index // and must have removed those up to here
+}
+
+// apply carries out a write as the store must.
+func (s *Shadow) apply(w *logmanager.Write, committed []commitment) {
+	if w.HardState != nil {
+		s.Hard = *w.HardState
+	}
+	if w.Reset.Index > 0 {
+		s.startOver(w.Reset.Index, committed)
+	}
+	if w.Truncate > 0 {
+		s.truncate(w.Truncate)
+	}
+	for i := range w.Entries {
+		s.Append(&w.Entries[i])
+	}
+	s.base = max(s.base, w.Compact)
+}
+
+// startOver replaces the log by the committed entries up to i, which a snapshot covers.
+func (s *Shadow) startOver(i raft.Index, committed []commitment) {
+	s.log = make([]slot, i)
+	for n := range s.log {
+		s.log[n] = committed[n].slot
+	}
+	s.base, s.reset = i, i
+}
+
+// truncate removes the entry at i and all after it. It copies the rest, which other shadows may
+// share.
+func (s *Shadow) truncate(i raft.Index) {
+	if int(i) <= len(s.log) {
+		s.log = append([]slot(nil), s.log[:i-1]...)
+	}
+}
+
+// Append adds an entry.
+func (s *Shadow) Append(e *raft.Entry) {
+	x := slot{term: e.Term, kind: e.Kind, serial: Serial(e), bytes: e.FrameBytes(), time: e.Time}
+	x.config = s.inForce(s.Last())
+	if e.Kind == raft.EntryConfiguration {
+		x.configData = string(e.Data)
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
+			x.config = &c
+		}
+	}
+	if e.Kind == raft.EntryRestore && len(e.Data) >= message.RestoreHead {
+		x.chunkHead = string(e.Data[:message.RestoreHead])
+	}
+	if e.Kind == raft.EntrySession {
+		if c, err := message.DecodeSession(e.Data); err == nil {
+			x.session = &c
+		}
+	}
+	x.chain = Mix(s.chain(raft.Index(len(s.log))) ^ Mix(uint64(e.Term)<<8|uint64(e.Kind)))
+	x.chain = Mix(x.chain ^ uint64(len(e.Data))<<32 ^ uint64(raft.Checksum(e.Data)))
+	x.chain ^= raft.EncodeTime(e.Time)
+	s.log = append(s.log, x)
+}
+
+// Last returns the index of the last entry.
+func (s *Shadow) Last() raft.Index { return raft.Index(len(s.log)) }
+
+// TermAt returns the term of the entry at i, which must be there.
+func (s *Shadow) TermAt(i raft.Index) raft.Term { return s.log[i-1].term }
+
+// chain returns the hash of the log up to i. It is 0 for index 0 and beyond the end.
+func (s *Shadow) chain(i raft.Index) uint64 {
+	if i == 0 || int(i) > len(s.log) {
+		return 0
+	}
+	return s.log[i-1].chain
+}
+
+// Same reports whether two shadows are equal, apart from what was compacted.
+func (s *Shadow) Same(t *Shadow) bool {
+	return s.Hard == t.Hard && len(s.log) == len(t.log) && s.chain(s.Last()) == t.chain(t.Last())
+}
+
+// copyOf returns an independent copy.
+// Copy returns a copy that shares no memory.
+func (s *Shadow) Copy() Shadow {
+	return Shadow{s.Hard, append([]slot(nil), s.log...), s.base, s.reset}
+}
