@@ -1,15 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/netproxy"
@@ -19,42 +13,67 @@ import (
 type cluster struct {
 	system  string
 	members []*process
+	peers   []peer
 	network *netproxy.Network
+
+	// Of servers.
+	clients *process // nil: they run in a member's process
+	keys    int
 }
 
 const members = 3
 
-// process is the process of a member.
-type process struct {
-	id       string
-	command  *exec.Cmd
-	in       io.WriteCloser
-	requests *json.Encoder
-	answers  *json.Decoder
-	addr     string
-}
-
 // startCluster starts the processes and waits for a leader.
 func startCluster(system string, o options) (*cluster, error) {
+	c, err := launchCluster(system, o)
+	if err != nil {
+		return nil, err
+	}
+	// All members listen by now. The first member of ideal connects to the others when it starts.
+	for i := 0; err == nil && i < members; i++ {
+		err = c.start(i, request{Leases: o.leases})
+	}
+	if err == nil {
+		_, err = c.leader()
+	}
+	if err == nil && slices.Contains(serverSystems, system) {
+		err = c.startClients(o)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.stop())
+	}
+	return c, nil
+}
+
+// launchCluster starts the processes, but not the members in them.
+func launchCluster(system string, o options) (*cluster, error) {
 	c := &cluster{system: system, network: netproxy.New()}
-	var peers []peer
 	for range members {
 		p, err := c.launch(o, o.delay/2, o.delay/2)
 		if err != nil {
 			return nil, errors.Join(err, c.stop())
 		}
-		peers = append(peers, p)
-	}
-	// All members listen by now. The first member of ideal connects to the others when it starts.
-	for _, p := range c.members {
-		if _, err := p.ask(request{Op: opStart, Peers: peers, Leases: o.leases}); err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-	}
-	if _, err := c.leader(); err != nil {
-		return nil, errors.Join(err, c.stop())
+		c.peers = append(c.peers, p)
 	}
 	return c, nil
+}
+
+// start starts a member in its process, with the settings in r.
+func (c *cluster) start(member int, r request) error {
+	r.Op, r.Peers = opStart, c.peers
+	_, err := c.members[member].ask(r)
+	return err
+}
+
+// relaunch starts a member that has ended in a new process, at the same address.
+func (c *cluster) relaunch(member int, o options, r request) error {
+	old := c.members[member]
+	p, err := startMember(c.system, old.id, o, "-addr", old.addr)
+	if err != nil {
+		return err
+	}
+	c.members[member] = p
+	return c.start(member, r)
 }
 
 // launch starts the process of one more member. Connections to it get the delays, in their two
@@ -75,94 +94,6 @@ func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
 	return peer{ID: p.id, Addr: addr}, err
 }
 
-func startMember(system, id string, o options, more ...string) (*process, error) {
-	dir := filepath.Join(o.dir, system+"-"+id)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	args := append([]string{memberCommand, "-id", id, "-dir", dir}, more...)
-	if system == nameBaseline {
-		return startProgram(o.baseline, id, append(args, "-system", nameJraft)...)
-	}
-	_, ours := wires[system]
-	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
-	if ours && o.cpuProfile != "" {
-		args = append(args, "-cpuprofile", o.cpuProfile+suffix)
-	}
-	if ours && o.memProfile != "" {
-		args = append(args, "-memprofile", o.memProfile+suffix)
-	}
-	return startProcess(id, append(args, "-system", system)...)
-}
-
-// startProcess runs this program with other arguments, and waits until it reports its address.
-func startProcess(id string, args ...string) (*process, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	return startProgram(self, id, args...)
-}
-
-func startProgram(program, id string, args ...string) (p *process, err error) {
-	p = &process{id: id, command: exec.Command(program, args...)}
-	p.command.Stderr = os.Stderr
-	p.in, err = p.command.StdinPipe()
-	if err != nil {
-		return nil, err
-	}
-	out, err := p.command.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := p.command.Start(); err != nil {
-		return nil, err
-	}
-	p.requests, p.answers = json.NewEncoder(p.in), json.NewDecoder(out)
-	a, err := p.answer()
-	if err != nil {
-		return nil, errors.Join(err, p.end())
-	}
-	p.addr = a.Addr
-	return p, nil
-}
-
-func (p *process) ask(r request) (answer, error) {
-	if err := p.requests.Encode(r); err != nil {
-		return answer{}, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
-	}
-	a, err := p.answer()
-	if err != nil {
-		return a, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
-	}
-	return a, nil
-}
-
-func (p *process) answer() (a answer, err error) {
-	if err := p.answers.Decode(&a); err != nil {
-		return a, fmt.Errorf("its process has ended: %w", err)
-	}
-	if a.Error != "" {
-		return a, errors.New(a.Error)
-	}
-	return a, nil
-}
-
-// end closes the standard input of the process, which ends it, and waits. It kills a process that
-// hangs.
-func (p *process) end() error {
-	_ = p.in.Close()
-	ended := make(chan error, 1)
-	go func() { ended <- p.command.Wait() }()
-	select {
-	case err := <-ended:
-		return err
-	case <-time.After(stopWithin):
-		return errors.Join(fmt.Errorf("member %s did not stop within %v", p.id, stopWithin),
-			p.command.Process.Kill(), <-ended)
-	}
-}
-
 const (
 	leaderWithin = 30 * time.Second
 	stopWithin   = 10 * time.Second
@@ -174,6 +105,9 @@ func (c *cluster) leader() (*process, error) {
 	defer poll.Stop()
 	for end := time.Now().Add(leaderWithin); time.Now().Before(end); <-poll.C {
 		for _, p := range c.members {
+			if p.ended {
+				continue
+			}
 			a, err := p.ask(request{Op: opState})
 			if err != nil {
 				return nil, err
@@ -199,6 +133,9 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 		if m, err = c.runOn(p, one, o); err == nil {
 			return m, c.agree()
 		}
+		if errors.Is(err, errCounted) {
+			break
+		}
 		if o.timeline {
 			return m, fmt.Errorf("%s: %v: a round of -timeline failed, and is not repeated because "+
 				"that could hide a pause: %w", c.system, one, err)
@@ -216,8 +153,11 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 	if o.follower {
 		host = c.members[(slices.Index(c.members, leader)+1)%len(c.members)]
 	}
+	if c.clients != nil {
+		host, o.follower = c.clients, true
+	}
 	load := request{Op: opLoad, Cell: one, For: o.warm, Timeline: o.timeline, Forward: o.follower,
-		Spread: 2 * o.delay}
+		Spread: 2 * o.delay, Peers: c.peers, Count: c.keys}
 	if _, err = host.ask(load); err != nil {
 		return m, err
 	}
@@ -236,11 +176,17 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 	if state, err := leader.ask(request{Op: opState}); err != nil || !state.Leads {
 		return m, errors.Join(errNotLeader, err)
 	}
+	if c.clients != nil {
+		if state, err := c.clients.ask(request{Op: opState}); err != nil || state.Unknown > 0 {
+			return m, errors.Join(errCounted, err)
+		}
+	}
 	m.sample, m.Timeline = a.Sample, a.Timeline
 	m.HeapBytes = after.Heap
 	after.subtract(before)
 	if ops := float64(after.Ops); ops > 0 {
 		m.CPUMillisPerOp = float64(after.CPUNanos) / ops / 1e6
+		m.ClientCPUMillisPerOp = float64(after.ClientCPUNanos) / ops / 1e6
 		m.AllocsPerOp = float64(after.Allocs) / ops
 		m.BytesPerOp = float64(after.Bytes) / ops
 		m.SwitchesPerOp = float64(after.Switches) / ops
@@ -269,6 +215,13 @@ func (c *cluster) agree() error {
 			}
 			states = append(states, a)
 		}
+		if c.clients != nil {
+			sent, err := c.clients.ask(request{Op: opState})
+			if err != nil {
+				return err
+			}
+			states[0].Written, states[0].Unknown = sent.Written, sent.Unknown
+		}
 		if differ = compareStates(states); differ == nil {
 			return nil
 		}
@@ -293,6 +246,13 @@ func compareStates(members []answer) error {
 
 // usage adds up what the members have used.
 func (c *cluster) usage() (sum usage, err error) {
+	if c.clients != nil {
+		a, err := c.clients.ask(request{Op: opUsage})
+		if err != nil {
+			return sum, err
+		}
+		sum = usage{Ops: a.Usage.Ops, ClientCPUNanos: a.Usage.CPUNanos}
+	}
 	for _, p := range c.members {
 		a, err := p.ask(request{Op: opUsage})
 		if err != nil {
@@ -304,9 +264,11 @@ func (c *cluster) usage() (sum usage, err error) {
 }
 
 func (c *cluster) stop() (err error) {
+	if c.clients != nil {
+		err = c.clients.stop()
+	}
 	for _, p := range c.members {
-		_, stopped := p.ask(request{Op: opStop})
-		err = errors.Join(err, stopped, p.end())
+		err = errors.Join(err, p.stop())
 	}
 	c.network.Close()
 	return err

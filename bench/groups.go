@@ -26,7 +26,6 @@ const idleWatch = 4 * time.Second
 type fleet struct {
 	cluster
 	o      options
-	peers  []peer
 	result groupsResult
 
 	written, unknown uint64 // writes that no running process counts
@@ -100,13 +99,7 @@ func (f *fleet) add(addr string) error {
 	return err
 }
 
-func (f *fleet) askAll(r request) ([]answer, error) {
-	answers := make([]answer, len(f.members))
-	return answers, together(len(answers), func(i int) (err error) {
-		answers[i], err = f.members[i].ask(r)
-		return err
-	})
-}
+func (f *fleet) askAll(r request) ([]answer, error) { return askAll(f.members, r) }
 
 // await asks all processes again and again, until check accepts their answers.
 func (f *fleet) await(op string, check func([]answer) error) ([]answer, error) {
@@ -260,10 +253,9 @@ func (f *fleet) kill() error {
 		return err
 	}
 	began := time.Now()
-	if err := victim.command.Process.Kill(); err != nil {
+	if err := victim.kill(); err != nil {
 		return err
 	}
-	_ = victim.end() // reports the signal
 	f.members = f.members[:members-1]
 	a, err := f.members[0].ask(request{Op: opSweep, Cell: f.o.cells[0]})
 	f.result.Failover = time.Since(began)

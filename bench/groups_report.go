@@ -21,7 +21,8 @@ type groupsColumn struct {
 // the next. The first number of groups is for all systems, the others for the first system and the
 // baseline.
 func runGroups(o options, out, progress io.Writer) (err error) {
-	where := circumstances{o.command, describeMachine(cmp.Or(o.dir, os.TempDir())), idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
+		idle: idleShare()}
 	lines, closeLines, err := openLines(o, out)
 	if err != nil {
 		return err
@@ -57,10 +58,7 @@ func runGroups(o options, out, progress io.Writer) (err error) {
 	}
 	where.idle = min(where.idle, idleShare())
 	s := section{name: "groups", text: where.String() + "\n" + groupsTable(columns)}
-	if _, err = io.WriteString(out, s.text); err != nil || o.write == "" {
-		return err
-	}
-	return s.write(o.write)
+	return s.show(o, out)
 }
 
 // groupsRows are shown as medians. An empty format stands for whole numbers.

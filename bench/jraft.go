@@ -32,6 +32,8 @@ func (s *jraft) listen(id, dir string) (addr string, err error) {
 	return s.transport.Addr(), nil
 }
 
+func (s *jraft) prepare(r request) { s.leases = s.leases || r.Leases }
+
 func (s *jraft) start(peers []peer) (err error) {
 	s.node, err = node.Start(node.Options{
 		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters(peers),

@@ -13,12 +13,15 @@ type load struct {
 	cell    cell
 	system  system
 	spread  time.Duration // see request
+	pause   time.Duration
 	phase   atomic.Int32
 	clients []*client
 	running sync.WaitGroup
 	over    chan struct{} // closed when every client has ended
 
 	timeline *timeline // nil: not wanted
+	began    time.Time // of phaseMeasured
+	before   uint64    // operations until then
 }
 
 const (
@@ -42,12 +45,12 @@ type client struct {
 // errCounted is a failure that belongs to the result. Any other ends the measurement.
 var errCounted = errors.New("the request has failed")
 
-func startLoad(s system, c cell, overTime bool, spread time.Duration) *load {
-	l := &load{cell: c, system: s, spread: spread, over: make(chan struct{})}
-	if overTime {
+func startLoad(s system, r request) *load {
+	l := &load{cell: r.Cell, system: s, spread: r.Spread, pause: r.Pause, over: make(chan struct{})}
+	if r.Timeline {
 		l.timeline = &timeline{}
 	}
-	for i := range c.Clients {
+	for i := range r.Cell.Clients {
 		one := &client{}
 		l.clients = append(l.clients, one)
 		l.running.Add(1)
@@ -72,7 +75,7 @@ func (l *load) run(c *client, seed uint64) {
 		read = s.readByLease
 	}
 	l.await(time.Duration(chance.Float64() * float64(l.spread)))
-	for {
+	for ; ; l.await(l.pause) {
 		phase := l.phase.Load()
 		if phase == phaseOver {
 			return
@@ -109,6 +112,9 @@ func (l *load) run(c *client, seed uint64) {
 
 // await returns after d, or when all clients have failed.
 func (l *load) await(d time.Duration) {
+	if d == 0 {
+		return
+	}
 	select {
 	case <-time.After(d):
 	case <-l.over:
@@ -127,19 +133,27 @@ type sample struct {
 	OpsPerSecond float64 `json:"ops_per_s"`
 	P50          float64 `json:"p50_us"`
 	P99          float64 `json:"p99_us"`
+	Max          float64 `json:"max_us,omitempty"` // of writes
 	// Of a mixed cell, whose P50 and P99 are of writes.
 	ReadP50 float64 `json:"read_p50_us,omitempty"`
 	ReadP99 float64 `json:"read_p99_us,omitempty"`
 }
 
+// record begins to record latencies, unless it has.
+func (l *load) record() {
+	if l.began.IsZero() {
+		l.began, l.before = time.Now(), l.ops()
+		l.phase.Store(phaseMeasured)
+	}
+}
+
 // measure records latencies for a time, and then ends the load.
 func (l *load) measure(d time.Duration) (sample, error) {
-	begin, before := time.Now(), l.ops()
 	l.timeline.limit(d)
-	l.phase.Store(phaseMeasured)
+	l.record()
 	l.await(d)
-	l.awaitSample(before, d)
-	ops, took := l.ops()-before, time.Since(begin)
+	l.awaitSample(l.before, max(d, time.Millisecond))
+	ops, took := l.ops()-l.before, time.Since(l.began)
 	if err := l.end(); err != nil {
 		return sample{}, err
 	}
@@ -148,7 +162,7 @@ func (l *load) measure(d time.Duration) (sample, error) {
 		writes.add(&c.writes)
 		reads.add(&c.reads)
 	}
-	s := sample{OpsPerSecond: float64(ops) / took.Seconds()}
+	s := sample{OpsPerSecond: float64(ops) / took.Seconds(), Max: micros(writes.percentile(100))}
 	s.P50, s.P99 = micros(writes.percentile(50)), micros(writes.percentile(99))
 	s.ReadP50, s.ReadP99 = micros(reads.percentile(50)), micros(reads.percentile(99))
 	if l.cell.onlyReads() {

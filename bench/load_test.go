@@ -19,7 +19,7 @@ func (slowSystem) apply([]byte) error {
 
 func TestMeasurementOutlastsAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLoad(slowSystem{}, cell{Kind: kindWrite, Bytes: 8, Clients: 2}, false, 0)
+		l := startLoad(slowSystem{}, request{Cell: cell{Kind: kindWrite, Bytes: 8, Clients: 2}})
 		time.Sleep(time.Millisecond)
 		s, err := l.measure(50 * time.Millisecond)
 		require.NoError(t, err)

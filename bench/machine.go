@@ -22,13 +22,17 @@ type digest struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+func (d *digest) add(cmd []byte) {
+	d.Commands++
+	d.Bytes += uint64(len(cmd))
+	d.Sum = crc32.Update(d.Sum, castagnoli, cmd)
+}
+
 // add applies a command.
 func (m *machine) add(cmd []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.now.Commands++
-	m.now.Bytes += uint64(len(cmd))
-	m.now.Sum = crc32.Update(m.now.Sum, castagnoli, cmd)
+	m.now.add(cmd)
 }
 
 func (m *machine) digest() digest {

@@ -41,6 +41,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 		}
 		return runMember(o, in, out)
 	}
+	if len(args) > 0 && args[0] == installCommand {
+		return runInstall(args[1:], out, progress)
+	}
 	o, err := parseOptions(args, progress)
 	if err != nil {
 		return err
@@ -54,6 +57,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if len(o.groups) > 0 {
 		return runGroups(o, out, progress)
 	}
+	if o.large {
+		return runLarge(o, out, progress)
+	}
 	return runAll(o, out, progress)
 }
 
@@ -63,7 +69,8 @@ func parseMember(args []string) (o memberOptions, err error) {
 	f.StringVar(&o.id, "id", "", "of this member")
 	f.StringVar(&o.dir, "dir", "", "its data")
 	f.IntVar(&o.groups, "groups", 0, "how many to host; 0: one, without a host")
-	f.StringVar(&o.addr, "addr", anyPort, "of a host")
+	f.StringVar(&o.addr, "addr", anyPort, "of a host or a server")
+	f.StringVar(&o.etcd, "etcd", "", "the program")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "file")
 	f.StringVar(&o.memProfile, "memprofile", "", "file")
 	return o, f.Parse(args)
@@ -76,7 +83,8 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
 	where := circumstances{command: o.command, machine: describeMachine(o.dir), idle: 1}
-	if o.peers || o.timeline {
+	o, where.more = withEtcd(o, progress)
+	if o.peers || o.timeline || o.servers {
 		where.idle = idleShare()
 	}
 	all, err := measureAll(o, out, progress)
@@ -86,7 +94,7 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	if o.json == "-" {
 		return nil
 	}
-	if o.peers || o.timeline {
+	if o.peers || o.timeline || o.servers {
 		return report(o, out, all, where)
 	}
 	return writeTable(out, all)
@@ -106,7 +114,11 @@ func measureAll(o options, out, progress io.Writer) (all []measurement, err erro
 		if err != nil {
 			return nil, err
 		}
-		clusters = append(clusters, c)
+		if clusters = append(clusters, c); o.servers {
+			if err := c.fill(o.keys[0]); err != nil {
+				return nil, err
+			}
+		}
 	}
 	lines, closeLines, err := openLines(o, out)
 	if err != nil {
@@ -157,12 +169,14 @@ func measureRound(
 		all = append(all, m)
 		return lines.Encode(m)
 	}
-	limits, err := measureLimits(o, round)
-	if err == nil {
-		err = note(limits)
-	}
-	if err != nil {
-		return nil, err
+	if !o.servers {
+		limits, err := measureLimits(o, round)
+		if err == nil {
+			err = note(limits)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	order := slices.Clone(clusters)
 	for _, one := range o.cells {

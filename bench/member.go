@@ -15,7 +15,7 @@ import (
 // input ends the process ends, so that no member is left when the benchmark dies.
 type request struct {
 	Op    string        `json:"op"`
-	Peers []peer        `json:"peers,omitempty"` // of opStart and opAdd
+	Peers []peer        `json:"peers,omitempty"` // of opStart and opAdd; of opLoad: the servers
 	Cell  cell          `json:"cell"`            // of opLoad, opFlood and opAlone
 	For   time.Duration `json:"for,omitempty"`   // of opLoad: to warm up; of the others: to measure
 	Rate  float64       `json:"rate,omitempty"`  // of opFlood and opAdd: commands in a second
@@ -27,12 +27,19 @@ type request struct {
 	Spread time.Duration `json:"spread,omitempty"`
 	// Of opStart: jraft runs with LeaseReads.
 	Leases bool `json:"leases,omitempty"`
+	// Of opLoad: each client waits so long between two requests.
+	Pause time.Duration `json:"pause,omitempty"`
+	// Of opFill: commands or keys. Of opLoad: the keys that the clients of servers use.
+	Count int `json:"count,omitempty"`
+	// Of opGrow: the state's size. Of opStart: node.SnapshotPolicy.BytesPerSecond of a bulkMember.
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
 const (
 	opStart   = "start"
 	opState   = "state"
 	opLoad    = "load"    // starts the clients, and answers once they are warm
+	opRecord  = "record"  // begins the sample before opMeasure
 	opMeasure = "measure" // answers with the sample; the clients have ended
 	opUsage   = "usage"
 	opPeak    = "peak"   // see memoryWatch
@@ -45,7 +52,31 @@ const (
 	opSweep   = "sweep"   // see sharded.sweep
 	opPress   = "press"   // see sharded.press
 	opStop    = "stop"
+
+	opStatus   = "status" // answers with the replica
+	opSnapshot = "snapshot"
+	opFill     = "fill"
+	opGrow     = "grow" // see bulk
+	opSum      = "sum"
+	opVerify   = "verify"
+	opPin      = "pin" // times Snapshot of the state machine; no command may run meanwhile
 )
+
+func unknown(r request) error { return fmt.Errorf("unknown request %q", r.Op) }
+
+// replica says how far a member of this library has come.
+type replica struct {
+	Last, Applied uint64
+	Snapshot      uint64 // the last entry of the newest snapshot
+	Bytes         int64  // its size
+	Arrived       int64  // bytes of the snapshot that is being installed
+	Restored      uint64 // the last entry of the snapshot that the state began with
+	NoVote        int    // voters that have lost their log
+	Elections     uint64 // in which it was a candidate
+
+	Sum    uint32 // of opSum
+	Agreed int    // of opVerify: members
+}
 
 // answer is one line of JSON on standard output.
 type answer struct {
@@ -61,8 +92,9 @@ type answer struct {
 	Unknown uint64  `json:"unknown,omitempty"` // failed, but may have been written
 
 	Timeline []slot        `json:"timeline,omitempty"` // of opMeasure
-	Took     time.Duration `json:"took,omitempty"`     // of opAdd
-	Hosted   hosted        `json:"hosted,omitzero"`    // see sharded.do
+	Took     time.Duration `json:"took,omitempty"`     // of opAdd and opPin
+	Replica  replica       `json:"replica,omitzero"`
+	Hosted   hosted        `json:"hosted,omitzero"` // see sharded.do
 
 	// Of jraft, for -overload.
 	Term    uint64   `json:"term,omitempty"`    // of opState
@@ -77,6 +109,7 @@ type memberOptions struct {
 	cpuProfile, memProfile string
 	groups                 int
 	addr                   string
+	etcd                   string // the program
 }
 
 // member is a member's process.
@@ -92,12 +125,12 @@ type member struct {
 }
 
 func runMember(o memberOptions, in io.Reader, out io.Writer) error {
-	s, err := newSystem(o.system)
-	if o.groups > 0 {
-		s, err = newSharded(o)
-	}
+	s, err := o.newSystem()
 	if err != nil {
 		return err
+	}
+	if child, ok := s.(io.Closer); ok {
+		defer child.Close()
 	}
 	addr, err := s.listen(o.id, o.dir)
 	if err != nil {
@@ -124,11 +157,11 @@ func runMember(o memberOptions, in io.Reader, out io.Writer) error {
 }
 
 func (m *member) do(r request) (a answer, err error) {
+	if s, ok := m.system.(interface{ prepare(request) }); ok && (r.Op == opStart || r.Op == opLoad) {
+		s.prepare(r)
+	}
 	switch r.Op {
 	case opStart:
-		if s, ok := m.system.(*jraft); ok {
-			s.leases = r.Leases
-		}
 		if err = m.beginProfile(); err == nil {
 			err = m.system.start(r.Peers)
 		}
@@ -142,9 +175,12 @@ func (m *member) do(r request) (a answer, err error) {
 		}
 	case opLoad:
 		err = m.begin(r)
-	case opMeasure:
+	case opRecord, opMeasure:
 		if m.load == nil {
 			return a, errors.New("there is no load to measure")
+		} else if r.Op == opRecord {
+			m.load.record()
+			return a, nil
 		}
 		a.Sample, err = m.load.measure(r.For)
 		a.Timeline = m.load.timeline.close()
@@ -153,7 +189,11 @@ func (m *member) do(r request) (a answer, err error) {
 			err = errNotLeader // part of the load was forwarded
 		}
 	case opUsage:
-		a.Usage = readUsage()
+		if s, ok := m.system.(*etcdServer); ok {
+			a.Usage = s.usage()
+		} else {
+			a.Usage = readUsage()
+		}
 		a.Usage.Syncs, a.Usage.Ops = m.system.syncs(), m.done
 		if m.load != nil {
 			a.Usage.Ops += m.load.ops()
@@ -179,10 +219,12 @@ func (m *member) do(r request) (a answer, err error) {
 	case opStop:
 		err = errors.Join(m.endProfiles(), m.system.stop())
 	default:
-		if s, ok := m.system.(*sharded); ok {
-			return s.do(r)
+		s, ok := m.system.(interface{ do(request) (answer, error) })
+		if !ok {
+			return a, unknown(r)
 		}
-		err = fmt.Errorf("unknown request %q", r.Op)
+		a, err = s.do(r)
+		m.written += a.Written
 	}
 	return a, err
 }
@@ -204,7 +246,7 @@ func (m *member) begin(r request) error {
 	if !r.Forward && !m.system.leads() {
 		return errNotLeader
 	}
-	m.load = startLoad(m.system, r.Cell, r.Timeline, r.Spread)
+	m.load = startLoad(m.system, r)
 	m.load.await(r.For)
 	return nil
 }

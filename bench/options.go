@@ -29,6 +29,10 @@ type options struct {
 	overload   bool
 	peers      bool
 	timeline   bool
+	servers    bool
+	large      bool
+	keys       []int
+	etcd       string
 	groups     []int
 	idle       time.Duration
 	baseline   string
@@ -42,7 +46,8 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.SetOutput(usage)
 	cells := f.String("cells", defaultCells, "what to measure: BYTESxCLIENTS (writes), "+
 		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write), "+
-		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower)")
+		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower), "+
+		"kBYTESxCLIENTS (writes to servers, with idempotency keys)")
 	systems := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
 		"what to compare")
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
@@ -62,6 +67,8 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		nameJraft+" only")
 	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+" in this `program`, which is "+
 		"bench as built with another version")
+	keys := f.String("keys", "10000", "with -servers: how many keys are put and got; with -large: a "+
+		"`list` of such numbers")
 	o.defineReports(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -72,9 +79,15 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if f.NArg() > 0 || o.rounds < 1 || o.time <= 0 || o.warm < 0 {
 		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
 	}
-	if o.peers && o.timeline ||
-		o.write != "" && !o.peers && !o.timeline && !o.regions && o.groups == nil {
-		return o, errors.New("-write needs either -peers or -timeline, not both, or -regions, or -groups")
+	reports := len(slices.DeleteFunc([]bool{
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large,
+	}, func(asked bool) bool { return !asked }))
+	if reports > 1 || o.write != "" && reports == 0 {
+		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers " +
+			"and -large; -write needs one")
+	}
+	if o.keys, err = parseNumbers(*keys); err != nil {
+		return o, err
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
@@ -84,7 +97,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
 			", and -delay can't be negative")
 	}
-	if o.systems, err = parseSystems(*systems); o.baseline != "" {
+	if o.systems, err = parseSystems(*systems, o.servers); o.baseline != "" && !o.servers {
 		o.systems = append(o.systems, nameBaseline)
 	}
 	return o, err
@@ -100,12 +113,20 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"-systems and -cells, and a report instead of the table")
 	f.BoolVar(&o.timeline, "timeline", false, "show the latency of writes over time: one round of "+
 		"a minute of "+timelineCell+" in "+nameJraft+", if nothing else is asked for")
+	f.BoolVar(&o.servers, "servers", false, "instead, compare a typed service with etcd's server, "+
+		"through TLS")
+	f.StringVar(&o.etcd, "etcd", "etcd", "with -servers: etcd's `program`")
+	f.BoolVar(&o.large, "large", false, "instead, take a typed service with many keys through "+
+		"snapshots and restarts, and fail after an election or a failed write")
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
-	f.StringVar(&o.write, "write", "", "with -peers, -timeline, -regions or -groups: write the "+
+	f.StringVar(&o.write, "write", "", "with a flag that asks for a report: write the "+
 		"picture into this `directory`, such as ../docs, and the report into bench/README.md beside it")
 	f.Func("groups", "instead, start, load, idle, kill and restart three processes with so many "+
-		"groups: a `list` like 1000,10000", o.parseGroups)
+		"groups: a `list` like 1000,10000", func(list string) (err error) {
+		o.groups, err = parseNumbers(list)
+		return err
+	})
 	f.DurationVar(&o.idle, "idle", 0, "with -groups: how long they rest before their cost is "+
 		"measured; default: as long as each library needs to fall asleep")
 }
@@ -117,12 +138,12 @@ func (o *options) complete(f *flag.FlagSet) error {
 	f.Visit(func(one *flag.Flag) {
 		given[one.Name] = true
 		switch one.Name {
-		case "dir", "json", "before": // paths say nothing to other readers
+		case "dir", "json", "before", "etcd": // paths say nothing to other readers
 		case "baseline":
 			o.command += " -baseline " + filepath.Base(o.baseline)
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower":
+		case "peers", "timeline", "regions", "follower", "servers", "large":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -141,6 +162,12 @@ func (o *options) complete(f *flag.FlagSet) error {
 			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
 			"cells":   "128x4096", "time": "10s", "warm": "6s", // longer than any rest of a group
 		}
+	case o.servers:
+		defaults = map[string]string{
+			"systems": strings.Join(serverSystems, ","), "cells": serverCells, "warm": "1s",
+		}
+	case o.large:
+		defaults = map[string]string{"keys": "200000,2000000", "cells": "128x64"}
 	case o.regions:
 		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:
@@ -156,13 +183,13 @@ func (o *options) complete(f *flag.FlagSet) error {
 	return nil
 }
 
-func (o *options) parseGroups(list string) error {
+func parseNumbers(list string) (numbers []int, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil || n < 1 {
-			return fmt.Errorf("%q is not a number of groups", text)
+			return nil, fmt.Errorf("%q is not a positive number", text)
 		}
-		o.groups = append(o.groups, n)
+		numbers = append(numbers, n)
 	}
-	return nil
+	return numbers, nil
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -186,17 +185,6 @@ func goodput(from []*process, one overload, clients int, o options) (ops float64
 		ops += a.Sample.OpsPerSecond
 	}
 	return ops, err
-}
-
-// askAll asks several members at the same time.
-func askAll(of []*process, r request) ([]answer, error) {
-	answers, errs := make([]answer, len(of)), make([]error, len(of))
-	var all sync.WaitGroup
-	for i, p := range of {
-		all.Go(func() { answers[i], errs[i] = p.ask(r) })
-	}
-	all.Wait()
-	return answers, errors.Join(errs...)
 }
 
 func medianTook(all []single) time.Duration {

@@ -10,8 +10,9 @@ import (
 const (
 	kindWrite = "write"
 	kindRead  = "read"
-	kindLease = "lease" // reads with node.Lease
-	kindMixed = "mixed" // nine reads to one write
+	kindLease = "lease"       // reads with node.Lease
+	kindMixed = "mixed"       // nine reads to one write
+	kindKeyed = "keyed write" // with an idempotency key
 
 	kindFollowerWrite = "follower write"
 	kindFollowerRead  = "follower read"
@@ -76,6 +77,9 @@ func parseCell(text string) (cell, error) {
 	if m, ok := strings.CutPrefix(text, "m"); ok {
 		c.Kind, rest = kindMixed, m
 	}
+	if k, ok := strings.CutPrefix(text, "k"); ok {
+		c.Kind, rest = kindKeyed, k
+	}
 	if f, ok := strings.CutPrefix(text, "f"); ok {
 		c.Kind, rest = kindFollowerWrite, f
 	}
@@ -91,15 +95,18 @@ func parseCell(text string) (cell, error) {
 		return cell{}, fmt.Errorf("%q is not a cell; "+
 			"examples are 128x64 (writes of 128 bytes by 64 clients), "+
 			"r64 (64 readers), l64 (the same by lease), m128x64 (nine reads to one write), "+
-			"f128x64 and fr64 (on a follower)", text)
+			"f128x64 and fr64 (on a follower), k128x64 (with idempotency keys)", text)
 	}
 	return c, nil
 }
 
-func parseSystems(list string) (names []string, err error) {
+// parseSystems reads a list of servers, or one of libraries.
+func parseSystems(list string, servers bool) (names []string, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		name = strings.TrimSpace(name)
-		if _, err := newSystem(name); err != nil {
+		if servers && !slices.Contains(serverSystems, name) {
+			return nil, fmt.Errorf("unknown system %q: the servers are %v", name, serverSystems)
+		} else if _, err := newSystem(name); !servers && err != nil {
 			return nil, err
 		}
 		if !slices.Contains(names, name) {

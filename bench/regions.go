@@ -38,8 +38,22 @@ const (
 	addWithin = 30 * time.Second
 )
 
-// figure is one field of the table of -regions.
+// figure is one field of a table.
 type figure struct{ label, value string }
+
+// figures are the lines of a table that grows by columns. It begins with its two first lines.
+type figures []string
+
+func (t *figures) add(title string, column []figure) {
+	(*t)[0] += " " + title + " |"
+	(*t)[1] += "---|"
+	for i, f := range column {
+		if 2+i == len(*t) {
+			*t = append(*t, "| "+f.label+" |")
+		}
+		(*t)[2+i] += " " + f.value + " |"
+	}
+}
 
 // runRegions measures what distance costs, and removes its data.
 func runRegions(o options, out, progress io.Writer) (err error) {
@@ -53,7 +67,7 @@ func runRegions(o options, out, progress io.Writer) (err error) {
 	if o.delay > 0 {
 		trips = []time.Duration{o.delay}
 	}
-	lines := []string{"| round trip (RT) |", "|---|"}
+	lines := figures{"| round trip (RT) |", "|---|"}
 	for _, trip := range trips {
 		fmt.Fprintf(progress, "round trips of %v\n", trip)
 		o.delay, o.dir = trip, filepath.Join(root, trip.String())
@@ -66,21 +80,11 @@ func runRegions(o options, out, progress io.Writer) (err error) {
 		if err != nil {
 			return err
 		}
-		lines[0] += fmt.Sprintf(" %d ms |", trip.Milliseconds())
-		lines[1] += "---|"
-		for i, f := range append(column, add) {
-			if 2+i == len(lines) {
-				lines = append(lines, "| "+f.label+" |")
-			}
-			lines[2+i] += " " + f.value + " |"
-		}
+		lines.add(fmt.Sprintf("%d ms", trip.Milliseconds()), append(column, add))
 	}
 	where.idle = min(where.idle, idleShare())
 	s := section{name: "regions", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}
-	if _, err = io.WriteString(out, s.text); err != nil || o.write == "" {
-		return err
-	}
-	return s.write(o.write)
+	return s.show(o, out)
 }
 
 // measureCalls measures a group whose members are equally far apart.

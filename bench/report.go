@@ -34,6 +34,7 @@ var modules = map[string][]string{
 type circumstances struct {
 	command string
 	machine string
+	more    string  // lines that follow
 	idle    float64 // the share of the processors that nobody used before, or after if it was less
 }
 
@@ -46,30 +47,34 @@ func (c circumstances) String() string {
 		text += fmt.Sprintf(" **Busy machine:** other work used %.0f %% of the processors, so these "+
 			"figures are preliminary.", 100*(1-c.idle))
 	}
-	return text + "\n"
+	return text + "\n" + c.more
 }
 
-// report writes what -peers or -timeline has measured to out, and to the documents if asked to.
+// report writes what -peers, -servers or -timeline has measured.
 func report(o options, out io.Writer, all []measurement, c circumstances) (err error) {
 	c.idle = min(c.idle, idleShare())
 	var s section
 	if o.peers {
 		s = compare(o, all, c)
+	} else if o.servers {
+		s = compareServers(o, all, c)
 	} else if s, err = latencies(o.before, all, c); err != nil {
 		return err
 	}
-	if o.write != "" {
-		if err := s.write(o.write); err != nil {
-			return err
-		}
-	}
-	_, err = io.WriteString(out, s.text)
-	return err
+	return s.show(o, out)
 }
 
 // section is a generated part of bench/README.md, and its picture if it has one.
 type section struct {
 	name, text, picture string
+}
+
+// show writes the section to out, and to the documents if asked to.
+func (s section) show(o options, out io.Writer) error {
+	if _, err := io.WriteString(out, s.text); err != nil || o.write == "" {
+		return err
+	}
+	return s.write(o.write)
 }
 
 // write puts the section in the place of its last version, between the lines <!-- name --> and
@@ -135,22 +140,29 @@ func compare(o options, all []measurement, c circumstances) section {
 			return text
 		}) +
 		p.leads() +
-		p.table("Latency, median and p99, in ms", func(one cell, system string) string {
-			return fmt.Sprintf("%.2f, %.1f", p.median(one, system, p50)/1000,
-				p.median(one, system, p99)/1000)
-		}) +
+		p.latencies() +
 		p.table("CPU time of all members per operation, in us, and how much of the machine's "+
 			"they used", func(one cell, system string) string {
 			return fmt.Sprintf("%.0f, %.0f %%", p.median(one, system, cpu), 100*p.busy(one, system))
 		}) +
-		p.table("Syncs of all members per operation", func(one cell, system string) string {
-			return fmt.Sprintf("%.3f", p.median(one, system, syncs))
-		}) +
+		p.syncs() +
 		p.table("Heap of all members at the end, garbage included, in MB",
 			func(one cell, system string) string {
 				return fmt.Sprintf("%.0f", p.median(one, system, heap)/1e6)
 			}) +
 		p.bounds() + p.losses()}
+}
+
+func (p comparison) latencies() string {
+	return p.table("Latency, median and p99, in ms", func(one cell, system string) string {
+		return fmt.Sprintf("%.2f, %.1f", p.median(one, system, p50)/1000, p.median(one, system, p99)/1000)
+	})
+}
+
+func (p comparison) syncs() string {
+	return p.table("Syncs of all members per operation", func(one cell, system string) string {
+		return fmt.Sprintf("%.3f", p.median(one, system, syncs))
+	})
 }
 
 func opsPerSecond(m measurement) float64 { return m.OpsPerSecond }

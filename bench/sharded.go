@@ -88,7 +88,7 @@ func (s *sharded) do(r request) (a answer, err error) {
 	case opPress:
 		a.Hosted, err = s.press(r.Cell, r.For)
 	default:
-		err = fmt.Errorf("unknown request %q", r.Op)
+		err = unknown(r)
 	}
 	return a, err
 }
@@ -163,7 +163,7 @@ func (s *sharded) press(c cell, d time.Duration) (h hosted, err error) {
 		return h, errNotLeader
 	}
 	s.led = s.led[:1]
-	l := startLoad(s, c, false, 0)
+	l := startLoad(s, request{Cell: c})
 	for half := range h.PeakDiskBytes {
 		for end := time.Now().Add(d / 2); time.Now().Before(end); {
 			l.await(100 * time.Millisecond)
@@ -197,4 +197,14 @@ func together(n int, f func(int) error) error {
 	}
 	running.Wait()
 	return cmp.Or(errs...)
+}
+
+// share calls f for each number below n, from so many goroutines.
+func share(n, goroutines int, f func(int) error) error {
+	return together(goroutines, func(first int) (err error) {
+		for i := first; i < n && err == nil; i += goroutines {
+			err = f(i)
+		}
+		return err
+	})
 }

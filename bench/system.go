@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // peer is one of the three members.
@@ -41,6 +42,11 @@ const (
 	nameHashicorp   = "hashicorp"
 	nameEtcd        = "etcd"
 	nameDragonboat  = "dragonboat"
+
+	nameService    = "service"    // a typed service, through HTTP/1.1
+	nameServiceH2  = "service-h2" // the same through HTTP/2
+	nameEtcdServer = "etcd-server"
+	nameBulk       = "bulk" // of the command install
 )
 
 // ideals are the systems that others are compared with.
@@ -53,6 +59,11 @@ var (
 
 // supports reports whether a system can serve a cell.
 func supports(name string, c cell) bool {
+	if slices.Contains(serverSystems, name) {
+		return c.Kind != kindLease && forwarded[c.Kind] == ""
+	} else if c.Kind == kindKeyed {
+		return false
+	}
 	switch name {
 	case nameIdeal, nameIdealAppend:
 		return c.Kind == kindWrite
@@ -64,6 +75,24 @@ func supports(name string, c cell) bool {
 	return true
 }
 
+// newSystem returns what a process runs.
+func (o memberOptions) newSystem() (system, error) {
+	switch {
+	case o.groups > 0:
+		return newSharded(o)
+	case o.id == clientsID:
+		return &clients{system: o.system}, nil
+	case o.system == nameService, o.system == nameServiceH2:
+		return newKVServer(o)
+	case o.system == nameEtcdServer:
+		return &etcdServer{server: server{addr: o.addr}, program: o.etcd}, nil
+	case o.system == nameBulk:
+		return newBulkMember(o)
+	}
+	return newSystem(o.system)
+}
+
+// newSystem returns a library, whose clients run in its process.
 func newSystem(name string) (system, error) {
 	switch name {
 	case nameIdeal:

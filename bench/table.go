@@ -31,6 +31,8 @@ type measurement struct {
 	SyncsPerOp     float64 `json:"syncs_per_op,omitempty"`
 	HeapBytes      uint64  `json:"heap_bytes,omitempty"`
 	Timeline       []slot  `json:"timeline,omitempty"`
+
+	ClientCPUMillisPerOp float64 `json:"client_cpu_ms_per_op,omitempty"` // if they have a process
 }
 
 // syncTimes are of three files on one disk.

@@ -11,6 +11,8 @@ type usage struct {
 	Heap     uint64 `json:"heap"`  // bytes in use now
 	Syncs    uint64 `json:"syncs"`
 	Ops      uint64 `json:"ops"` // completed by clients
+
+	ClientCPUNanos uint64 `json:"-"` // of a cluster whose clients have their own process
 }
 
 // readUsage does not stop the process, so it may be called during a measurement.
@@ -40,6 +42,7 @@ func (u *usage) add(v usage) {
 
 func (u *usage) subtract(v usage) {
 	u.CPUNanos -= v.CPUNanos
+	u.ClientCPUNanos -= v.ClientCPUNanos
 	u.Switches -= v.Switches
 	u.Allocs -= v.Allocs
 	u.Bytes -= v.Bytes

@@ -11,7 +11,7 @@ import (
 // busy returns how much of the machine's processors the members and clients used.
 func (p comparison) busy(c cell, system string) float64 {
 	return median(key{c, system}.in(p.all), func(m measurement) float64 {
-		return m.CPUMillisPerOp / 1000 * m.OpsPerSecond / float64(runtime.NumCPU())
+		return (cpu(m) + clientCPU(m)) / 1e6 * m.OpsPerSecond / float64(runtime.NumCPU())
 	})
 }
 

@@ -40,35 +40,49 @@ func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
 	return grpctransport.Listen(addr, opts...)
 }
 
-// mutualTLS makes a member's certificate. Every process derives the same key, so this has the cost
-// of TLS and none of its protection.
-func mutualTLS(id string) (*tls.Config, error) {
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+// tlsKey is the key of every certificate, so TLS has its cost here and none of its protection.
+var tlsKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+
+// certify makes a member's certificate, and that of its authority.
+func certify(id string) (leaf, authority *x509.Certificate, err error) {
 	sign := func(c, by *x509.Certificate) (*x509.Certificate, error) {
 		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
-		der, err := x509.CreateCertificate(rand.Reader, c, by, key.Public(), key)
+		der, err := x509.CreateCertificate(rand.Reader, c, by, tlsKey.Public(), tlsKey)
 		if err != nil {
 			return nil, err
 		}
 		return x509.ParseCertificate(der)
 	}
-	authority := &x509.Certificate{
+	authority = &x509.Certificate{
 		Subject: pkix.Name{CommonName: benchCluster}, IsCA: true, BasicConstraintsValid: true,
 	}
-	authority, err := sign(authority, authority)
-	if err != nil {
-		return nil, err
+	if authority, err = sign(authority, authority); err != nil {
+		return nil, nil, err
 	}
-	leaf, err := sign(&x509.Certificate{
+	leaf, err = sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: id}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		URIs: []*url.URL{{Scheme: "raft", Host: benchCluster, Path: "/" + id}},
 	}, authority)
+	return leaf, authority, err
+}
+
+func mutualTLS(id string) (*tls.Config, error) {
+	leaf, authority, err := certify(id)
 	if err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(authority)
 	return &tls.Config{RootCAs: roots, ClientCAs: roots, Certificates: []tls.Certificate{
-		{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf},
+		{Certificate: [][]byte{leaf.Raw}, PrivateKey: tlsKey, Leaf: leaf},
 	}}, nil
+}
+
+// clientTLS trusts the members, and has no certificate.
+func clientTLS() (*tls.Config, error) {
+	config, err := mutualTLS(clientsID)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{RootCAs: config.RootCAs}, nil
 }

@@ -1,3 +1,5 @@
+//go:build !older
+
 package main
 
 import (
@@ -24,10 +26,7 @@ type bulk struct {
 	restored atomic.Uint64 // the last entry of the snapshot that the state began with
 }
 
-const (
-	growCommand = "grow" // and the size, 8 bytes
-	copyBytes   = 1 << 20
-)
+const growCommand = "grow" // and the size, 8 bytes
 
 func growBy(size int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(growCommand), uint64(size))

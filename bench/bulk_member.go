@@ -1,0 +1,67 @@
+//go:build !older
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// bulkMember is a member whose state is a large file. It takes snapshots only when it is asked to,
+// and then keeps no log.
+type bulkMember struct {
+	jraft
+	addr  string
+	limit int64 // see request.Bytes
+	state bulk
+}
+
+func newBulkMember(o memberOptions) (system, error) { return &bulkMember{addr: o.addr}, nil }
+
+func (m *bulkMember) listen(id, dir string) (addr string, err error) {
+	m.id, m.state.dir = raft.PeerID(id), dir
+	if m.transport, err = m.wire.listen(m.addr, id); err != nil {
+		return "", err
+	}
+	return m.transport.Addr(), nil
+}
+
+func (m *bulkMember) prepare(r request) {
+	if r.Op == opStart {
+		m.limit = r.Bytes
+	}
+}
+
+func (m *bulkMember) start(peers []peer) (err error) {
+	m.node, err = node.Start(node.Options{
+		ID: m.id, Cluster: benchCluster, Dir: filepath.Join(m.state.dir, "raft"), Peers: voters(peers),
+		StateMachine: &m.state, Transport: m.transport, Snapshot: node.SnapshotPolicy{
+			Entries: -1, Bytes: -1, Keep: 1, TrailingEntries: -1, BytesPerSecond: m.limit,
+		},
+	})
+	return err
+}
+
+func (m *bulkMember) do(r request) (a answer, err error) {
+	switch r.Op {
+	case opGrow:
+		var grown node.Result
+		grown, err = m.node.Apply(context.Background(), growBy(r.Bytes))
+		if err == nil && grown.Value != nil {
+			err = fmt.Errorf("make the state: %v", grown.Value)
+		}
+	case opFill:
+		command := make([]byte, 128)
+		err = share(r.Count, 1024, func(int) error { return m.apply(command) })
+	case opSum:
+		a.Replica.Sum, err = m.state.sum()
+	default:
+		a, err = doOnNode(m.node, r)
+		a.Replica.Restored = m.state.restored.Load()
+	}
+	return a, err
+}

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	mrand "math/rand/v2"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+)
+
+// clientsID is the id of the process with the clients of three servers.
+const clientsID = "clients"
+
+// clients is the system in that process. It sends each request to the next server in turn, as a
+// load balancer does, and as etcd's client does by itself. It repeats nothing.
+type clients struct {
+	system   string
+	servers  map[string]store // by id
+	next     atomic.Uint64
+	complain sync.Once
+
+	// Set for each load.
+	targets []store
+	keys    int
+	keyed   bool
+}
+
+// store is a client of one server.
+type store interface {
+	put(key string, value []byte, idempotencyKey string) error
+	get(key string) error // linearizable; a missing key is an error
+}
+
+func keyName(i int) string { return "key-" + strconv.Itoa(100_000_000+i) }
+
+func (*clients) listen(_, _ string) (string, error) { return "", nil }
+func (*clients) leads() bool                        { return false }
+func (*clients) syncs() uint64                      { return 0 }
+func (*clients) stop() error                        { return nil }
+
+func (c *clients) start(peers []peer) error {
+	c.servers = map[string]store{}
+	for _, p := range peers {
+		config, err := clientTLS()
+		if err != nil {
+			return err
+		}
+		if c.system != nameEtcdServer {
+			c.servers[p.ID] = newHTTPStore(p.port(portClients), config, c.system == nameServiceH2)
+			continue
+		}
+		conn, err := grpc.NewClient(p.port(portClients),
+			grpc.WithTransportCredentials(credentials.NewTLS(config)),
+			grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
+		if err != nil {
+			return err
+		}
+		c.servers[p.ID] = etcdStore{etcdserverpb.NewKVClient(conn)}
+	}
+	return nil
+}
+
+// prepare notes to which servers a load goes, and to how many keys.
+func (c *clients) prepare(r request) {
+	c.targets, c.keys, c.keyed = nil, r.Count, r.Cell.Kind == kindKeyed
+	for _, p := range r.Peers {
+		c.targets = append(c.targets, c.servers[p.ID])
+	}
+}
+
+func (c *clients) target() store { return c.targets[c.next.Add(1)%uint64(len(c.targets))] }
+
+func (c *clients) apply(value []byte) error {
+	once := ""
+	if c.keyed {
+		once = rand.Text()
+	}
+	return c.count(c.target().put(keyName(mrand.IntN(c.keys)), value, once))
+}
+
+func (c *clients) read() error { return c.count(c.target().get(keyName(mrand.IntN(c.keys)))) }
+
+func (c *clients) count(err error) error {
+	if err == nil {
+		return nil
+	}
+	c.complain.Do(func() { log.Println(c.system+": the first request that failed:", err) })
+	return errCounted
+}
+
+// do puts each key once.
+func (c *clients) do(r request) (a answer, err error) {
+	if r.Op != opFill {
+		return a, unknown(r)
+	}
+	c.prepare(r)
+	value := make([]byte, r.Cell.Bytes)
+	err = share(r.Count, r.Cell.Clients, func(i int) error {
+		return c.target().put(keyName(i), value, "")
+	})
+	return answer{Written: uint64(r.Count)}, err
+}
+
+// httpStore is Go's usual client, with a pool that keeps the connections of all clients.
+type httpStore struct {
+	url    string
+	client *http.Client
+}
+
+func newHTTPStore(addr string, config *tls.Config, http2 bool) httpStore {
+	return httpStore{"https://" + addr + "/kv/", &http.Client{Transport: &http.Transport{
+		TLSClientConfig: config, ForceAttemptHTTP2: http2, MaxIdleConnsPerHost: 1 << 16,
+	}}}
+}
+
+func (s httpStore) get(key string) error { return s.send(http.MethodGet, key, nil, "") }
+
+func (s httpStore) put(key string, value []byte, idempotencyKey string) error {
+	return s.send(http.MethodPut, key, bytes.NewReader(value), idempotencyKey)
+}
+
+func (s httpStore) send(method, key string, body io.Reader, idempotencyKey string) error {
+	q, err := http.NewRequest(method, s.url+key, body)
+	if err != nil {
+		return err
+	}
+	if idempotencyKey != "" {
+		q.Header.Set("Idempotency-Key", idempotencyKey)
+	}
+	r, err := s.client.Do(q)
+	if err != nil {
+		return err
+	}
+	defer r.Body.Close()
+	text, err := io.ReadAll(r.Body)
+	if r.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", r.Status, text)
+	}
+	return err
+}
+
+// etcdStore uses etcd's gRPC API over one connection, as its client does. etcd has no idempotency
+// keys.
+type etcdStore struct{ etcdserverpb.KVClient }
+
+func (s etcdStore) put(key string, value []byte, _ string) error {
+	_, err := s.Put(context.Background(), &etcdserverpb.PutRequest{Key: []byte(key), Value: value})
+	return err
+}
+
+func (s etcdStore) get(key string) error {
+	r, err := s.Range(context.Background(), &etcdserverpb.RangeRequest{Key: []byte(key)})
+	if err == nil && len(r.Kvs) != 1 {
+		return errors.New("there is no such key")
+	}
+	return err
+}

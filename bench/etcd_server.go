@@ -1,0 +1,114 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// etcdServer runs etcd's own program, and learns about it from its metrics.
+type etcdServer struct {
+	server
+	program string
+	command *exec.Cmd // nil: it does not run
+	metrics *http.Client
+	url     string // of the metrics
+}
+
+// findEtcd returns the version of the program, or why it can't be run.
+func findEtcd(program string) (version string, err error) {
+	text, err := exec.Command(program, "--version").Output()
+	if err != nil {
+		return "", fmt.Errorf("%w; install etcd 3.4 or later, or name it with -etcd", err)
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	return strings.Replace(line, " Version:", "", 1), nil
+}
+
+func (s *etcdServer) start(peers []peer) error {
+	config, err := clientTLS()
+	if err != nil {
+		return err
+	}
+	s.metrics = &http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: stopWithin}
+	url := func(p peer, port int) string { return "https://" + p.port(port) }
+	in := func(name string) string { return filepath.Join(s.dir, name) }
+	var founders []string
+	for _, p := range peers {
+		founders = append(founders, p.ID+"="+url(p, portMembers))
+	}
+	command := exec.Command(s.program, "--name", s.self.ID, "--data-dir", in("data"),
+		"--initial-cluster", strings.Join(founders, ","), "--logger", "zap", "--log-level", "panic",
+		"--listen-peer-urls", url(s.self, portMembers),
+		"--initial-advertise-peer-urls", url(s.self, portMembers),
+		"--listen-client-urls", url(s.self, portClients),
+		"--advertise-client-urls", url(s.self, portClients),
+		"--cert-file", in("tls.crt"), "--key-file", in("tls.key"),
+		"--peer-cert-file", in("tls.crt"), "--peer-key-file", in("tls.key"),
+		"--peer-trusted-ca-file", in("ca.crt"), "--peer-client-cert-auth")
+	// Later versions serve gRPC faster if HTTP has a port of its own.
+	const ownPort = "--listen-client-http-urls"
+	help, _ := exec.Command(s.program, "--help").CombinedOutput() // its status differs by version
+	if s.url = url(s.self, portClients); strings.Contains(string(help), ownPort) {
+		s.url = url(s.self, portMetrics)
+		command.Args = append(command.Args, ownPort, s.url)
+	}
+	command.Stderr = os.Stderr
+	s.release()
+	if err = command.Start(); err == nil {
+		s.command = command
+	}
+	return err
+}
+
+// metric returns 0 while etcd does not answer.
+func (s *etcdServer) metric(name string) float64 {
+	r, err := s.metrics.Get(s.url + "/metrics")
+	if err != nil {
+		return 0
+	}
+	defer r.Body.Close()
+	text, _ := io.ReadAll(r.Body)
+	_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
+	number, _, _ := strings.Cut(rest, "\n")
+	value, _ := strconv.ParseFloat(number, 64)
+	return value
+}
+
+func (s *etcdServer) leads() bool { return s.metric("etcd_server_is_leader") == 1 }
+
+func (s *etcdServer) syncs() uint64 {
+	return uint64(s.metric("etcd_disk_wal_fsync_duration_seconds_count"))
+}
+
+// digest only counts the puts.
+func (s *etcdServer) digest() digest {
+	return digest{Commands: uint64(s.metric("etcd_mvcc_put_total"))}
+}
+
+// usage is that of etcd, in place of this process's.
+func (s *etcdServer) usage() usage {
+	return usage{CPUNanos: uint64(s.metric("process_cpu_seconds_total") * float64(time.Second))}
+}
+
+func (s *etcdServer) stop() error { return s.Close() }
+
+// Close kills etcd: its data is not needed again.
+func (s *etcdServer) Close() error {
+	if s.command == nil {
+		return nil
+	}
+	err := s.command.Process.Kill()
+	_ = s.command.Wait() // reports the signal
+	if s.command = nil; errors.Is(err, os.ErrProcessDone) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,301 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// installCommand measures how a member catches up with its group: by the log, and by a large
+// snapshot. It kills both sides of an install, too.
+const installCommand = "install"
+
+// installer is a group whose third member falls behind.
+type installer struct {
+	*cluster
+	o       options
+	out     io.Writer
+	size    int64
+	entries int
+	saves   int
+	third   string  // the directory above the third member's
+	begin   request // what members are started with
+	load    request
+}
+
+const late = members - 1
+
+func parseInstall(args []string, usage io.Writer) (*installer, error) {
+	g := &installer{load: request{Op: opLoad, Cell: cell{Kind: kindWrite, Bytes: 128}}}
+	f := flag.NewFlagSet(installCommand, flag.ContinueOnError)
+	f.SetOutput(usage)
+	size := f.String("size", "1GiB", "of the state: a number with MiB or GiB; 0MiB: only the log")
+	f.IntVar(&g.load.Cell.Clients, "clients", 8, "that write to the leader during the install")
+	f.DurationVar(&g.load.Pause, "pause", 10*time.Millisecond, "of each client between two writes")
+	f.IntVar(&g.entries, "entries", 200_000, "of 128 bytes, to catch up by the log; 0: not measured")
+	f.StringVar(&g.o.dir, "dir", "", "where to put the data; default: the one for temporary files")
+	f.IntVar(&g.saves, "saves", 1, "snapshots that the leader takes before the install")
+	f.DurationVar(&g.o.time, "time", 6*time.Second, "how long writes are measured before and after")
+	f.StringVar(&g.third, "third", "", "where the member that installs puts its data, for instance "+
+		"on a disk of its own; default: with the others")
+	limit := f.String("limit", "", "of the transfer in a second; 0MiB: none; default: the library's")
+	err := f.Parse(args)
+	if err == nil {
+		g.begin.Bytes, err = parseSize(cmp.Or(*limit, "0MiB"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if *limit != "" && g.begin.Bytes == 0 {
+		g.begin.Bytes = -1
+	}
+	g.size, err = parseSize(*size)
+	return g, err
+}
+
+func parseSize(text string) (int64, error) {
+	for unit, shift := range map[string]int{"MiB": 20, "GiB": 30} {
+		if number, ok := strings.CutSuffix(text, unit); ok {
+			n, err := strconv.ParseUint(number, 10, 16)
+			return int64(n) << shift, err
+		}
+	}
+	return 0, fmt.Errorf("%q is no size, need a number with MiB or GiB, like 128MiB", text)
+}
+
+func runInstall(args []string, out, usage io.Writer) error {
+	g, err := parseInstall(args, usage)
+	if err != nil {
+		return err
+	}
+	if g.out = out; g.entries > 0 {
+		err = g.inNewGroup((*installer).catchUp)
+	}
+	if err == nil && g.size > 0 {
+		err = g.inNewGroup((*installer).install, (*installer).kills)
+	}
+	return err
+}
+
+// inNewGroup runs steps in a group whose third member has never run, and removes its data.
+func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error) (err error) {
+	third := cmp.Or(g.third, g.o.dir)
+	if g.o.dir, err = os.MkdirTemp(g.o.dir, "jraft-bench-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(g.o.dir)) }()
+	if g.third, err = os.MkdirTemp(third, "jraft-bench-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(g.third)) }()
+	if g.cluster, err = launchCluster(nameBulk, g.o); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, g.stop()) }()
+	err = errors.Join(g.members[late].kill(), g.start(0, g.begin), g.start(1, g.begin))
+	if err != nil {
+		return err
+	}
+	leader, err := g.leader()
+	for _, step := range steps {
+		if err == nil {
+			err = step(&g, leader)
+		}
+	}
+	return err
+}
+
+func (g *installer) say(format string, args ...any) { fmt.Fprintf(g.out, format+"\n", args...) }
+
+func (g *installer) startLate() error { return g.relaunch(late, options{dir: g.third}, g.begin) }
+
+// catchUp writes while one member is down, and measures how it catches up.
+func (g *installer) catchUp(leader *process) error {
+	target, err := leader.askEach(request{Op: opFill, Count: g.entries}, request{Op: opStatus})
+	if err = cmp.Or(err, g.startLate()); err != nil {
+		return err
+	}
+	began := time.Now()
+	var first time.Time
+	var from uint64
+	end, err := g.members[late].await("catching up", func(r replica) bool {
+		if first.IsZero() && r.Last > 10 {
+			first, from = time.Now(), r.Last
+		}
+		return r.Applied >= target.Replica.Last
+	})
+	if err != nil {
+		return err
+	}
+	g.say("log: %d entries of 128 B in %v from the start of the member: %.0f/s", g.entries,
+		time.Since(began).Round(time.Millisecond), float64(g.entries)/time.Since(began).Seconds())
+	g.say("log: from the first entries seen (%d) to the last (%d): %.0f/s", from, end.Applied,
+		float64(end.Applied-from)/time.Since(first).Seconds())
+	return nil
+}
+
+// writes prints the latency of the clients during a step, or without one for the time of -time.
+func (g *installer) writes(leader *process, when string, step func() error) (time.Duration, error) {
+	load := g.load
+	if step == nil {
+		load.For, step = g.o.time/4, func() error { <-time.After(g.o.time); return nil }
+	}
+	s, took, err := leader.during(load, step)
+	if err == nil {
+		g.say("writes %s: %.0f/s, p50 %.0f us, p99 %.0f us", when, s.OpsPerSecond, s.P50, s.P99)
+	}
+	return took.Round(time.Millisecond), err
+}
+
+// save has the leader take a snapshot while clients write. It compares that with what the disk
+// allows: a file of the same size, written and synced.
+func (g *installer) save(leader *process) error {
+	var errs [4]error
+	var plain, took time.Duration
+	_, errs[0] = g.writes(leader, "alone", nil)
+	plain, errs[1] = g.writes(leader, "during that of a file", func() error {
+		return writePlainly(filepath.Join(g.o.dir, "plain"), g.size)
+	})
+	_, errs[2] = g.writes(leader, "alone", nil)
+	took, errs[3] = g.writes(leader, "during the save", func() error {
+		_, err := leader.ask(request{Op: opSnapshot})
+		return err
+	})
+	if err := cmp.Or(errs[:]...); err != nil {
+		return err
+	}
+	g.say("save: %.0f MiB in %v (%.0f MB/s), a plain file in %v (%.0f MB/s): %.2f times as long",
+		mebibytes(g.size), took, rate(g.size, took), plain, rate(g.size, plain),
+		took.Seconds()/plain.Seconds())
+	return nil
+}
+
+// install has an empty member install a snapshot while clients write.
+func (g *installer) install(leader *process) error {
+	_, err := leader.ask(request{Op: opGrow, Bytes: g.size})
+	for i := 0; err == nil && i < max(g.saves, 1); i++ {
+		err = g.save(leader)
+	}
+	if err == nil {
+		_, err = g.writes(leader, "before", nil)
+	}
+	if err != nil {
+		return err
+	}
+	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak}) // the first one resets it
+	if err != nil {
+		return err
+	}
+	var fetched replica
+	var fetch time.Duration
+	whole, err := g.writes(leader, "during", func() error {
+		began := time.Now()
+		if err := g.startLate(); err != nil {
+			return err
+		}
+		fetched, err = g.members[late].await("the fetch", func(r replica) bool { return r.Snapshot > 0 })
+		if fetch = time.Since(began).Round(time.Millisecond); err == nil {
+			_, err = g.members[late].await("the install", func(r replica) bool { return r.Restored > 0 })
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	g.say("install: %.0f MiB fetched in %v (%.0f MB/s), restored %v after the start (%.0f MB/s)",
+		mebibytes(fetched.Bytes), fetch, rate(fetched.Bytes, fetch), whole, rate(fetched.Bytes, whole))
+	peaks, err := askAll([]*process{leader, g.members[late]}, request{Op: opPeak})
+	if err != nil {
+		return err
+	}
+	g.say("resident memory: leader %.1f MiB before, %.1f at its peak; follower %.1f at its peak",
+		mebibytes(base.Peak.Resident), mebibytes(peaks[0].Peak.Resident),
+		mebibytes(peaks[1].Peak.Resident))
+	_, err = g.writes(leader, "after", nil)
+	return cmp.Or(err, sameFile(leader, g.members[late]))
+}
+
+// kills kills the follower and then the leader during an install, which has to complete.
+func (g *installer) kills(leader *process) error {
+	other := g.members[0]
+	if other == leader {
+		other = g.members[1]
+	}
+	if err := g.members[late].kill(); err != nil {
+		return err
+	}
+	at, err := leader.askEach(request{Op: opFill, Count: 1024}, request{Op: opStatus})
+	if err == nil {
+		_, err = other.await("applying", func(r replica) bool { return r.Applied == at.Replica.Last })
+	}
+	if err == nil { // the same one on both
+		_, err = askAll([]*process{leader, other}, request{Op: opSnapshot})
+	}
+	began := time.Now()
+	if err = cmp.Or(err, g.startLate()); err != nil {
+		return err
+	}
+	if err := cmp.Or(g.killAt(g.members[late], g.size*3/10), g.startLate()); err != nil {
+		return err
+	}
+	p := g.members[late]
+	again, err := p.await("going on", func(r replica) bool { return r.Arrived > 0 })
+	if err != nil {
+		return err
+	}
+	g.say("kill -9: %s continues with %.0f MiB", p.id, mebibytes(again.Arrived))
+	if err = g.killAt(leader, g.size*6/10); err == nil {
+		_, err = p.await("the install", func(r replica) bool { return r.Restored >= at.Replica.Last })
+	}
+	if err != nil {
+		return err
+	}
+	g.say("kill -9: complete after %v", time.Since(began).Round(time.Millisecond))
+	return sameFile(other, p)
+}
+
+// killAt kills a process when so many bytes of the snapshot have arrived.
+func (g *installer) killAt(victim *process, bytes int64) error {
+	at, err := g.members[late].await("the fetch", func(r replica) bool { return r.Arrived >= bytes })
+	if err != nil {
+		return err
+	}
+	g.say("kill -9: %s, when %.0f MiB were there", victim.id, mebibytes(at.Arrived))
+	return victim.kill()
+}
+
+func sameFile(a, b *process) error {
+	sums, err := askAll([]*process{a, b}, request{Op: opSum})
+	if err == nil && sums[0].Replica.Sum != sums[1].Replica.Sum {
+		err = fmt.Errorf("%s and %s have different states", a.id, b.id)
+	}
+	return err
+}
+
+const copyBytes = 1 << 20
+
+// writePlainly writes a file in one go, syncs it and removes it.
+func writePlainly(name string, size int64) error {
+	f, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	piece := make([]byte, copyBytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(piece) // never fails
+	for at := int64(0); at < size && err == nil; at += copyBytes {
+		_, err = f.WriteAt(piece, at)
+	}
+	return errors.Join(err, f.Sync(), f.Close(), os.Remove(name))
+}
+
+func mebibytes[N int64 | uint64](n N) float64 { return float64(n) / (1 << 20) }
+
+func rate(bytes int64, d time.Duration) float64 { return float64(bytes) / 1e6 / d.Seconds() }

@@ -1,0 +1,194 @@
+//go:build !older
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/service"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// kv is the state of a key-value service, written as the manual says.
+type kv struct {
+	Values  typed.Map[string, []byte]
+	Applied digest // of the puts
+}
+
+type pair struct {
+	Key   string
+	Value []byte
+}
+
+// keyRange are keys by their numbers, and the size of their values.
+type keyRange struct{ First, Count, Bytes int }
+
+var errNoKey = service.Error(http.StatusNotFound, "there is no such key")
+
+var (
+	// By default a group remembers too few idempotency keys for this rate of writes.
+	kvApp     = typed.New[kv](typed.KeyLimits(time.Minute, 1<<22, 0))
+	kvPut     = typed.Command(kvApp, "put", (*kv).put)
+	kvFill    = typed.Command(kvApp, "fill", (*kv).fill)
+	kvGet     = typed.Query(kvApp, "get", (*kv).get, typed.Errors(errNoKey))
+	kvApplied = typed.Query(kvApp, "applied", (*kv).applied)
+)
+
+func (s *kv) put(e raft.Entry, p pair) (raft.Index, error) {
+	s.Values.Set(p.Key, p.Value)
+	s.Applied.add(p.Value)
+	return e.Index, nil
+}
+
+// fill makes a large state sooner than clients could.
+func (s *kv) fill(_ raft.Entry, r keyRange) (keys int, _ error) {
+	value, chance := make([]byte, r.Bytes), rand.NewChaCha8([32]byte{})
+	for i := range r.Count {
+		_, _ = chance.Read(value) // never fails
+		s.Values.Set(keyName(r.First+i), value)
+	}
+	return s.Values.Len(), nil
+}
+
+func (s *kv) get(key string) ([]byte, error) {
+	if value, ok := s.Values.Get(key); ok {
+		return value, nil
+	}
+	return nil, errNoKey
+}
+
+func (s *kv) applied(struct{}) (digest, error) { return s.Applied, nil }
+
+func kvRoutes(n *node.Node, mux *http.ServeMux) {
+	mux.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
+		var at raft.Index
+		value, err := io.ReadAll(r.Body)
+		if err == nil {
+			at, err = kvPut.Do(r.Context(), n, pair{r.PathValue("key"), value}, service.Key(r, ""))
+		}
+		service.Reply(w, at, err)
+	})
+	mux.HandleFunc("GET /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
+		value, err := kvGet.Do(r.Context(), n, r.PathValue("key"))
+		service.Reply(w, value, err)
+	})
+}
+
+// kvServer is a member of that service. Its clients are in another process.
+type kvServer struct {
+	server
+	node   atomic.Pointer[node.Node] // nil until it serves
+	cancel context.CancelFunc
+	ended  chan error
+}
+
+func newKVServer(o memberOptions) (system, error) {
+	return &kvServer{server: server{addr: o.addr}}, nil
+}
+
+func (s *kvServer) start(peers []peer) error {
+	var seeds []string
+	for _, p := range peers {
+		seeds = append(seeds, p.port(portMembers))
+	}
+	flags := flag.NewFlagSet(benchCluster, flag.ContinueOnError)
+	config := service.Flags(flags, service.Config{Name: benchCluster, Node: node.Options{
+		Bootstrap: node.BootstrapIfEmpty, // instead of "raftctl bootstrap"
+		Logger:    slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
+	}})
+	if err := flags.Parse([]string{
+		"--id", s.self.ID, "--dir", filepath.Join(s.dir, "data"), "--tls", s.dir,
+		"--addr", s.self.port(portMembers), "--http", s.self.port(portClients),
+		"--seeds", strings.Join(seeds, ","),
+	}); err != nil {
+		return err
+	}
+	s.release()
+	var ctx context.Context
+	ctx, s.cancel = context.WithCancel(context.Background())
+	s.ended = make(chan error, 1)
+	go func() {
+		s.ended <- service.Run(ctx, config, kvApp, func(n *node.Node, mux *http.ServeMux) {
+			kvRoutes(n, mux)
+			s.node.Store(n)
+		})
+	}()
+	return nil
+}
+
+func (s *kvServer) leads() bool {
+	n := s.node.Load()
+	return n != nil && n.Status().Role == node.Leader
+}
+
+func (s *kvServer) syncs() uint64 {
+	if n := s.node.Load(); n != nil {
+		return n.Metrics().Sync.Count
+	}
+	return 0
+}
+
+// digest is zero while the member has no state to read.
+func (s *kvServer) digest() digest {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	d, _ := kvApplied.Do(ctx, s.node.Load(), struct{}{}, node.Mode(node.Stale))
+	return d
+}
+
+func (s *kvServer) stop() error {
+	if s.cancel == nil {
+		return nil
+	}
+	s.cancel()
+	return <-s.ended
+}
+
+func (s *kvServer) do(r request) (a answer, err error) {
+	select {
+	case err := <-s.ended:
+		s.cancel = nil
+		return a, errors.Join(errors.New("the service has ended"), err)
+	default:
+	}
+	n, ctx := s.node.Load(), context.Background()
+	if n == nil && r.Op == opStatus {
+		return a, nil
+	} else if n == nil {
+		return a, errors.New("the service does not run yet")
+	}
+	switch r.Op {
+	case opFill:
+		const atOnce = 5000 // few enough that the member stays responsive
+		for first := 0; first < r.Count && err == nil; first += atOnce {
+			_, err = kvFill.Do(ctx, n, keyRange{first, min(atOnce, r.Count-first), r.Cell.Bytes})
+		}
+	case opVerify:
+		var v raft.Verification
+		v, err = n.Verify(ctx)
+		a.Replica.Agreed = len(v.Agreed)
+	case opPin:
+		began := time.Now()
+		saver, err := n.StateMachine().Snapshot()
+		if a.Took = time.Since(began); err != nil {
+			return a, err
+		}
+		saver.Release()
+	default:
+		return doOnNode(n, r)
+	}
+	return a, err
+}

@@ -1,0 +1,13 @@
+//go:build older
+
+package main
+
+import "errors"
+
+// The script build-baseline compiles this program against an older library. This file stands in
+// for the systems that only run with today's.
+
+var errOlder = errors.New("a baseline only runs " + nameJraft)
+
+func newKVServer(memberOptions) (system, error)   { return nil, errOlder }
+func newBulkMember(memberOptions) (system, error) { return nil, errOlder }

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// process is the process of a member.
+type process struct {
+	id       string
+	command  *exec.Cmd
+	in       io.WriteCloser
+	requests *json.Encoder
+	answers  *json.Decoder
+	addr     string
+	ended    bool
+}
+
+func memberDir(system, id string, o options) string { return filepath.Join(o.dir, system+"-"+id) }
+
+func startMember(system, id string, o options, more ...string) (*process, error) {
+	dir := memberDir(system, id, o)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	args := append([]string{memberCommand, "-id", id, "-dir", dir}, more...)
+	if system == nameBaseline {
+		return startProgram(o.baseline, id, append(args, "-system", nameJraft)...)
+	}
+	if system == nameEtcdServer {
+		args = append(args, "-etcd", o.etcd)
+	}
+	_, ours := wires[system]
+	ours = ours || system == nameService || system == nameServiceH2
+	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
+	if ours && o.cpuProfile != "" {
+		args = append(args, "-cpuprofile", o.cpuProfile+suffix)
+	}
+	if ours && o.memProfile != "" {
+		args = append(args, "-memprofile", o.memProfile+suffix)
+	}
+	return startProcess(id, append(args, "-system", system)...)
+}
+
+// startProcess runs this program with other arguments, and waits until it reports its address.
+func startProcess(id string, args ...string) (*process, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return startProgram(self, id, args...)
+}
+
+func startProgram(program, id string, args ...string) (p *process, err error) {
+	p = &process{id: id, command: exec.Command(program, args...)}
+	p.command.Stderr = os.Stderr
+	p.in, err = p.command.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := p.command.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.command.Start(); err != nil {
+		return nil, err
+	}
+	p.requests, p.answers = json.NewEncoder(p.in), json.NewDecoder(out)
+	a, err := p.answer()
+	if err != nil {
+		return nil, errors.Join(err, p.end())
+	}
+	p.addr = a.Addr
+	return p, nil
+}
+
+func (p *process) ask(r request) (answer, error) {
+	if err := p.requests.Encode(r); err != nil {
+		return answer{}, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
+	}
+	a, err := p.answer()
+	if err != nil {
+		return a, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
+	}
+	return a, nil
+}
+
+func (p *process) answer() (a answer, err error) {
+	if err := p.answers.Decode(&a); err != nil {
+		return a, fmt.Errorf("its process has ended: %w", err)
+	}
+	if a.Error != "" {
+		return a, errors.New(a.Error)
+	}
+	return a, nil
+}
+
+// end closes the standard input of the process, which ends it, and waits. It kills a process that
+// hangs.
+func (p *process) end() error {
+	p.ended = true
+	_ = p.in.Close()
+	ended := make(chan error, 1)
+	go func() { ended <- p.command.Wait() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(stopWithin):
+		return errors.Join(fmt.Errorf("member %s did not stop within %v", p.id, stopWithin),
+			p.command.Process.Kill(), <-ended)
+	}
+}
+
+// stop shuts the member down gracefully, unless it has ended.
+func (p *process) stop() error {
+	if p.ended {
+		return nil
+	}
+	_, err := p.ask(request{Op: opStop})
+	return errors.Join(err, p.end())
+}
+
+// kill ends the process with SIGKILL.
+func (p *process) kill() error {
+	err := p.command.Process.Kill()
+	_ = p.end() // reports the signal
+	return err
+}
+
+// askEach sends one request after the other, and returns the last answer.
+func (p *process) askEach(requests ...request) (a answer, err error) {
+	for _, r := range requests {
+		if a, err = p.ask(r); err != nil {
+			break
+		}
+	}
+	return a, err
+}
+
+// askAll sends a request to several processes at once.
+func askAll(processes []*process, r request) ([]answer, error) {
+	answers := make([]answer, len(processes))
+	return answers, together(len(answers), func(i int) (err error) {
+		answers[i], err = processes[i].ask(r)
+		return err
+	})
+}
+
+// during measures a load in this process while a step runs, and how long the step takes.
+func (p *process) during(load request, step func() error) (sample, time.Duration, error) {
+	if _, err := p.askEach(load, request{Op: opRecord}); err != nil {
+		return sample{}, 0, err
+	}
+	began := time.Now()
+	failed := step()
+	took := time.Since(began)
+	a, err := p.ask(request{Op: opMeasure, Forward: load.Forward})
+	return a.Sample, took, errors.Join(failed, err)
+}
+
+// await waits until the member has come so far.
+func (p *process) await(what string, reached func(replica) bool) (r replica, err error) {
+	err = poll("member "+p.id+": "+what, func() (bool, error) {
+		a, err := p.ask(request{Op: opStatus})
+		r = a.Replica
+		return err == nil && reached(r), err
+	})
+	return r, err
+}
+
+const pollWithin = 5 * time.Minute
+
+// poll calls done until it returns true or an error.
+func poll(what string, done func() (bool, error)) error {
+	for end := time.Now().Add(pollWithin); time.Now().Before(end); <-time.After(watchEvery) {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%s did not end within %v", what, pollWithin)
+}

@@ -1,0 +1,27 @@
+//go:build !older
+
+package main
+
+import (
+	"context"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+// doOnNode serves the requests that are alike for every state machine.
+func doOnNode(n *node.Node, r request) (a answer, err error) {
+	switch r.Op {
+	case opStatus:
+		s := n.Status()
+		a.Term, a.Replica = uint64(s.Term), replica{
+			Last: uint64(s.Last), Applied: uint64(s.Applied), Snapshot: uint64(s.Snapshot.Last.Index),
+			Bytes: s.Snapshot.Bytes, Arrived: s.InstallingBytes, NoVote: len(s.NoVote),
+			Elections: n.Metrics().Elections,
+		}
+	case opSnapshot:
+		_, err = n.Snapshot(context.Background())
+	default:
+		err = unknown(r)
+	}
+	return a, err
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// A server has several addresses, with spaces between them. These are their places.
+const (
+	portMembers = iota
+	portClients
+	portMetrics // only etcd uses it
+	serverPorts
+)
+
+func (p peer) port(which int) string { return strings.Fields(p.Addr)[which] }
+
+// server is the common part of the systems whose clients are in another process.
+type server struct {
+	addr     string // anyPort, or the addresses that it had before a restart
+	self     peer
+	dir      string
+	reserved []net.Listener
+}
+
+var errServer = errors.New("a server has no clients in its process")
+
+func (*server) apply([]byte) error { return errServer }
+func (*server) read() error        { return errServer }
+
+// listen reserves the ports until release, and writes tls.crt, tls.key and ca.crt into dir.
+func (s *server) listen(id, dir string) (string, error) {
+	if s.addr == anyPort {
+		var addrs []string
+		for range serverPorts {
+			l, err := net.Listen("tcp", anyPort)
+			if err != nil {
+				return "", err
+			}
+			s.reserved, addrs = append(s.reserved, l), append(addrs, l.Addr().String())
+		}
+		s.addr = strings.Join(addrs, " ")
+	}
+	s.self, s.dir = peer{id, s.addr}, dir
+	leaf, authority, err := certify(id)
+	if err != nil {
+		return "", err
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(tlsKey)
+	if err != nil {
+		return "", err
+	}
+	write := func(name, kind string, der []byte) error {
+		text := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+		return os.WriteFile(filepath.Join(dir, name), text, 0o600)
+	}
+	return s.addr, errors.Join(write("tls.crt", "CERTIFICATE", leaf.Raw),
+		write("ca.crt", "CERTIFICATE", authority.Raw), write("tls.key", "PRIVATE KEY", key))
+}
+
+func (s *server) release() {
+	for _, l := range s.reserved {
+		_ = l.Close() // it has accepted nothing
+	}
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// serverCells are what -servers measures.
+const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
+
+// serverSystems have their clients in a process of their own.
+var serverSystems = []string{nameService, nameServiceH2, nameEtcdServer}
+
+// startClients starts the process with the clients of the three servers.
+func (c *cluster) startClients(o options) (err error) {
+	if c.clients, err = startMember(c.system, clientsID, o); err != nil {
+		return err
+	}
+	_, err = c.clients.ask(request{Op: opStart, Peers: c.peers})
+	return err
+}
+
+// fill has the clients put each key once, so that every get finds a value.
+func (c *cluster) fill(keys int) error {
+	c.keys = keys
+	_, err := c.clients.ask(request{
+		Op: opFill, Peers: c.peers, Count: keys, Cell: cell{kindWrite, 128, 64},
+	})
+	return err
+}
+
+// withEtcd returns the options without etcd's server if that can't be run, and a sentence about it.
+func withEtcd(o options, progress io.Writer) (options, string) {
+	at := slices.Index(o.systems, nameEtcdServer)
+	if at < 0 {
+		return o, ""
+	}
+	version, err := findEtcd(o.etcd)
+	if err == nil {
+		return o, "`" + nameEtcdServer + "` is " + version + ".\n"
+	}
+	skipped := fmt.Sprintf("`%s` was skipped: %v.\n", nameEtcdServer, err)
+	fmt.Fprint(progress, skipped)
+	o.systems = slices.Delete(slices.Clone(o.systems), at, at+1)
+	return o, skipped
+}
+
+// compareServers is the report of -servers.
+func compareServers(o options, all []measurement, c circumstances) section {
+	p := comparison{all, o.cells, o.systems}
+	return section{name: "servers", text: strings.Join([]string{
+		c.String(),
+		p.table("Requests per second, and the ratio to etcd's", func(one cell, system string) string {
+			text := thousands(p.median(one, system, opsPerSecond))
+			if r := p.ratio(one, system, nameEtcdServer, opsPerSecond); r != 0 &&
+				system != nameEtcdServer {
+				text += fmt.Sprintf(" (%.2f)", r)
+			}
+			return text
+		}),
+		p.latencies(),
+		p.table("CPU time per request in us, of the three servers and of the clients, and how much of "+
+			"the machine's they used", func(one cell, system string) string {
+			return fmt.Sprintf("%.0f + %.0f, %.0f %%", p.median(one, system, cpu),
+				p.median(one, system, clientCPU), 100*p.busy(one, system))
+		}),
+		p.syncs(),
+	}, "")}
+}
+
+func clientCPU(m measurement) float64 { return m.ClientCPUMillisPerOp * 1000 }
