@@ -80,7 +80,8 @@ func apiNames(t *tree) []string {
 	}
 	var out []string
 	for _, p := range t.pages() {
-		if p != "README.md" && path.Dir(p) != "docs" || p == "docs/UPGRADE_NOTES.md" { // has old names
+		manual := p == "README.md" || path.Dir(p) == "docs" || path.Dir(p) == "docs/advanced"
+		if !manual || p == "docs/UPGRADE_NOTES.md" { // has old names
 			continue
 		}
 		for i, l := range t.prose(p) {
