@@ -1,15 +1,14 @@
 package main
 
 import (
-	secure "crypto/rand"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 
+	"github.com/jraft-go/jraft/examples/internal/child"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,38 +16,24 @@ import (
 type cluster struct {
 	layout
 	dir, password string
-	port          int // the last one that was tried
-	running       map[raft.PeerID]*exec.Cmd
+	running       map[raft.PeerID]*child.Process
 }
 
 func newCluster(shards int) (*cluster, error) {
 	dir, err := os.MkdirTemp("", "shards-")
-	// The system hands out no ports this low, so that of a killed process stays free.
-	return &cluster{layout: layout{Shards: shards}, dir: dir, password: secure.Text()[:12],
-		port: 12000 + rand.IntN(6000), running: map[raft.PeerID]*exec.Cmd{}}, err
-}
-
-func (c *cluster) freeAddr() (addr string, err error) {
-	for range 100 {
-		c.port++
-		var l net.Listener
-		if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", c.port)); err == nil {
-			return l.Addr().String(), l.Close()
-		}
-	}
-	return "", err
+	return &cluster{layout: layout{Shards: shards}, dir: dir, password: rand.Text()[:12],
+		running: map[raft.PeerID]*child.Process{}}, err
 }
 
 // extend adds processes to the layout.
-func (c *cluster) extend(n int) (err error) {
-	for range n {
-		p := process{ID: raft.PeerID(fmt.Sprint("n", len(c.Processes)+1))}
-		for _, addr := range []*string{&p.Raft, &p.HTTP} {
-			if *addr, err = c.freeAddr(); err != nil {
-				return err
-			}
-		}
-		c.Processes = append(c.Processes, p)
+func (c *cluster) extend(n int) error {
+	addrs, err := child.FreeAddrs(n, 12000)
+	if err != nil {
+		return err
+	}
+	for _, a := range addrs {
+		id := raft.PeerID(fmt.Sprint("n", len(c.Processes)+1))
+		c.Processes = append(c.Processes, process{ID: id, Raft: a[0], HTTP: a[1]})
 	}
 	text, _ := json.MarshalIndent(c.layout, "", "  ")
 	file := filepath.Join(c.dir, "layout.json")
@@ -64,28 +49,18 @@ func (c *cluster) start(p process, flags ...string) error {
 		return err
 	}
 	id := string(p.ID)
-	log, err := os.OpenFile(filepath.Join(c.dir, id+".log"),
-		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	cmd := exec.Command(program, "serve", "--id", id, "--dir", id, "--attached")
-	cmd.Args, cmd.Dir, cmd.Stderr = append(cmd.Args, flags...), c.dir, log
+	cmd.Args, cmd.Dir = append(cmd.Args, flags...), c.dir
 	cmd.Env = append(os.Environ(), "SHARDS_PASSWORD="+c.password)
-	if _, err := cmd.StdinPipe(); err != nil { // it is closed however the demo ends
-		return err
+	run, err := child.Start(cmd, filepath.Join(c.dir, id+".log"))
+	if err == nil {
+		c.running[p.ID] = run
 	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	c.running[p.ID] = cmd
-	return nil
+	return err
 }
 
 func (c *cluster) kill(id raft.PeerID) {
-	_ = c.running[id].Process.Kill() // it may have ended already
-	_ = c.running[id].Wait()
+	c.running[id].Kill()
 	delete(c.running, id)
 }
 

@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/examples/internal/child"
 )
 
 // deadAfter is far too short for production, where it must allow for a reboot.
@@ -21,7 +20,7 @@ const deadAfter = 3 * time.Second
 // machines are the processes of the demo.
 type machines struct {
 	dir, program string
-	addrs        []string // two for each process: for its peers, and for HTTP
+	addrs        [][2]string // of each process: for its peers, and for HTTP
 	started      int
 
 	mu        sync.Mutex
@@ -30,7 +29,7 @@ type machines struct {
 
 type process struct {
 	id, zone, url string
-	cmd           *exec.Cmd
+	*child.Process
 }
 
 // newMachines builds the server, and finds ports for six processes.
@@ -46,33 +45,22 @@ func newMachines(ctx context.Context) (*machines, error) {
 		err = fmt.Errorf("can't build the server; run the demo in a clone: %w\n%s", err, out)
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	// The system hands out no ports this low, so they stay free until they are used.
-	for port := 2000 + rand.IntN(7000); len(m.addrs) < 12 && port < 10000; port++ {
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil && l.Close() == nil {
-			m.addrs = append(m.addrs, l.Addr().String())
-		}
-	}
-	if len(m.addrs) < 12 {
-		return nil, errors.Join(errors.New("there are no free ports on loopback"), os.RemoveAll(dir))
+	if m.addrs, err = child.FreeAddrs(6, 2000); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return m, nil
 }
 
 // start starts the next process. The first three are the seeds.
-func (m *machines) start(zone string) error {
-	addr, web := m.addrs[m.started], m.addrs[6+m.started]
+func (m *machines) start(zone string) (err error) {
+	addr, web := m.addrs[m.started][0], m.addrs[m.started][1]
 	m.started++
 	p := &process{id: fmt.Sprint("n", m.started), zone: zone, url: "http://" + web}
-	log, err := os.Create(filepath.Join(m.dir, p.id+".log"))
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	p.cmd = exec.Command(m.program, "--id", p.id, "--dir", p.id, "--label", "zone="+zone,
-		"--addr", addr, "--http", web, "--seeds", strings.Join(m.addrs[:3], ","),
+	cmd := exec.Command(m.program, "--id", p.id, "--dir", p.id, "--label", "zone="+zone,
+		"--addr", addr, "--http", web, "--seeds", m.addrs[0][0]+","+m.addrs[1][0]+","+m.addrs[2][0],
 		"--dead-after", deadAfter.String(), "--election-timeout", "400ms")
-	p.cmd.Dir, p.cmd.Stderr = m.dir, log
-	if err := p.cmd.Start(); err != nil {
+	cmd.Dir = m.dir
+	if p.Process, err = child.Start(cmd, filepath.Join(m.dir, p.id+".log")); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -88,8 +76,7 @@ func (m *machines) running() []*process {
 }
 
 func (m *machines) kill(p *process) {
-	_ = p.cmd.Process.Kill() // it may have ended already
-	_ = p.cmd.Wait()
+	p.Kill()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.processes = slices.DeleteFunc(m.processes, func(other *process) bool { return other == p })

@@ -1,6 +1,6 @@
-// Tenants shows a cluster that mends itself. It builds ./server, which is the program to copy, and
-// runs five processes of it on this machine. While clients write, and tenants come and go, it kills
-// one process for good and starts a sixth. In the end it checks that no job is lost.
+// Tenants shows a cluster that repairs itself. It builds ./server, which is the program to copy,
+// and runs five processes of it on this machine. While clients write, and tenants come and go, it
+// kills one process for good and starts a sixth. In the end it checks that no job is lost.
 //
 //	go run ./examples/tenants          # about half a minute
 //	go run ./examples/tenants --keep   # then keeps running, for curl, raftctl and the web page

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,6 +15,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/examples/counter/service"
+	"github.com/jraft-go/jraft/examples/internal/child"
 )
 
 // cluster is the members of the demo, each a process that runs "counter node".
@@ -33,16 +31,14 @@ type cluster struct {
 type process struct {
 	id, addr string
 	args     []string
-	cmd      *exec.Cmd
-	stdin    io.WriteCloser // the process ends when this is closed, also by our own death
-	exited   chan struct{}  // closed when the process has ended
-	ending   atomic.Bool    // it is meant to end
+	run      *child.Process // the latest; nil before the first start
+	ending   *atomic.Bool   // that run is meant to end
 
 	paused, cut bool // as the page has asked for
 }
 
 func (p *process) httpAddr() string { return service.HTTPAddr(p.addr) }
-func (p *process) pid() int         { return p.cmd.Process.Pid }
+func (p *process) pid() int         { return p.run.Pid }
 
 // add creates n members and returns them. They are not started yet. The first ones form a group,
 // later ones wait to be added to it.
@@ -76,23 +72,11 @@ func (c *cluster) add(n int) ([]*process, error) {
 // those that systems give to outgoing connections: one of these could take the port of a dead
 // member.
 func FreeAddrs(n int) (addrs []string, err error) {
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 20000+rand.IntN(10000))
-		for _, a := range []string{addr, service.HTTPAddr(addr)} {
-			var l net.Listener
-			if l, err = net.Listen("tcp", a); err != nil {
-				break
-			}
-			defer l.Close() // only at the end, so that no port is found twice
-		}
-		if err != nil {
-			continue
-		}
-		if addrs = append(addrs, addr); len(addrs) == n {
-			return addrs, nil
-		}
+	pairs, err := child.FreeAddrs(n, 20000) // the second of each is service.HTTPAddr of the first
+	for _, pair := range pairs {
+		addrs = append(addrs, pair[0])
 	}
-	return nil, fmt.Errorf("no free ports: %w", err)
+	return addrs, err
 }
 
 // start starts a member's process. It does not wait until the member answers.
@@ -101,25 +85,15 @@ func (c *cluster) start(p *process) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(c.logFile(p), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	run, err := child.Start(exec.Command(program, p.args...), c.logFile(p))
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	cmd, exited := exec.Command(program, p.args...), make(chan struct{})
-	cmd.Stdout, cmd.Stderr = log, log
-	if p.stdin, err = cmd.StdinPipe(); err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	p.cmd, p.exited = cmd, exited
-	p.ending.Store(false)
+	ending := new(atomic.Bool)
+	p.run, p.ending = run, ending
 	go func() {
-		defer close(exited)
-		if err := cmd.Wait(); !p.ending.Load() {
-			c.fail(fmt.Errorf("%s ended by itself (%v), see %s", p.id, err, c.logFile(p)))
+		if <-run.Exited; !ending.Load() {
+			c.fail(fmt.Errorf("%s ended by itself (%v), see %s", p.id, run.Err, c.logFile(p)))
 		}
 	}()
 	return nil
@@ -130,8 +104,7 @@ func (c *cluster) logFile(p *process) string { return filepath.Join(c.dir, p.id+
 // kill ends a member with SIGKILL: it can't write anything more, or hand leadership over.
 func (c *cluster) kill(p *process) {
 	p.ending.Store(true)
-	_ = p.cmd.Process.Kill() // an error means that it has ended
-	<-p.exited
+	p.run.Kill()
 }
 
 // connect tells each member which others it can't reach, because one of the two is cut off.
@@ -143,24 +116,24 @@ func (c *cluster) connect() {
 				unreachable = append(unreachable, other.addr)
 			}
 		}
-		_, _ = fmt.Fprintln(p.stdin, strings.Join(unreachable, " ")) // an error means that it is dead
+		_, _ = fmt.Fprintln(p.run.Stdin, strings.Join(unreachable, " ")) // it may be dead
 	}
 }
 
 // stop ends members in an orderly way.
 func (c *cluster) stop(members ...*process) {
 	started := slices.DeleteFunc(slices.Clone(members),
-		func(p *process) bool { return p.exited == nil })
+		func(p *process) bool { return p.run == nil })
 	for _, p := range started {
 		p.ending.Store(true)
-		_ = p.stdin.Close()
+		_ = p.run.Stdin.Close()
 		if p.paused {
 			c.kill(p) // it can't notice
 		}
 	}
 	for _, p := range started {
 		select {
-		case <-p.exited:
+		case <-p.run.Exited:
 		case <-time.After(2 * service.StopTimeout):
 			c.kill(p)
 		}

@@ -4,5 +4,5 @@ package demo
 
 import "syscall"
 
-func (p *process) pause() error  { return p.cmd.Process.Signal(syscall.SIGSTOP) }
-func (p *process) resume() error { return p.cmd.Process.Signal(syscall.SIGCONT) }
+func (p *process) pause() error  { return p.run.Signal(syscall.SIGSTOP) }
+func (p *process) resume() error { return p.run.Signal(syscall.SIGCONT) }

@@ -117,7 +117,7 @@ func (w *watcher) processes() (list []processStatus) {
 
 func (p *process) state() string {
 	select {
-	case <-p.exited:
+	case <-p.run.Exited:
 		return killed
 	default:
 	}
