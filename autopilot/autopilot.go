@@ -45,7 +45,7 @@ type Pilot struct {
 	watch   policy.Watch
 	timeout time.Duration // of elections
 	log     *slog.Logger
-	doing   atomic.Pointer[string] // as the leader
+	doing   atomic.Pointer[activity] // as the leader
 
 	started chan struct{} // closed when node or err is set
 	node    *node.Node
@@ -113,7 +113,7 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 	}
 	p.policy.UnfitAfter = unfitTimeouts * p.timeout
 	p.watch.Interval = p.timeout / discovery.RoundsPerTimeout
-	p.doing.Store(new(string))
+	p.doing.Store(&activity{})
 	if o.joins() {
 		p.joiner = &joiner{o: o, member: member, log: p.log, pause: p.watch.Interval}
 	}
@@ -208,7 +208,19 @@ func (p *Pilot) Doing() string {
 	case p.err != nil:
 		return p.err.Error()
 	}
-	return cmp.Or(*p.doing.Load(), outside)
+	doing := p.doing.Load()
+	if doing.configuration != 0 && doing.configuration != p.node.Status().Configuration.Index {
+		return outside // the members have changed, and the next round decides anew
+	}
+	return cmp.Or(doing.text, outside)
+}
+
+// activity is what the leader's autopilot has decided in its last round.
+type activity struct {
+	text string
+	// configuration is the index of the configuration that the text is about. It is 0 while the
+	// autopilot's own change is in progress.
+	configuration raft.Index
 }
 
 // Stop ends the autopilot, and then stops the member with [node.Node.Stop]. The member stays in the
@@ -268,7 +280,7 @@ func (p *Pilot) steer(ctx context.Context) {
 	look := p.look()
 	g, ok := p.watch.See(&look)
 	if !ok {
-		p.doing.Store(new(look.Hindrance()))
+		p.doing.Store(&activity{text: look.Hindrance()})
 		return
 	}
 	if p.joiner != nil {
@@ -282,7 +294,8 @@ func (p *Pilot) steer(ctx context.Context) {
 	}
 	step := p.policy.Plan(&g)
 	text := step.String()
-	news := *p.doing.Swap(&text) != text
+	news := p.doing.Swap(&activity{text: text}).text != text
+	defer p.doing.Store(&activity{text, look.Configuration.Index})
 	if news && text != "" {
 		p.log.Info("autopilot: " + text)
 	}

@@ -23,6 +23,21 @@ func (s *site) lead(id rune) {
 	require.NoError(s, err)
 }
 
+func TestDoingDoesNotOutlastARemoval(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.start("0123")
+		s.await("012", "3")
+		s.lead('0')
+		s.stop("3")
+		for !strings.Contains(s.pilots[0].Doing(), "learner 3 is silent, and is removed after") {
+			require.Len(s, s.pilots[0].Node().Status().Configuration.Learners, 1)
+			time.Sleep(100 * time.Millisecond)
+		}
+		s.change('0', node.Remove("3"))
+		require.Empty(s, s.pilots[0].Doing())
+	})
+}
+
 func TestRemovalByAnOperatorLasts(t *testing.T) {
 	for name, c := range map[string]struct {
 		id     string
