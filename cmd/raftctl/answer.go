@@ -30,7 +30,7 @@ func refusalOf(addr string, response *http.Response) *failure {
 		code: exitFailed, local: true}
 	target, noTarget := response.Location()
 	var told adminjson.Failure
-	switch _, err := readJSON(response.Body, &told); {
+	switch body, err := readJSON(response.Body, &told); {
 	case code == http.StatusOK:
 		f.Text = addr + " answers with a web page, not as a member"
 	case code/100 == 3 && noTarget == nil:
@@ -40,6 +40,11 @@ func refusalOf(addr string, response *http.Response) *failure {
 		f.Text, f.Changed, f.Next = told.Error, told.Changed, told.Next
 		f.absent = code == http.StatusNotFound
 		f.local = f.absent || code == http.StatusServiceUnavailable || code == http.StatusForbidden
+	case code == http.StatusBadRequest && strings.HasPrefix(addr, "http://") &&
+		bytes.Contains(body, []byte("HTTPS")): // as the servers of Go and nginx say
+		f.Text = addr + " is an HTTPS port"
+		f.Next = "use https://" + strings.TrimPrefix(addr, "http://") + ", and set " + caVariable +
+			" to the members' ca.crt"
 	case code/100 != 4: // a proxy may have passed the request on, and given up
 		f.Changed = "maybe"
 	}

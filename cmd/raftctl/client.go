@@ -113,7 +113,7 @@ func (c *client) parseAddrs() error {
 	}
 	if len(c.addrs) == 0 {
 		return failed(errors.New("no address of a member is given"),
-			"use --addr http://HOST:PORT/raft, or set "+addrVariable)
+			"use --addr http://HOST:PORT/raft, with https:// if the service has TLS, or set "+addrVariable)
 	}
 	c.users = map[string]*url.Userinfo{}
 	for i, a := range c.addrs {
@@ -139,9 +139,12 @@ func noAnswer(err error) error {
 		return errHost
 	}
 	next := "see that the members run, and that the addresses have the path at which the service " +
-		"has mounted admin.Handler, as in http://HOST:PORT/raft"
+		"has mounted admin.Handler, as in http://HOST:PORT/raft, or https:// with TLS"
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		next = "set " + caVariable + " to the members' ca.crt, and use a host that the certificate names"
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		next = "use http:// instead of https://, because that port has no TLS"
 	}
 	var refused *failure
 	if errors.As(err, &refused) {

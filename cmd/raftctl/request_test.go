@@ -93,6 +93,21 @@ func TestFailedHandshakeChangesNothing(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "transfer", "-a", untrusted.URL), "certificate")
 }
 
+func TestWrongSchemeIsNamed(t *testing.T) {
+	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	plain := httptest.NewServer(http.NotFoundHandler())
+	defer plain.Close()
+	for _, command := range []string{"members", "transfer", "groups", "bootstrap"} {
+		out := ctl(t, exitFailed, command, "-a", secure.Listener.Addr().String()+"/raft")
+		require.Contains(t, out, "use "+secure.URL+"/raft, and set RAFTCTL_CA", command)
+		out = ctl(t, exitFailed, command, "-a", "https://"+plain.Listener.Addr().String())
+		require.Contains(t, out, "use http:// instead of https://", command)
+	}
+}
+
 // freezing is a network in virtual time. The host "frozen" never answers, and "freezes" answers no
 // POST.
 type freezing struct{ posted []string }
