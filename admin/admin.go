@@ -1,8 +1,10 @@
 // Package admin serves a member's operations over HTTP: liveness and readiness probes, a status
 // page for the browser, and the API that raftctl uses for membership changes, backups and restores.
-// Mount [Handler] for a member, [PilotHandler] for one with an autopilot, [HostHandler] for a
-// process with many groups, or [ClusterHandler] for a process of a cluster. They serve only GET
-// until [WithAuthorize] says who may do more.
+// Package service mounts it for you, at /raft/. docs/RAFTCTL.md lists the routes.
+//
+// A program with its own server mounts [Handler] for a member, [PilotHandler] for one with an
+// autopilot, [ClusterHandler] for a process of a cluster, or [HostHandler] for a Host outside a
+// cluster. They serve only GET until [WithAuthorize] says who may do more.
 package admin
 
 import (

@@ -3,8 +3,9 @@
 // spreads them over zones, and replaces dead ones. It makes no change after which the group would
 // tolerate fewer failures, according to [node.Node.Health].
 //
-// Call [Start] or [Launch] instead of [node.Start], on every member. docs/AUTOPILOT.md has the
-// rules and their limits.
+// Package service runs the autopilot for you. A program that embeds a member calls [Start] or
+// [Launch] instead of [node.Start], on every member. docs/AUTOPILOT.md has the rules and their
+// limits.
 package autopilot
 
 import (

@@ -1,5 +1,13 @@
-// Package node runs a member of a Raft group. It is where a program starts: implement
-// [fsm.StateMachine], choose a transport, and call [Start].
+// Package node runs a member of a Raft group. Most programs don't start one themselves: they write
+// their state with package typed, and run it with package service, which passes them a [*Node]. See
+// docs/TUTORIAL.md. Such a program needs little from here: the options of a read, such as [Mode]
+// and [MaxStale], and [Options] for tuning.
+//
+// # Embedding a member
+//
+// The rest is for a program with its own server, or with commands as bytes. Implement
+// [fsm.StateMachine], choose a transport, and call [Start]. docs/advanced/EMBEDDING.md is the
+// guide.
 //
 //	n, err := node.Start(node.Options{
 //		ID: "n1", Dir: "/var/lib/app", Peers: peers,
@@ -34,8 +42,9 @@
 //
 // # Many groups
 //
-// [NewHost] runs the members of thousands of groups in one process, on one log. [Host.Start] takes
-// the place of [Start], and returns the same kind of [Node].
+// Package cluster runs many groups, and places and repairs them. It is built on [NewHost], which
+// runs the members of thousands of groups in one process, on one log. [Host.Start] takes the place
+// of [Start], and returns the same kind of [Node]. See docs/advanced/HOSTS.md.
 //
 // # Failures
 //

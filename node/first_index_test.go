@@ -95,7 +95,7 @@ func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
 	})
 }
 
-// TestFencingTokenOutlastsTheLossOfTheGroup follows docs/READS_AND_WRITES.md. The old group hands
+// TestFencingTokenOutlastsTheLossOfTheGroup follows docs/advanced/EMBEDDING.md. The old group hands
 // out tokens after its last backup, so neither terms nor indexes will do.
 func TestFencingTokenOutlastsTheLossOfTheGroup(t *testing.T) {
 	bubble.Parallel(t)

@@ -58,9 +58,9 @@ type Options struct {
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine
-	// Transport connects the members: grpctransport.Listen makes one for production,
-	// transport.NewNetwork one for tests. Several groups may share it, and [Node.Stop] does not close
-	// it.
+	// Transport connects the members: tcptransport.Listen or grpctransport.Listen makes one for
+	// production, and transport.NewNetwork one for tests. Several groups may share it, and
+	// [Node.Stop] does not close it.
 	Transport transport.Transport
 
 	// Labels describe this member to the others: the address for its clients, or its zone. They are

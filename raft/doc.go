@@ -1,7 +1,8 @@
-// Package raft has the basic types and the errors of the library. [Entry] is what a state machine
-// applies, [Peer] and [Configuration] describe the members of a group, and [OutcomeOf] says whether
-// a failed write may be retried. To write a service, start with packages typed and service; to
-// embed a member, start with package node.
+// Package raft has the basic types and the errors of the library. To write a service, start with
+// packages typed and service, and docs/TUTORIAL.md.
+//
+// A service needs two things from here: [Entry] is what a command gets, and [OutcomeOf] says
+// whether a failed write may be retried. [Peer] and [Configuration] describe a group's members.
 //
 // The other types are for those who write their own log store, snapshot store or transport. The
 // package does no I/O.

@@ -1,7 +1,7 @@
 // Package service turns a replicated state machine into a server that is ready for production. You
-// write the state and its HTTP routes. The package adds flags and environment variables, mutual TLS
-// between members, the autopilot, probes, the web page, the routes for raftctl, and graceful
-// shutdown.
+// write the state, with package typed, and its HTTP routes. The package adds flags and environment
+// variables, mutual TLS between members, the autopilot, probes, the web page, the routes for
+// raftctl, and graceful shutdown. This is where a program starts:
 //
 //	config := service.Flags(flag.CommandLine, service.Config{Name: "queue"})
 //	flag.Parse()
@@ -23,9 +23,10 @@
 // program's own routes are open to whoever reaches the port: authenticate their clients yourself.
 // Their time, the size of their requests and the time for reading a response are bounded.
 //
-// # Parts
+// # Advanced use
 //
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
+// See docs/advanced/EMBEDDING.md.
 package service

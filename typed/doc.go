@@ -13,15 +13,16 @@
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)
 //
-// Give [App.NewMachine] and [App.Version] to node.Start, autopilot.Start or Host.Start. Then call
-// any member:
+// Give the app to service.Run, or for many groups to service.RunCluster; docs/TUTORIAL.md shows
+// how. Then call any member:
 //
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
 //	jobs, err := list.Do(ctx, n, Filter{})
 //
 // A state can also act: see [Alarm] for timers, and [Feed] for watches and side effects.
 //
-// Test with rafttest.New(t, 3, app.NewMachine).
+// Test with rafttest.New(t, 3, app.NewMachine). A program that starts its member itself gives
+// [App.NewMachine] and [App.Version] to node.Start.
 //
 // # What can be stored
 //
@@ -39,7 +40,8 @@
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
 // unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
-// time in a zone, node.Node.Health has a warning that names the field.
+// time in a zone, node.Node.Health has a warning that names the field. docs/STATE_MACHINES.md has
+// the details.
 //
 // # Changing a released application
 //
@@ -47,5 +49,5 @@
 // release are not affected until it is used. Use it only in new commands, which have [Since]. Keep
 // the earlier commands, and what they do: logs contain them. A member that meets a command or a
 // field that it does not know stops with [raft.ErrFormat], and continues once it is upgraded.
-// docs/STATE_MACHINES.md has all the rules.
+// docs/VERSIONS.md has all the rules.
 package typed

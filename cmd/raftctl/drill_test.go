@@ -67,7 +67,9 @@ func programs(t *testing.T) (dir string) {
 func sections(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
-	for _, page := range []string{"PRODUCTION", "SECURITY", "OPERATIONS", "RUNBOOK", "SHARDING"} {
+	for _, page := range []string{
+		"PRODUCTION", "SECURITY", "OPERATIONS", "RUNBOOK", "advanced/EMBEDDING", "advanced/HOSTS",
+	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)
 		title, console := "", false

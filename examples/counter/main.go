@@ -5,8 +5,9 @@
 // shows that: it starts three members, lets clients increment the counter, kills the leader, and
 // compares what the clients were told with what the members have.
 //
-// To write a service of your own, read package service: machine.go, then member.go. This file has
-// the commands that run and use it; package demo is only the show.
+// It embeds a member by hand: read machine.go and member.go in its folder service. This file has
+// the commands that run and use it, and package demo is only the show. For a first service of your
+// own, begin with examples/queue instead.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Kv is a replicated key-value store with an HTTP interface, to be copied. See its README.md.
+// Kv is a replicated key-value store with a plain state machine and sessions. See its README.md.
 package main
 
 import (

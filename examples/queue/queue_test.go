@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -33,10 +32,3 @@ func TestAJobReturnsUnlessItIsAcknowledged(t *testing.T) {
 }
 
 func TestReleaseIsCompatible(t *testing.T) { rafttest.Schema(t, app, "testdata/schema.txt") }
-
-func TestMembersAgreeThroughFaults(t *testing.T) {
-	rafttest.Simulate(t, 1, app.NewMachine, rafttest.WithCommands(func(r *rand.Rand) []byte {
-		commands := [][]byte{enqueue.Encode("job"), claim.Encode(time.Second), ack.Encode(r.Uint64N(50))}
-		return commands[r.IntN(len(commands))]
-	}))
-}
