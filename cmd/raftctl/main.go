@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -33,8 +32,9 @@ The processes of a cluster mount admin.ClusterHandler. There, the address of any
 --group takes a group's name.
 
 Environment, for running members:
-  RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas. One is
-                  enough if the members have the label admin-url, as with package service
+  RAFTCTL_ADDR    their addresses, as in http://10.0.0.1:8080/raft; several with commas, and
+                  https:// with TLS. One is enough if the members have the label admin-url, as
+                  with package service
   RAFTCTL_CA      for HTTPS, the file of the authorities to trust, such as a member's ca.crt
   RAFTCTL_HEADER  the header with the password or token, if the service wants one, as in
                   "Authorization: Bearer SECRET", or for HTTP Basic authentication
@@ -101,14 +101,6 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	}
 	f.print(messages, t.json)
 	return f.code
-}
-
-// version returns the version that go install was given. Without one Go makes it from the commit.
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "unknown"
 }
 
 const (

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"runtime/debug"
+)
+
+// release is the number that CHANGELOG.md gives the newest changes.
+const release = 7
+
+var (
+	// tagged is a version that names a release, and no commit after or before one.
+	tagged = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
+	// pseudoVersion ends in the commit. Go makes one for a commit without a tag.
+	pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)
+)
+
+// version returns the module's version, followed by the release and the commit.
+func version() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok || info.Main.Version == "" {
+		return describeVersion("unknown")
+	}
+	return describeVersion(info.Main.Version)
+}
+
+func describeVersion(module string) string {
+	about := fmt.Sprint("release ", release)
+	if !tagged.MatchString(module) {
+		about += ", unreleased"
+	}
+	if m := pseudoVersion.FindStringSubmatch(module); m != nil {
+		about += ", commit " + m[1][:8]
+	}
+	return module + " (" + about + ")"
+}
