@@ -46,19 +46,13 @@ func measureState[S any](b *testing.B, keys int, set func(s *S, key, value strin
 		}
 		return none{}, nil
 	})
-	m, path := app.NewMachine(), filepath.Join(b.TempDir(), "snapshot")
-	m.Apply(raft.Entry{Data: fill.Encode(none{})})
+	path := filepath.Join(b.TempDir(), "snapshot")
 	for b.Loop() {
-		var saver fsm.Saver
-		collecting := debug.SetGCPercent(-1) // its CPU time is not that for which commands wait
-		pause, _ := cost(func() { saver = must(m.Snapshot()) })
-		debug.SetGCPercent(collecting)
-		save, saveBytes := cost(func() { must(0, saver.Save(b.Context(), discarded{})) })
-		b.ReportMetric(pause.Seconds()*1e3, "pause-ms")
-		b.ReportMetric(save.Seconds(), "save-s")
-		b.ReportMetric(saveBytes/1e6, "save-MB")
+		measureSnapshot(b, app.NewMachine(), fill.Encode(none{}), path)
 
-		must(0, os.WriteFile(path, written(saver, nil), 0o600))
+		// As at a start. With the first state alive, the collector would either not run at all, or
+		// mark that one, too.
+		debug.FreeOSMemory()
 		file, empty := must(os.Open(path)), app.NewMachine()
 		before := liveBytes()
 		restore, restoreBytes := cost(func() {
@@ -71,6 +65,19 @@ func measureState[S any](b *testing.B, keys int, set func(s *S, key, value strin
 		must(0, file.Close())
 	}
 	b.ReportMetric(0, "ns/op")
+}
+
+func measureSnapshot(b *testing.B, m fsm.StateMachine, fill []byte, path string) {
+	var saver fsm.Saver
+	m.Apply(raft.Entry{Data: fill})
+	collecting := debug.SetGCPercent(-1) // its CPU time is not that for which commands wait
+	pause, _ := cost(func() { saver = must(m.Snapshot()) })
+	debug.SetGCPercent(collecting)
+	save, saveBytes := cost(func() { must(0, saver.Save(b.Context(), discarded{})) })
+	b.ReportMetric(pause.Seconds()*1e3, "pause-ms")
+	b.ReportMetric(save.Seconds(), "save-s")
+	b.ReportMetric(saveBytes/1e6, "save-MB")
+	must(0, os.WriteFile(path, written(saver, nil), 0o600))
 }
 
 type discarded struct{ fsm.SnapshotWriter }

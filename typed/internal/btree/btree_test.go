@@ -1,6 +1,7 @@
 package btree
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -146,4 +147,35 @@ func TestARangeThatHasEndedCostsNoCopy(t *testing.T) {
 	tree.Range("", false, func(string, []byte) bool { return false })
 	tree.Set("b", nil)
 	require.Same(t, root, tree.root)
+}
+
+func TestALoadedTreeIsLikeAnyOther(t *testing.T) {
+	for seed, n := range []int{0, 1, loadedItems, loadedItems + 1, 500, loadedItems*loadedItems + 1} {
+		for order, compare := range map[string]func(a, b string) int{
+			"ascending":  strings.Compare,
+			"descending": func(a, b string) int { return strings.Compare(b, a) },
+			"by length":  func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) },
+		} {
+			p, l := newPair(uint64(seed), 5000), NewLoader(0)
+			for len(p.model) < n {
+				p.model["5"+p.key()] = order // most later keys are smaller or greater than all of these
+			}
+			keys := slices.SortedFunc(maps.Keys(p.model), compare)
+			for _, key := range keys {
+				l.Add(key, []byte(order))
+			}
+			p.tree.Snapshot = l.Tree().Snapshot
+			loaded, was := p.tree.Freeze(), maps.Clone(p.model)
+			for i := range 1000 {
+				if p.change(90); i < n && i%3 > 0 {
+					p.delete(keys[i])
+				}
+			}
+			requireSound(t, p.tree.Snapshot, p.model)
+			if requireSound(t, loaded, was); n > 0 {
+				l.Add(keys[p.IntN(n)], nil)
+				require.Nil(t, l.Tree(), "a key is there twice")
+			}
+		}
+	}
 }

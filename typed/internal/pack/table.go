@@ -281,7 +281,7 @@ func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.
 
 // table reads n entries. It encodes each value again, because another release may have written it.
 func (r *reader) table(t *Type, table *Table, n int) {
-	table.tree = new(btree.Tree)
+	loader := btree.NewLoader(n)
 	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
 	var b, buffer []byte
 	for range n {
@@ -296,9 +296,9 @@ func (r *reader) table(t *Type, table *Table, n int) {
 			r.fail(err)
 			return
 		}
-		table.tree.Set(treeKey(key), b)
+		loader.Add(treeKey(key), b)
 	}
-	if table.Len() < n {
+	if table.tree = loader.Tree(); table.tree == nil {
 		r.fail(fmt.Errorf("a %v has the same key twice", t.goMap))
 	}
 }

@@ -1,0 +1,91 @@
+package btree
+
+import "container/heap"
+
+// loadedItems is how many items a loaded node gets at most. That leaves room for changes.
+const loadedItems = 48
+
+// Loader makes a tree of many entries. They may come in any order. If that is a few ascending runs,
+// as in a snapshot, the time is linear, and each node is allocated once.
+type Loader struct {
+	items []item
+	runs  []int // where each begins, but the first
+}
+
+// NewLoader returns a loader with room for n entries.
+func NewLoader(n int) *Loader { return &Loader{items: make([]item, 0, n)} }
+
+// Add adds an entry.
+func (l *Loader) Add(key string, value []byte) {
+	if n := len(l.items); n > 0 && key <= l.items[n-1].key {
+		l.runs = append(l.runs, n)
+	}
+	l.items = append(l.items, item{key: key, value: value})
+}
+
+// Tree returns the tree, or nil if a key was added twice.
+func (l *Loader) Tree() *Tree {
+	t := &Tree{Snapshot: Snapshot{len: len(l.items)}}
+	if t.len == 0 {
+		return t
+	}
+	var left runs
+	from := 0
+	for _, to := range append(l.runs, t.len) {
+		left, from = append(left, l.items[from:to]), to
+	}
+	heap.Init(&left)
+	twice := false
+	level := nodesOf(t.len, func(leaf []item) {
+		for i := range leaf {
+			leaf[i] = left.take()
+			twice = twice || len(left) > 0 && left[0][0].key == leaf[i].key
+		}
+	})
+	if twice {
+		return nil
+	}
+	level[0].key = "" // the first leaf is also responsible for all smaller keys
+	for len(level) > 1 {
+		children := level
+		level = nodesOf(len(children), func(inner []item) { children = children[copy(inner, children):] })
+	}
+	t.root = level[0].child
+	return t
+}
+
+// nodesOf divides n items evenly among nodes, and returns the items of the level above them.
+func nodesOf(n int, fill func([]item)) []item {
+	level := make([]item, (n+loadedItems-1)/loadedItems)
+	for i := range level {
+		items := make([]item, n/(len(level)-i))
+		fill(items)
+		level[i], n = item{key: items[0].key, child: &node{items: items}}, n-len(items)
+	}
+	return level
+}
+
+// runs is a heap of ascending runs, of which none is empty.
+type runs [][]item
+
+// take removes the item with the least key.
+func (r *runs) take() item {
+	first := &(*r)[0]
+	least := (*first)[0]
+	if *first = (*first)[1:]; len(*first) == 0 {
+		heap.Pop(r)
+	} else {
+		heap.Fix(r, 0)
+	}
+	return least
+}
+
+func (r runs) Len() int           { return len(r) }
+func (r runs) Less(i, j int) bool { return r[i][0].key < r[j][0].key }
+func (r runs) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
+func (r *runs) Push(run any)      { *r = append(*r, run.([]item)) }
+
+func (r *runs) Pop() any {
+	*r = (*r)[:len(*r)-1]
+	return nil
+}
