@@ -96,7 +96,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 			return groupAnswer{}, r.fail(call, raft.NotAppended, err)
 		}
 		attempt, begun := s.attempt(call, h), time.Now()
-		answer, err := c.send(ctx, h, peer, &attempt)
+		answer, err := c.sendSteps(ctx, &s, h, peer, &attempt)
 		if err == nil {
 			if r.pin(call.group); !call.anyVoter() && !attempt.followers {
 				c.router.remember(call.group, h.to)

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -134,23 +133,38 @@ func TestQueryGoesToAnEarlierReleaseLast(t *testing.T) {
 	})
 }
 
+// withFatal gives all processes a query that ends its process, after a while, if the sum is at
+// least its argument. It counts those ends.
+func (r *routes) withFatal(after time.Duration) (fatal *typed.QueryOf[int, int], _ *atomic.Int32) {
+	ended := new(atomic.Int32)
+	for _, id := range append(r.holders(r.id), r.outsider.hostOpts.ID) {
+		var app *typed.App[tally]
+		app, fatal = withQuery(func(s *tally, limit int) (int, error) {
+			if s.Sum >= limit {
+				ended.Add(1)
+				time.Sleep(after) // until its stack is full
+				r.net.Partition([]string{rigAddr(id)})
+			}
+			return s.Sum / 2, nil
+		})
+		r.upgrade(r.up[id], app)
+	}
+	r.delayAll(time.Millisecond)
+	return fatal, ended
+}
+
 func TestQueryEndsOnlyOneProcess(t *testing.T) {
-	for _, mode := range []node.ReadMode{node.ReadIndex, node.Stale} {
-		t.Run(fmt.Sprint("mode ", mode), func(t *testing.T) {
+	for name, c := range map[string]struct {
+		mode  node.ReadMode
+		after time.Duration
+	}{
+		"linearizable": {node.ReadIndex, time.Millisecond}, "stale": {node.Stale, 5 * time.Millisecond},
+		"before it is acknowledged": {node.Stale, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
 			withRoutes(t, func(t *testing.T, r *routes) {
-				var ended atomic.Int32
-				var fatal *typed.QueryOf[int, int]
-				for _, id := range append(r.holders(r.id), r.outsider.hostOpts.ID) {
-					var app *typed.App[tally]
-					app, fatal = withQuery(func(*tally, int) (int, error) {
-						ended.Add(1)
-						time.Sleep(time.Millisecond) // until its stack is full
-						r.net.Partition([]string{rigAddr(id)})
-						return 0, nil
-					})
-					r.upgrade(r.up[id], app)
-				}
-				_, err := fatal.Do(r.minute(), r.outsider.Group("acme"), 0, node.Mode(mode))
+				fatal, ended := r.withFatal(c.after)
+				_, err := fatal.Do(r.minute(), r.outsider.Group("acme"), 0, node.Mode(c.mode))
 				require.ErrorIs(t, err, raft.ErrNoLeader)
 				require.ErrorContains(t, err, "not passed on")
 				require.EqualValues(t, 1, ended.Load())
@@ -159,6 +173,55 @@ func TestQueryEndsOnlyOneProcess(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWatchEndsOnlyOneProcess(t *testing.T) {
+	withRoutes(t, func(t *testing.T, r *routes) {
+		fatal, ended := r.withFatal(5 * time.Millisecond)
+		var adding sync.WaitGroup
+		defer adding.Wait()
+		adding.Go(func() {
+			for range 3 { // the first one leaves the result as it is
+				time.Sleep(15 * time.Second)
+				_, _ = r.leader.Group("acme").Apply(t.Context(), tallyAdd.Encode(1))
+			}
+		})
+		var seen []int
+		var end error
+		for half, err := range fatal.Watch(r.within(time.Hour), r.outsider.Group("acme"), 3) {
+			if end = err; err == nil {
+				seen = append(seen, half)
+			}
+		}
+		require.Equal(t, []int{0, 1}, seen)
+		require.ErrorContains(t, end, "not passed on")
+		require.EqualValues(t, 1, ended.Load())
+	})
+}
+
+func TestWatchThatWaitsOutlastsCrashes(t *testing.T) {
+	withRoutes(t, func(t *testing.T, r *routes) {
+		g := r.outsider.Group("acme")
+		next, stop := iter.Pull2(tallySum.Watch(r.within(time.Hour), g, struct{}{}))
+		defer stop()
+		var crashes sync.WaitGroup
+		defer crashes.Wait()
+		crashes.Go(func() {
+			for range 3 {
+				time.Sleep(5 * time.Second)
+				leader := r.replica("acme").Status().Leader.ID
+				r.kill(leader)
+				time.Sleep(3 * time.Second)
+				r.start(leader)
+			}
+			r.add(r.outsider, 1, typed.Key("k"))
+		})
+		for want := range 2 {
+			sum, err, _ := next()
+			require.NoError(t, err)
+			require.Equal(t, want, sum)
+		}
+	})
 }
 
 func TestEveryProcessServesWithOneLinkCut(t *testing.T) {

@@ -54,6 +54,7 @@ type search struct {
 	earlier   []raft.PeerID // whose release can't check the shape of a query
 	unchecked bool          // those get the query without it
 
+	awaits bool        // the last request has run no query
 	lost   raft.PeerID // has fallen silent while it had the query
 	lostAt time.Time
 
@@ -98,12 +99,15 @@ func (s *search) unreachable(h hop, err error) {
 // attempt returns the call as it is sent on a hop.
 func (s *search) attempt(call *groupCall, h hop) groupCall {
 	attempt := *call
+	s.awaits = call.poll
 	switch {
 	case !s.shaped(h.to):
 		attempt.shape, attempt.followers = nil, false
 	case h.to == s.self && call.op == opQuery && !call.anyVoter():
 		// This replica may lag, and then the leader is quicker.
 		attempt.followers, attempt.patience = true, call.patience/ownShare
+	case h.to != s.self:
+		attempt.once = len(call.unless) > 0 && len(call.shape) > 0
 	}
 	return attempt
 }
@@ -160,16 +164,16 @@ func (s *search) follow(h hop, leader raft.Peer) {
 // suspects reports whether a query must end, now that a process has not answered it. No recover
 // catches an overflowed stack or exhausted memory, so the query could end each replica in turn.
 //
-// A process that has not even acknowledged the query was probably gone before. And a watch mostly
-// waits, so it is there at every crash. Those two get another attempt.
-func (s *search) suspects(call *groupCall, id raft.PeerID, acknowledged bool, now time.Time) bool {
-	watch := call.waits()
-	if call.op != opQuery || watch && !acknowledged {
+// A process that ends breaks its connections. So one that has neither acknowledged the query nor
+// interrupted it was gone before, and the query gets another attempt. It gets only one, because not
+// every transport tells that apart.
+func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now time.Time) bool {
+	if call.op != opQuery || s.awaits {
 		return false
 	}
 	second := s.lost != "" && s.lost != id && now.Sub(s.lostAt) < suspectTimeouts*s.timeout
 	s.lost, s.lostAt = id, now
-	return second || acknowledged && !watch
+	return second || interrupted
 }
 
 // ended notes an attempt that has failed. A replica that has held a watch for longer than it may

@@ -141,21 +141,21 @@ func TestSearchPrefersAProgramThatKnowsTheQuery(t *testing.T) {
 
 func TestSearchDoesNotPassOnAFatalQuery(t *testing.T) {
 	for seed := range uint64(500) {
-		for most, unless := range map[int]string{1: "", 2: "a watch"} {
+		for _, unless := range []string{"", "a watch"} {
 			w := newWorld(seed)
 			w.fatal = true
 			err := w.do(t, &groupCall{op: opQuery, shape: []byte("shape"), unless: []byte(unless)})
 			require.True(t, err == nil || errors.Is(err, rpc.ErrInterrupted), "seed %d: %v", seed, err)
-			require.LessOrEqual(t, len(slices.Compact(w.ran)), most, "seed %d", seed)
+			require.LessOrEqual(t, len(slices.Compact(w.ran)), 1, "seed %d", seed)
 		}
 	}
 }
 
-func TestWatchOutlastsCrashesThatAreFarApart(t *testing.T) {
-	s, watch := search{timeout: time.Second}, &groupCall{op: opQuery, unless: []byte("hash")}
-	for i, id := range worldProcesses {
-		now := time.Time{}.Add(time.Duration(i) * suspectTimeouts * time.Second)
-		require.NoError(t, s.failed(watch, hop{to: id}, rpc.ErrInterrupted, now))
+func TestReaderThatWaitsOutlastsCrashes(t *testing.T) {
+	s, poll := search{timeout: time.Second}, &groupCall{op: opQuery, poll: true}
+	for _, id := range worldProcesses {
+		s.attempt(poll, hop{to: id})
+		require.NoError(t, s.failed(poll, hop{to: id}, rpc.ErrInterrupted, time.Time{}))
 	}
 }
 

@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -78,8 +75,16 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 	if err := machine.CheckQuery(call.name, call.shape); err != nil {
 		return groupAnswer{}, call.refuse(err)
 	}
-	reply, err := c.serveQuery(ctx, n, machine, call)
-	return groupAnswer{reply: reply}, err
+	var answer groupAnswer
+	switch {
+	case call.poll:
+		answer.reply, err = machine.Poll(ctx, call.name, call.body)
+	case len(call.unless) > 0:
+		return c.serveWatch(ctx, n, machine, call)
+	default:
+		answer.reply, _, err = c.read(ctx, n, machine, call, call.read)
+	}
+	return answer, err
 }
 
 // replicaFor returns this process's replica, if that should serve the call.
@@ -131,51 +136,19 @@ func serveCommand(
 	return groupAnswer{result.Index, result.Term, reply}, err
 }
 
-func (c *Cluster) serveQuery(
-	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
-) ([]byte, error) {
-	if call.poll {
-		return machine.Poll(ctx, call.name, call.body)
-	}
-	read := func(o bridge.Read) ([]byte, error) {
-		// A replica that is cut off from its group would wait for good, while others could answer.
-		ctx, cancel := context.WithTimeout(ctx, call.patience)
-		defer cancel()
-		o = c.bounded(o)
-		return node.Query(ctx, n, func() ([]byte, error) { return machine.Ask(call.name, call.body) },
-			node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale))
-	}
-	if len(call.unless) == 0 {
-		return read(call.read)
-	}
-	for o := call.read; ; o = (bridge.Read{Mode: uint8(node.Stale)}) {
-		changed := machine.NextChange()
-		reply, err := read(o)
-		if sum := sha256.Sum256(reply); err != nil || !bytes.Equal(sum[:], call.unless) {
-			return reply, err
+// read runs a query once, on a state that has reached the index.
+func (c *Cluster) read(
+	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall, o bridge.Read,
+) (reply []byte, index raft.Index, err error) {
+	// A replica that is cut off from its group would wait for good, while others could answer.
+	ctx, cancel := context.WithTimeout(ctx, call.patience)
+	defer cancel()
+	o = c.bounded(o)
+	reply, err = node.Query(ctx, n, func() ([]byte, error) {
+		if call.once {
+			index = n.Status().Applied
 		}
-		if err := c.awaitChange(ctx, n, changed, call); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// awaitChange returns when a watch should read again, or why it must go elsewhere.
-func (c *Cluster) awaitChange(
-	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
-) error {
-	for {
-		select {
-		case <-changed:
-			return nil
-		case <-n.Done():
-			return call.refuse(raft.ErrStopped)
-		case <-ctx.Done():
-			return call.refuse(ctx.Err())
-		case <-time.After(c.timeout):
-			if _, err := c.replicaFor(call); err != nil {
-				return err
-			}
-		}
-	}
+		return machine.Ask(call.name, call.body)
+	}, node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale))
+	return reply, index, err
 }

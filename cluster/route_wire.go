@@ -25,6 +25,8 @@ const (
 const (
 	flagFollowers = 1 << 0
 	flagPoll      = 1 << 1
+	flagOnce      = 1 << 2
+	flagAwait     = 1 << 3
 )
 
 // groupCall is a command or a query for a replica.
@@ -43,6 +45,9 @@ type groupCall struct {
 	// followers: a follower may serve the query, too. It is sent only with a shape.
 	followers bool
 	poll      bool // see bridge.Query; likewise
+	// These two are the steps of a watch on another process, see route_watch.go; likewise.
+	once  bool // if the reply has not changed, answer with none, and with the index that was read
+	await bool // run no query, and answer when the replica may have reached read.AtLeast
 }
 
 // waits reports whether a replica holds the call until there is news.
@@ -89,6 +94,12 @@ func (call *groupCall) encode() []byte {
 		if call.poll {
 			flags |= flagPoll
 		}
+		if call.once {
+			flags |= flagOnce
+		}
+		if call.await {
+			flags |= flagAwait
+		}
 		b[0] = opShaped
 		b = append(rpc.AppendBytes(b, call.shape), flags)
 	}
@@ -112,6 +123,7 @@ func decodeCall(b []byte) (groupCall, error) {
 		call.op, call.shape = opQuery, r.Bytes()
 		flags := r.Byte()
 		call.followers, call.poll = flags&flagFollowers != 0, flags&flagPoll != 0
+		call.once, call.await = flags&flagOnce != 0, flags&flagAwait != 0
 		if len(call.shape) == 0 {
 			return call, fmt.Errorf("%w: a query lacks its shape", raft.ErrCorrupt)
 		}
@@ -141,7 +153,7 @@ func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
 
 // groupAnswer is what a replica has served.
 type groupAnswer struct {
-	index raft.Index // of a command
+	index raft.Index // of a command, or see groupCall.once
 	term  raft.Term
 	reply []byte // of package typed
 }

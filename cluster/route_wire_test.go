@@ -47,6 +47,7 @@ func FuzzRoutedCall(f *testing.F) {
 	for _, call := range goldenCalls {
 		f.Add(call.encode())
 	}
+	f.Add((&groupCall{op: opQuery, shape: []byte("shape"), once: true, await: true}).encode())
 	f.Add(goldenAnswer.encode())
 	f.Add(encodeDetour("n2", []byte("call")))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -64,7 +65,7 @@ func (e *endpoint) call(ctx context.Context, addr string, wire, buffer []byte) (
 	})
 	// An error travels back like a reply, and may be lost like one.
 	if _, lost := e.net.travel(ctx, route{addr, e.addr}); lost != nil {
-		return nil, lost
+		return nil, fmt.Errorf("%w: %w", lost, io.ErrUnexpectedEOF)
 	}
 	if err != nil {
 		return nil, err

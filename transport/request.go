@@ -27,7 +27,8 @@ const (
 // [raft.ErrBusy] (try again later), [raft.ErrStopped] (the local transport was closed),
 // [raft.ErrWrongCluster], [raft.ErrTooLarge] and [raft.ErrCorrupt].
 var (
-	// ErrUnreachable: no reply arrived. The peer may have received the request all the same.
+	// ErrUnreachable: no reply arrived. The peer may have received the request all the same. If the
+	// connection has broken while it carried the request, the error also wraps [io.ErrUnexpectedEOF].
 	ErrUnreachable = errors.New("peer unreachable")
 	// ErrNoMember: the process at that address does not run the member now.
 	ErrNoMember = errors.New("no such member at this address")

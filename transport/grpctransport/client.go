@@ -3,6 +3,7 @@ package grpctransport
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 
@@ -126,6 +127,9 @@ func (c *caller) Call(ctx context.Context, wire, buffer []byte) ([]byte, mesh.Gr
 		decoded := decodeRefusal(err, trailer)
 		if decoded == err && status.Code(err) == codes.Unavailable {
 			decoded = fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
+			if p.Addr != nil { // the request has had a connection
+				decoded = fmt.Errorf("%w: %w", decoded, io.ErrUnexpectedEOF)
+			}
 		}
 		return nil, mesh.Greeting{}, decoded
 	}

@@ -71,17 +71,20 @@ func (c *caller) Call(ctx context.Context, request, buffer []byte) ([]byte, mesh
 			return nil, mesh.Greeting{}, ctx.Err()
 		case <-c.ctx.Done():
 			if len(call.done) == 0 { // otherwise the reply came first
-				return nil, mesh.Greeting{}, c.failure()
+				return nil, mesh.Greeting{}, c.failure(requests == nil)
 			}
 		}
 	}
 }
 
 // failure returns the error for calls over a connection that has ended.
-func (c *caller) failure() error {
+func (c *caller) failure(sent bool) error {
 	err := context.Cause(c.ctx)
 	if _, ok := errors.AsType[refusal](err); ok {
 		return err
+	}
+	if sent {
+		err = fmt.Errorf("%w: %w", io.ErrUnexpectedEOF, err)
 	}
 	return fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
 }

@@ -164,7 +164,7 @@ func (e *Endpoint) failCall(c *call, cause error) {
 	switch {
 	case !c.allTaken || c.refused:
 		outcome = ErrNotServed
-	case c.delivered() && !c.link.leaving():
+	case (c.delivered() || c.cutShort) && !c.link.leaving():
 		outcome = ErrInterrupted
 	}
 	e.end(c, callError(c.link.peer, outcome, cause))

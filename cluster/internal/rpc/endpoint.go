@@ -37,8 +37,9 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
-// ErrInterrupted is the [ErrNoAnswer] of a request that the peer has acknowledged. So the peer was
-// alive then, and the request may be why it has fallen silent.
+// ErrInterrupted is the [ErrNoAnswer] of a request that the peer has acknowledged, or whose
+// connection has broken under it. So the peer was alive then, and the request may be why it has
+// fallen silent.
 var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
 
 // Time is counted in ticks, so that a process that was frozen itself does not blame its peers.

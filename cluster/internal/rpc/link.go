@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -69,6 +70,7 @@ type outgoing struct {
 	allTaken bool
 	inFlight int  // parts
 	refused  bool // the peer has not taken some part
+	cutShort bool // the connection has broken while it carried some part
 	dropped  bool
 }
 
@@ -339,7 +341,6 @@ func (l *link) transmit(ctx context.Context, body []byte) (batch, error) {
 // land handles the end of a flight.
 func (l *link) land(f *flight, ack batch, err error) {
 	e := l.e
-	delete(l.flights, f)
 	if err != nil {
 		absent := errors.Is(err, transport.ErrNoMember)
 		if absent {
@@ -351,9 +352,17 @@ func (l *link) land(f *flight, ack batch, err error) {
 		for _, o := range f.parts {
 			o.refused = o.refused || refused
 		}
+		// An earlier batch may have had a connection, even if this one has found none.
+		broken := errors.Is(err, io.ErrUnexpectedEOF)
+		for other := range l.flights {
+			for _, o := range other.parts {
+				o.cutShort = o.cutShort || broken || other.stamp.number < f.stamp.number
+			}
+		}
 		l.fail(err)
 		return
 	}
+	delete(l.flights, f)
 	l.proven, l.provenAt, l.failure = true, e.now, nil
 	l.stamp.token, _ = ack.find(kindToken)
 	_, oneWay := ack.find(kindOneWay)

@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"context"
+	"io"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -121,6 +122,33 @@ func TestCallToADeadPeerFailsFast(t *testing.T) {
 		_, err = meshtest.Fetch(a, b.Addr())
 		require.ErrorIs(t, err, transport.ErrUnreachable)
 		require.ErrorIs(t, err, mesh.ErrSilent, "each fetch has a time limit")
+	})
+}
+
+func TestCallSaysWhetherItsConnectionBroke(t *testing.T) {
+	onBoth(t, func(t *testing.T, via carrier) {
+		var conn atomic.Pointer[net.Conn]
+		var gone atomic.Bool
+		dial := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			if gone.Load() {
+				return nil, net.ErrClosed
+			}
+			c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			conn.Store(&c)
+			return c, err
+		})
+		a, b := via.open(t, local, mesh.WithCluster("c"), dial), via.open(t, local)
+		meshtest.Serving(t, b, func(context.Context, *transport.Request) ([]byte, error) {
+			gone.Store(true)
+			return nil, (*conn.Load()).Close()
+		})
+		_, err := meshtest.Fetch(a, b.Addr())
+		require.ErrorIs(t, err, transport.ErrUnreachable)
+		require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+
+		_, err = meshtest.Fetch(a, b.Addr())
+		require.ErrorIs(t, err, transport.ErrUnreachable)
+		require.NotErrorIs(t, err, io.ErrUnexpectedEOF)
 	})
 }
 

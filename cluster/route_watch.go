@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A watch mostly waits, so it is there at every crash. But its query may also be the cause. So that
+// the caller can tell, another process runs the query in one request, and waits in the next.
+
+// stepsPerTimeout bounds how often such a watch runs its query in vain.
+const stepsPerTimeout = 100
+
+// sendSteps is [Cluster.send], but takes a watch through its steps until the reply has changed.
+func (c *Cluster) sendSteps(
+	ctx context.Context, s *search, h hop, peer raft.Peer, call *groupCall,
+) (groupAnswer, error) {
+	for {
+		answer, err := c.send(ctx, h, peer, call)
+		if err != nil || !call.once || len(answer.reply) > 0 {
+			return answer, err
+		}
+		wait := *call
+		wait.await, wait.read.AtLeast, wait.body = true, answer.index+1, nil
+		s.awaits, s.heldAt = true, time.Now()
+		if _, err := c.send(ctx, h, peer, &wait); err != nil {
+			return groupAnswer{}, err
+		}
+		s.awaits, s.heldAt = false, time.Now()
+	}
+}
+
+// serveWatch serves a step, or else answers when the reply has changed.
+func (c *Cluster) serveWatch(
+	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
+) (groupAnswer, error) {
+	if call.await {
+		changed := machine.NextChange()
+		sleep(ctx, c.timeout/stepsPerTimeout)
+		return groupAnswer{}, c.awaitChange(ctx, n, changed, call)
+	}
+	for o := call.read; ; o = (bridge.Read{Mode: uint8(node.Stale)}) {
+		changed := machine.NextChange()
+		reply, index, err := c.read(ctx, n, machine, call, o)
+		switch sum := sha256.Sum256(reply); {
+		case err != nil || !bytes.Equal(sum[:], call.unless):
+			return groupAnswer{reply: reply}, err
+		case call.once:
+			return groupAnswer{index: index}, nil
+		}
+		if err := c.awaitChange(ctx, n, changed, call); err != nil {
+			return groupAnswer{}, err
+		}
+	}
+}
+
+// awaitChange returns when a watch should read again, or why it must go elsewhere.
+func (c *Cluster) awaitChange(
+	ctx context.Context, n *node.Node, changed <-chan struct{}, call *groupCall,
+) error {
+	for !call.await || n.Status().Applied < call.read.AtLeast {
+		select {
+		case <-changed:
+			return nil
+		case <-n.Done():
+			return call.refuse(raft.ErrStopped)
+		case <-ctx.Done():
+			return call.refuse(ctx.Err())
+		case <-time.After(c.timeout):
+			if _, err := c.replicaFor(call); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
