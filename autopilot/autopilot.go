@@ -57,7 +57,8 @@ type Pilot struct {
 	running sync.WaitGroup
 }
 
-// drainsHandle lets package cluster keep the votes off the processes that are drained.
+// drainsHandle lets package cluster keep the votes off the processes that are drained, and the
+// leadership off one that a process must reach and can't.
 type drainsHandle = bridge.Drains
 
 // Start runs a member with an autopilot.
@@ -116,7 +117,8 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 	p.watch.Interval = p.timeout / discovery.RoundsPerTimeout
 	p.doing.Store(&activity{})
 	if o.joins() {
-		p.joiner = &joiner{o: o, member: member, log: p.log, pause: p.watch.Interval}
+		p.joiner = &joiner{o: o, member: member, log: p.log, pause: p.watch.Interval,
+			drains: &p.drainsHandle}
 	}
 	p.life, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return p, nil

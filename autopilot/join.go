@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/policy"
@@ -30,6 +31,8 @@ const (
 	warnPauses  = 15 * discovery.RoundsPerTimeout
 	warnBackoff = 4 // each warning of a machine that is left out waits so many times longer
 	maxReasons  = 4 // that Pilot.Doing names
+
+	handoverPauses = 10 * discovery.RoundsPerTimeout // between two that one member asks for
 )
 
 // joiner runs a [discovery.Agent] on a real transport and disk.
@@ -43,6 +46,11 @@ type joiner struct {
 	seeking atomic.Bool            // the founding is not settled
 	orders  atomic.Int32           // calls of Pilot.Bootstrap that wait
 	outside atomic.Pointer[string] // why this machine is not in its group; nil: it is
+
+	// These are for discovery's handover, which only the directory of a cluster uses.
+	drains     *drainsHandle
+	missed     atomic.Pointer[raft.Peer] // the leader that a caller misses
+	handedOver time.Time
 
 	outSince  time.Time     // since when this machine has known no leader
 	warnAfter time.Duration // from outSince
@@ -175,6 +183,29 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	} else if ctx.Err() == nil {
 		j.leftOut(err)
 	}
+	j.handOver(ctx)
+}
+
+// handOver asks a leader that some machine misses to make way: if possible for this member, which
+// that machine reaches.
+func (j *joiner) handOver(ctx context.Context) {
+	missed, n := j.missed.Swap(nil), j.node.Load()
+	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
+		return
+	}
+	s := n.Status()
+	if s.Leader.ID != missed.ID {
+		return
+	}
+	var to raft.PeerID
+	if j.handedOver = time.Now(); s.Configuration.IsVoter(s.ID) {
+		to = s.ID
+	}
+	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
+	defer cancel()
+	to, err := n.TransferLeadership(ctx, to)
+	j.log.Info("autopilot: a machine can't join through the leader, which was asked to hand over",
+		"leader", missed.ID, "to", to, "error", err)
 }
 
 // whyOutside returns the reason that leftOut was given last; empty: it no longer holds.
@@ -223,13 +254,14 @@ func (j *joiner) observe() (idle bool, err error) {
 	m := discovery.Member{
 		Configuration: s.Configuration, Commit: s.Commit, Leader: s.Leader, Removed: s.Removed,
 	}
+	m.NeedsLeader, _ = bridge.NeedsLeader(j.drains)
 	for _, f := range n.Health().Problems {
 		if f.Kind == health.Silent {
 			m.Silent = append(m.Silent, f.Member)
 		}
 	}
 	err = j.agent.Observe(m)
-	return j.agent.Idle(), err
+	return j.agent.Idle() && !m.NeedsLeader, err
 }
 
 // round runs one round of the agent. The error lists all that went wrong in it.
@@ -314,7 +346,12 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.agent.Answer(c, leads && stranger)
+	reply, err := j.agent.Answer(c, leads && stranger)
+	if _, heeds := bridge.NeedsLeader(j.drains); heeds && err == nil && !leads && c.Misses != "" &&
+		c.Misses == s.Leader.Addr {
+		j.missed.Store(new(s.Leader))
+	}
+	return reply, err
 }
 
 // admit calls the application's function. What comes from outside must not end the process.

@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
@@ -35,6 +36,55 @@ func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
 		time.Sleep(deadAfter)
 		require.NoError(t, r.up[leader.ID].Create(r.minute(), "b")) // or the next round is far away
 		r.eventually("n4 is forgotten", func() bool { return len(r.state(leader.ID).Processes()) == 3 })
+	})
+}
+
+func TestAProcessJoinsWithoutALinkToTheLeader(t *testing.T) {
+	refused, silent := transport.Link{Cut: true}, transport.Link{Drop: 1}
+	for name, c := range map[string]struct {
+		to, from transport.Link
+		emptied  bool
+	}{
+		"both": {to: silent, from: silent}, "to the leader": {to: refused},
+		"from the leader": {from: refused}, "emptied": {to: refused, emptied: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Parallel(t)
+			bubble.Test(t, func(t *testing.T) {
+				r := newRig(t, 3)
+				require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
+				if c.emptied {
+					r.start("n4")
+					r.eventually("n4 has joined", func() bool { return !r.up["n4"].needsLeader() })
+					r.kill("n4")
+					r.wipe("n4")
+				}
+				leader := rigAddr(r.leader().hostOpts.ID)
+				r.net.SetLink(rigAddr("n4"), leader, c.to)
+				r.net.SetLink(leader, rigAddr("n4"), c.from)
+				far := r.start("n4")
+				_, err := tallyAdd.Do(r.within(20*time.Second), far.Group("a"), 1, typed.Key("k"))
+				require.NoError(t, err)
+				time.Sleep(5 * time.Second)
+				term := far.pilot.Node().Status().Term
+				time.Sleep(12 * time.Second)
+				require.Equal(t, term, far.pilot.Node().Status().Term, "the handovers have ended")
+			})
+		})
+	}
+}
+
+func TestAProcessThatHearsNobodyMovesNoLeader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3)
+		member := r.leader().pilot.Node()
+		term := member.Status().Term
+		for _, id := range r.ids() {
+			r.net.SetLink(rigAddr(id), rigAddr("n4"), transport.Link{Cut: true})
+		}
+		r.start("n4")
+		time.Sleep(12 * time.Second)
+		require.Equal(t, term, member.Status().Term)
 	})
 }
 

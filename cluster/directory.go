@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -60,6 +61,7 @@ func (c *Cluster) launchDirectory() error {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	c.pilot = pilot
+	bridge.SetNeedsLeader(pilot, c.needsLeader)
 	c.spawn(func() {
 		n, err := pilot.Wait()
 		member.Store(n)

@@ -174,6 +174,14 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 // trusted reports whether no name in the copy can belong to a later group by now.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
+// needsLeader reports whether the directory has yet to learn of this run of the process, or no
+// other process gives it a copy. Otherwise it does without a link to the directory's leader.
+func (c *Cluster) needsLeader() bool {
+	var own directory.Process
+	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
+	return own.Run != c.run || !c.trusted()
+}
+
 // bounded returns the options for a read. Unless the copy is trusted, the group may have been
 // deleted and its name given away. Then the replica needs recent word from its group.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {

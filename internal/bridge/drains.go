@@ -6,10 +6,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains tells the autopilot of a cluster's directory which members should not vote. The pilot
-// embeds it, and it has no exported method, so it adds nothing to the pilot's API.
+// Drains tells the autopilot of a cluster's directory which members should not vote, and whether
+// its process needs the leader. The pilot embeds it, and it has no exported method, so it adds
+// nothing to the pilot's API.
 type Drains struct {
-	drained atomic.Pointer[func(raft.PeerID) bool]
+	drained     atomic.Pointer[func(raft.PeerID) bool]
+	needsLeader atomic.Pointer[func() bool]
 }
 
 func (d *Drains) drains() *Drains { return d }
@@ -24,4 +26,14 @@ func SetDrained(h DrainsHolder, f func(raft.PeerID) bool) { h.drains().drained.S
 func Drained(h DrainsHolder, id raft.PeerID) bool {
 	f := h.drains().drained.Load()
 	return f != nil && (*f)(id)
+}
+
+// SetNeedsLeader sets the function that [NeedsLeader] asks.
+func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
+
+// NeedsLeader reports whether the process is of no use until it reaches the leader, and whether the
+// group is a directory at all.
+func NeedsLeader(h DrainsHolder) (needs, directory bool) {
+	f := h.drains().needsLeader.Load()
+	return f != nil && (*f)(), f != nil
 }

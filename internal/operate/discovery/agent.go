@@ -53,6 +53,7 @@ type Member struct {
 	Leader        raft.Peer
 	Removed       bool
 	Silent        []raft.PeerID // known to a leader
+	NeedsLeader   bool          // see handover.go
 }
 
 // Agent speaks for one machine. It is not safe for concurrent use.
@@ -72,6 +73,9 @@ type Agent struct {
 	keptOut bool // says the leader that has answered last
 	// added has the directories that this leader has added, and that may not know it yet.
 	added map[uint64]raft.Index
+
+	missed     string // the leader's address; see handover.go
+	missedFrom int    // a round
 
 	leaving bool
 	leavers map[raft.PeerID]int // members that have asked to be removed, and in which round
@@ -200,6 +204,7 @@ func (a *Agent) card() Card {
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
+		c.Misses = a.misses()
 	}
 	return c
 }
@@ -242,6 +247,8 @@ func (a *Agent) audience() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.named)
 	switch {
 	case m == nil:
+	case a.Idle() && m.NeedsLeader:
+		return append(to, m.Leader.Addr)
 	case a.Idle() && a.leaving, a.Idle() && a.record.Joined < m.Configuration.Index:
 		return []string{m.Leader.Addr} // see removal.go
 	case a.Idle() || a.leads() && a.round%announceEvery != 0:
@@ -285,7 +292,7 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 			err = errors.Join(err, a.hear(&c), a.noteOriginal(addr, &c))
 		}
 	}
-	if err != nil || a.record.settled() {
+	if a.noteMissed(replies); err != nil || a.record.settled() {
 		a.attempt = attempt{wait: patience}
 		return false, err
 	}

@@ -83,6 +83,7 @@ type Card struct {
 	Leaving bool   `json:"leaving,omitempty"` // see removal.go
 	HasLog  bool   `json:"has_log,omitempty"`
 	Leader  string `json:"leader,omitempty"` // an address
+	Misses  string `json:"misses,omitempty"` // see handover.go
 
 	Call []string `json:"call,omitempty"` // of a reply: callers that this caller should meet
 
