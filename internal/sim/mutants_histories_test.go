@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -54,6 +55,19 @@ var caught = map[string]catch{
 	"routes are ordered by index alone":              {"cluster", "every machine serves", 2},
 	"a deletion waits for processes that are lost":   {"cluster", "everything ends", 1},
 	"the probe counts only the stored replicas":      {"cluster", "the probe is true", 1},
+	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
+	"a process that misses the leader stays out":     {"cluster", "every machine serves", 1},
+
+	"an alarm goes by the leader's timer alone":      {"cluster", "alarms ring", 1},
+	"an alarm rings again when it is not due":        {"cluster", "alarms ring", 1},
+	"an alarm waits for the next command":            {"cluster", "alarms ring", 1},
+	"alarms ring only in the first term":             {"cluster", "alarms ring", 1},
+	"a reader passes over dropped events":            {"cluster", "readers miss nothing", 1},
+	"a cursor outlasts a restore":                    {"cluster", "readers miss nothing", 1},
+	"a replica that is behind refuses a cursor":      {"cluster", "readers miss nothing", 1},
+	"a replica that is cut off tells of no news":     {"cluster", "readers miss nothing", 1},
+	"a delivery that has failed counts as done":      {"cluster", "all is delivered", 1},
+	"a new leader leaves earlier events undelivered": {"cluster", "all is delivered", 1},
 }
 
 // aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
@@ -72,7 +86,15 @@ var aimed = map[string]string{
 	"routes are ordered by index alone":              "lose a majority",
 	"a deletion waits for processes that are lost":   "lose a majority",
 	"the probe counts only the stored replicas":      "replace all by the probe",
+	"a copy comes only from the directory's leader":  "cut one link",
+	"a process that misses the leader stays out":     "cut one link",
+	"a cursor outlasts a restore":                    "restore a backup",
+	"a replica that is behind refuses a cursor":      "cut a machine off,halt a machine",
+	"a replica that is cut off tells of no news":     "cut a machine off",
 }
+
+var unaimedFlag = flag.Bool("unaimed", false, "let the histories of TestMutants draw from all "+
+	"operations, as ordinary seeds do")
 
 // crashes stands for the histories that kill the directory's leader at each step of a creation.
 const crashes = "crashes"
@@ -156,6 +178,36 @@ var historyMutants = []mutant{
 	{"the probe counts only the stored replicas", "cluster/internal/repair/readiness.go", [][2]string{
 		{"leader := leaderOf(views[g])",
 			"if replica.Condition == Lacking { continue }; leader := leaderOf(views[g])"}}},
+	{"a copy comes only from the directory's leader", "cluster/sync.go", [][2]string{
+		{"p.ID == c.hostOpts.ID || c.rpc.Silent(p)", "true"},
+		{"own.Run != c.run || !c.trusted()", "own.Run != c.run"}}},
+	{"a process that misses the leader stays out", "cluster/sync.go", [][2]string{
+		{"own.Run != c.run || !c.trusted()", "own.Run != c.run && false"}}},
+
+	{"an alarm goes by the leader's timer alone", "typed/alarm.go", [][2]string{
+		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"},
+		{"due.Sub(a.actor.now());", "due.Sub(a.actor.now()) - time.Millisecond;"}}},
+	{"an alarm rings again when it is not due", "typed/alarm.go", [][2]string{
+		{"\t\t\tring(s, e)\n", "ring(s, e); if next(s).IsZero() { ring(s, e) }\n"}}},
+	{"an alarm waits for the next command", "typed/alarm.go", [][2]string{
+		{"return min(wait, recheck), nil", "return untilChange, nil"}}},
+	{"alarms ring only in the first term", "typed/alarm.go", [][2]string{
+		{"\tvar due time.Time\n",
+			"if a.worker.term > 1 { return untilChange, nil }; var due time.Time\n"}}},
+	{"a reader passes over dropped events", "typed/feed_poll.go", [][2]string{
+		{"if !valid && current {", "if at.count < l.dropped.count { at = l.dropped }; " +
+			"if !valid && current {"}}},
+	{"a cursor outlasts a restore", "typed/log.go", [][2]string{
+		{" && l.at(p.count) == p", ""}}},
+	{"a replica that is behind refuses a cursor", "typed/feed_poll.go", [][2]string{
+		{"case gap != nil && current:", "case gap != nil:"}}},
+	{"a replica that is cut off tells of no news", "typed/feed_poll.go", [][2]string{
+		{"a.checkContact(ctx)", "nil"}}},
+	{"a delivery that has failed counts as done", "typed/feed_delivery.go", [][2]string{
+		{"if err := d.call(ctx, events); err != nil {", "if err := d.call(ctx, events); false {"}}},
+	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
+		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
+			"&receipt{Delivery: d.name, UpTo: upTo.cursor()}"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,
@@ -181,10 +233,12 @@ func catchAll(t *testing.T, list []mutant) {
 			broken := regexp.MustCompile(`BROKEN in \w+ \d+: ` + c.checker + `: .*`)
 			for seed := c.seed; seed < c.seed+mutantHistories; seed++ {
 				args, replay := c.arguments(seed)
-				args = append(args, "-only", aimed[m.name], "-raftctl", raftctl)
+				if args = append(args, "-raftctl", raftctl); !*unaimedFlag {
+					args = append(args, "-only", aimed[m.name])
+				}
 				out, _ := runPlanted(program, m.name, args...)
 				if finding := broken.FindString(out); finding != "" {
-					t.Log(finding)
+					t.Logf("after %d histories: %s", seed-c.seed+1, finding)
 					require.Contains(t, out, replay, "the command that replays it")
 					return
 				}

@@ -51,6 +51,8 @@ func (r *run) checkEnd() {
 		r.describe()
 	}
 	for _, name := range served {
+		r.checkAlarmsHaveRung(name)
+		r.checkFeedEnds(name)
 		for _, m := range machines {
 			var c *call
 			caughtUp := func() bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // No step of ours lowers the failures that a group can bear. Each committed change of the voters is
@@ -58,7 +59,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	mayWork := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
 		return r.Excuse(checkers.LateVerdict, m.changed.After(since)) ||
-			m.up && !m.cut && r.system.Holds(m.ID, g.name)
+			m.up && !m.cut && r.system.Holds(m.ID, g.name) && !r.isCutFrom(m, slices.Concat(old, next))
 	}
 	gain := len(filter(in, mayWork)) - len(filter(out, works)) - (len(next)/2 - len(old)/2)
 	if gain < 0 {
@@ -70,10 +71,20 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 }
 
-// surelyWorks reports whether a voter has had nothing wrong with it since some time.
+// isCutFrom reports whether a machine can exchange no message with any other of some voters.
+func (r *run) isCutFrom(m *machine, voters []raft.Peer) bool {
+	dead := func(l transport.Link) bool { return l.Cut || l.Drop == 1 }
+	return !slices.ContainsFunc(voters, func(p raft.Peer) bool {
+		return p.ID != m.ID && !slices.ContainsFunc(r.between(m, r.machine(p.ID)), dead)
+	})
+}
+
+// surelyWorks reports whether a voter has had nothing wrong with it since some time, nor with its
+// links to the other voters.
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)
-	return m.up && !m.cut && !r.badLinks &&
+	flawed := func(q raft.Peer) bool { return len(r.between(m, r.machine(q.ID))) > 0 }
+	return m.up && !m.cut && !slices.ContainsFunc(c.Voters, flawed) &&
 		!r.Excuse(checkers.LateVerdict, !m.changed.Before(since)) &&
 		m.Addr == p.Addr && c.Incarnation(p.ID) != 0 &&
 		s != nil && s.of == g && s.started.Before(since) && n != nil && n.Err() == nil

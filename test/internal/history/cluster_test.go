@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -81,7 +82,7 @@ func (s *processes) lookup(context.Context, string) (hosts []string, _ error) {
 func (s *processes) path(id raft.PeerID) string { return filepath.Join(s.dir, string(id)) }
 
 func (s *processes) Boot(m history.Machine) error {
-	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), releases[m.Version]
+	link, r := s.watch(m.ID, s.network.Transport(m.Addr)), newRelease(m.Version, s.program)
 	if s.repeats {
 		link = &repeating{Transport: link}
 	}
@@ -119,30 +120,33 @@ func (t *repeating) Call(ctx context.Context, addr string, r *transport.Request)
 	return t.Transport.Call(ctx, addr, r)
 }
 
-type ledger struct{ Items []int }
-
-func (l *ledger) add(_ raft.Entry, item int) ([]int, error) {
-	l.Items = append(l.Items, item)
-	return l.Items, nil
-}
-
 // release is one version of the application. Each version adds a command.
 type release struct {
-	app  *typed.App[ledger]
+	app  *typed.App[history.Ledger]
 	adds []*typed.CommandOf[int, []int]
 	list *typed.QueryOf[struct{}, []int]
+	tail *typed.QueryOf[struct{}, history.Tail]
+	feed *typed.FeedOf[history.Event]
 }
 
-var releases = map[uint32]*release{1: newRelease(1), 2: newRelease(2)}
-
-func newRelease(version uint32) *release {
+func newRelease(version uint32, p history.Program) *release {
+	type (
+		ledger = history.Ledger
+		event  = history.Event
+	)
 	r := &release{app: typed.New[ledger](typed.Since(version))}
 	r.list = typed.Query(r.app, "list",
 		func(l *ledger, _ struct{}) ([]int, error) { return l.Items, nil })
-	r.adds = append(r.adds, typed.Command(r.app, "add", (*ledger).add))
+	r.tail = typed.Query(r.app, "tail", (*ledger).Tail)
+	r.adds = append(r.adds, typed.Command(r.app, "add", (*ledger).Add))
 	if version > 1 {
-		r.adds = append(r.adds, typed.Command(r.app, "add2", (*ledger).add, typed.Since(2)))
+		r.adds = append(r.adds, typed.Command(r.app, "add2", (*ledger).Add, typed.Since(2)))
 	}
+	typed.Alarm(r.app, "ring", (*ledger).Next, (*ledger).Ring)
+	r.feed = typed.Feed(r.app, "events", func(l *ledger) *typed.Log[event] { return &l.Events })
+	r.feed.Deliver("receiver", func(ctx context.Context, name string, all []typed.Event[event]) error {
+		return p.Receive(ctx, raft.GroupID(name), all)
+	})
 	return r
 }
 
@@ -226,6 +230,32 @@ func (s *processes) Items(
 		return err
 	})
 	return items, denial(err)
+}
+
+func (s *processes) Tail(
+	ctx context.Context, via raft.PeerID, name raft.GroupID,
+) (t history.Tail, _ error) {
+	err := s.call(ctx, via, func(ctx context.Context, p *process) (err error) {
+		t, err = p.tail.Do(ctx, p.Group(string(name)), struct{}{})
+		return err
+	})
+	return t, err
+}
+
+func (s *processes) Follow(
+	ctx context.Context, via raft.PeerID, name raft.GroupID, prefix string, after typed.Cursor,
+) iter.Seq2[typed.Batch[history.Event], error] {
+	return func(yield func(typed.Batch[history.Event], error) bool) {
+		p := s.process(via)
+		if p == nil {
+			return
+		}
+		for batch, err := range p.feed.Follow(ctx, p.Group(string(name)), prefix, after) {
+			if !yield(batch, denial(err)) {
+				return
+			}
+		}
+	}
 }
 
 func (s *processes) Names(ctx context.Context, via raft.PeerID) (all []raft.GroupID, _ error) {

@@ -3,16 +3,18 @@ package history
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // Directed is a [System] with a directory: it places its groups, and mends them by itself. Commands
 // and clients know a group by its name, while its members have an id that the system has chosen.
-// The state of a group is a list of items. Its members pass each new one to the state machine of
-// the [Program], as a decimal number. All methods are called concurrently.
+// The state of a group is a [Ledger]. Its members pass each new item to the state machine of the
+// [Program], as a decimal number. All methods are called concurrently.
 //
 // Found is called for the directory, whenever there is none.
 type Directed interface {
@@ -22,6 +24,10 @@ type Directed interface {
 	Append(ctx context.Context, via raft.PeerID, name raft.GroupID, item int, key bool) ([]int, error)
 	// Items returns the items of the group with a name.
 	Items(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) ([]int, error)
+	// Tail is a linearizable [Ledger.Tail], and Follow follows the ledger's feed.
+	Tail(ctx context.Context, via raft.PeerID, name raft.GroupID) (Tail, error)
+	Follow(ctx context.Context, via raft.PeerID, name raft.GroupID, prefix string,
+		after typed.Cursor) iter.Seq2[typed.Batch[Event], error]
 	// Names returns the names that the directory lists, sorted.
 	Names(ctx context.Context, via raft.PeerID) ([]raft.GroupID, error)
 	// Backup returns what a [Restore] takes.

@@ -22,18 +22,18 @@ func (r *run) loseMajority(d dice) bool {
 	}
 	g, behind := r.aim(d)
 	r.backUp(r.someName(d), d)
-	total := d.oneIn(3)
+	total := d.oneIn(4)
 	if len(filter(r.machines, (*machine).serves)) <= r.Voters {
 		r.add(behind.Zone, d)
 		r.awaitProbes()
 	}
-	if !total && !d.oneIn(4) {
+	if !total && !d.oneIn(6) {
 		r.halt(behind, false)
 		r.pause(3 * time.Second)
 		for range 1 + d.IntN(60) {
 			r.ask(write, g.alias, r.anywhere(d))
 		}
-		if d.oneIn(2) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
+		if !d.oneIn(3) && r.await(DeadAfter+lateness, func() bool { return !g.lists(behind.ID) }) {
 			r.pause(3 * time.Second)
 		}
 	}
@@ -95,6 +95,12 @@ func (r *run) rewind(groups []*group) (end func()) {
 // recoverSurvivors returns those of some groups that it has recovered.
 func (r *run) recoverSurvivors(hit []*group) []*group {
 	survivors := filter(r.machines, (*machine).exists)
+	// One that has begun to copy a group may have the longest log, and too old a program to run it.
+	outdated := filter(survivors, func(m *machine) bool {
+		return slices.ContainsFunc(hit, func(g *group) bool {
+			return g.conf.Version > m.Version && (g.lists(m.ID) || r.system.Holds(m.ID, g.name))
+		})
+	})
 	for _, m := range survivors {
 		r.halt(m, true)
 	}
@@ -103,6 +109,9 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 	r.unlocked(func() { recovered, err = r.directed.Recover(ids(survivors)) })
 	if r.logf("recover %v on %v", recovered, ids(survivors)); err != nil {
 		r.failf(everythingEnds, "the recovery has failed: %v", err)
+	}
+	for _, m := range outdated {
+		r.install(m, newVersion)
 	}
 	r.restore(survivors)
 	return filter(hit, func(g *group) bool { return slices.Contains(recovered, g.name) })

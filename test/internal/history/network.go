@@ -12,15 +12,29 @@ var soundLink = transport.Link{DelayMin: time.Millisecond, DelayMax: 20 * time.M
 
 // setLinks replaces the faults of all links.
 func (r *run) setLinks(bad bool, link func(from, to *machine) transport.Link) {
-	r.badLinks = bad
+	r.badLinks, r.flawed = bad, map[[2]*machine]transport.Link{}
 	for _, from := range r.machines {
 		r.touch(from)
 		for _, to := range r.machines {
-			if from != to {
-				r.system.Network().SetLink(from.Addr, to.Addr, link(from, to))
+			if from == to {
+				continue
+			}
+			l := link(from, to)
+			if r.system.Network().SetLink(from.Addr, to.Addr, l); l != soundLink {
+				r.flawed[[2]*machine{from, to}] = l
 			}
 		}
 	}
+}
+
+// between returns the flawed links between two machines.
+func (r *run) between(a, b *machine) (links []transport.Link) {
+	for _, ends := range [][2]*machine{{a, b}, {b, a}} {
+		if l, flawed := r.flawed[ends]; flawed {
+			links = append(links, l)
+		}
+	}
+	return links
 }
 
 func (r *run) healLinks() {
@@ -97,8 +111,9 @@ func (r *run) freeze(d dice) bool {
 	return true
 }
 
-// cutOneLink fails a single link of a healthy cluster, by preference one between two leaders. That
-// must cost no machine any group, not even one that joins meanwhile.
+// cutOneLink fails a single link of a healthy cluster, by preference one between two leaders, or
+// between the directory's leader and a new machine. That must cost no machine any group, not even
+// one that joins meanwhile.
 func (r *run) cutOneLink(d dice) bool {
 	if !r.settle() {
 		return false
@@ -114,10 +129,17 @@ func (r *run) cutOneLink(d dice) bool {
 	if leader := r.leaderOf(g); leader != nil && leader != a {
 		b = leader
 	}
+	joiner := d.oneIn(3) && r.addMachine(d)
+	if joiner {
+		b = r.machines[len(r.machines)-1]
+	}
+	if d.oneIn(3) {
+		a, b = b, a
+	}
 	r.cutLinks(d, func(from, to *machine) bool {
 		return from == a && to == b || both && from == b && to == a
 	})
-	if d.oneIn(2) {
+	if !joiner && !d.oneIn(3) {
 		r.addMachine(d)
 	}
 	r.pause(d.upTo(lateness))

@@ -46,17 +46,17 @@ var operations = []operation{
 	{"restore a backup", 0, 0, 3, (*run).restoreBackup},
 	{"split the network", 0, 0, 3, (*run).split},
 	{"cut links one way", 0, 0, 3, (*run).cutOneWay},
-	{"cut one link", 0, 0, 1, (*run).cutOneLink},
+	{"cut one link", 0, 0, 2, (*run).cutOneLink},
 	{"garble messages", 0, 0, 3, (*run).garble},
 	{"freeze a machine", 0, 0, 2, (*run).freeze},
 	{"strike a move", 0, 0, 4, (*run).strikeMove},
 	{"pause repair", 0, 0, 1, (*run).pauseRepair},
 	{"fail a replica", 0, 0, 2, (*run).failReplica},
 	{"break a tenant", 0, 0, 1, (*run).breakTenant},
-	{"replace all by the probe", 0, 0, 1, (*run).replaceByProbe},
+	{"replace all by the probe", 0, 0, 2, (*run).replaceByProbe},
 	{"upgrade all by the probe", 0, 0, 1, (*run).upgradeByProbe},
-	{"lose a majority", 0, 0, 3, (*run).loseMajority},
-	{"lose the directory", 0, 0, 1, (*run).loseDirectory},
+	{"lose a majority", 0, 0, 4, (*run).loseMajority},
+	{"lose the directory", 0, 0, 2, (*run).loseDirectory},
 }
 
 const (
@@ -102,14 +102,17 @@ func draw(d dice, t Traits) (list []operation) {
 }
 
 // drawFew is draw for a [Directed] system, which has so many kinds that a history takes only a few.
-func drawFew(d dice, only []string) (list []operation) {
-	var urn, few []operation
+// Consecutive seeds take the kinds in turn as their first one, so none stays out for long.
+func drawFew(seed uint64, d dice, only []string) (list []operation) {
+	var urn []operation
 	for _, o := range operations {
 		if len(only) == 0 || slices.Contains(only, o.name) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.directed)...)
 		}
 	}
-	for range kindsPerHistory {
+	all := slices.CompactFunc(slices.Clone(urn), func(a, b operation) bool { return a.name == b.name })
+	few := []operation{all[seed%uint64(len(all))]}
+	for range kindsPerHistory - 1 {
 		few = append(few, pick(d, urn))
 	}
 	list = append(slices.Clone(few), few...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // Result is what happened in a history.
@@ -56,12 +57,16 @@ type run struct {
 	poison    int
 	hangs     bool // they first hang, until they are stopped or the group is no longer broken
 
+	receiver         dice
+	delivered, rings map[uint64]bool // by the ids of events
+
 	machines  []*machine
 	groups    []*group // also the deleted ones
 	states    map[replica]*state
 	left      map[replica]bool // the system has deleted it at some time
 	addresses int              // how many were given out
 	badLinks  bool
+	flawed    map[[2]*machine]transport.Link // the links that are not sound
 	lostVotes map[vote]bool
 	vacated   []string // addresses that may be given out again
 
@@ -130,10 +135,13 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 	r.setUp(d)
 	clients, list := r.keepWriting, draw(d, r.Traits)
 	if r.Directed {
-		clients, list = r.keepAsking, drawFew(d, only)
+		clients, list = r.keepAsking, drawFew(seed, d, only)
 	}
 	writing, stopWriting := context.WithCancel(context.Background())
 	r.spawn(func() { clients(writing, newDice(seed, 1)) })
+	for i := uint64(0); r.Directed && i < readers; i++ {
+		r.spawn(func() { r.keepReading(writing, newDice(seed, 2<<32+i)) })
+	}
 	for i, o := range list {
 		if len(r.Failures) > 0 {
 			break
@@ -160,7 +168,8 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 func newRun(seed uint64, open func(Program) System) *run {
 	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{},
 		byID: map[raft.GroupID]*group{}, arrived: map[int]*group{}, lostVotes: map[vote]bool{},
-		panicked: map[replica]bool{}, changes: make(chan change), choices: newDice(seed, 1<<32)}
+		panicked: map[replica]bool{}, changes: make(chan change), choices: newDice(seed, 1<<32),
+		receiver: newDice(seed, 1<<32+1), delivered: map[uint64]bool{}, rings: map[uint64]bool{}}
 	r.judge = judge{records: map[raft.GroupID]record{}, writes: map[int]*call{},
 		staleFor: lateness + lateness/2, Excuse: r.Excuse}
 	r.Counts = map[string]int{}

@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // System is a deployment under test. Its members have an election timeout of one second. Do, Member
@@ -65,6 +66,8 @@ type Program interface {
 	StateMachine(raft.PeerID, raft.GroupID) fsm.StateMachine
 	// Deleted is told when the system has deleted the data of a replica.
 	Deleted(raft.PeerID, raft.GroupID)
+	// Receive is where a [Directed] system delivers the feeds of its groups.
+	Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error
 }
 
 // Machine is the settings of one process.

@@ -1,0 +1,69 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// Alarms ring. The alarm of an item is never early, by the log's time or by the machines' clocks,
+// and rings once. It is on time while there are no faults. And that of an acknowledged item does
+// ring, whatever elections, moves and restores there have been.
+const alarmsRing = "alarms ring"
+
+// alarmSlack is enough for a move or a handover to end.
+const alarmSlack = 3 * time.Second
+
+// checkAlarm is called for each event that a reader or the receiver gets.
+func (r *run) checkAlarm(e typed.Event[Event]) {
+	if e.Key != keys[rung] || r.rings[e.Value.ID] {
+		return
+	}
+	r.rings[e.Value.ID] = true
+	r.Counts["alarms"]++
+	w, due := r.judge.writes[e.Value.Item], e.Value.Due
+	switch calm := r.broken == nil && !r.badLinks && len(r.away()) == 0 &&
+		r.disturbed.Before(due.Add(-lateness)); {
+	case w == nil:
+		r.failf(alarmsRing, "an alarm has rung that was not set: %+v", e)
+	case e.Time.Before(due) || r.now() < w.began+delayOf(w.item):
+		r.failf(alarmsRing, "the alarm of %v has rung %v early", w, due.Sub(e.Time))
+	case calm && w.succeeded() && !r.mayBeCopied(w):
+		r.Counts["alarms without faults"]++
+		if late := e.Time.Sub(due); late > alarmSlack {
+			r.failf(alarmsRing, "without faults, the alarm of %v has rung %v late", w, late)
+		}
+	}
+}
+
+// mayBeCopied reports whether a write may be in a state that was restored or recovered since. Its
+// alarm may have been overdue by then.
+func (r *run) mayBeCopied(w *call) bool {
+	return slices.ContainsFunc(names, func(name raft.GroupID) bool {
+		return len(r.judge.records[name].during(w.began, never, restoring, recovery)) > 0
+	})
+}
+
+// checkAlarmsHaveRung is for the end.
+func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
+	now := r.now()
+	due := filter(r.judge.records[name].acknowledged(&call{began: now, ended: now}),
+		func(item int) bool {
+			w := r.judge.writes[item]
+			return delayOf(item) > 0 && w.succeeded() && w.ended+delayOf(item) < now
+		})
+	var t Tail
+	var silent []int
+	if !r.await(lateness, func() bool {
+		t, _ = r.tail(name, r.anywhere(r.choices)) // after an error, all are silent
+		silent = filter(due, func(item int) bool { return !slices.Contains(t.Rung, item) })
+		return len(silent) == 0
+	}) {
+		r.failf(alarmsRing, "in the end, the alarms of the items %v of %s have not rung", silent, name)
+	}
+	if len(slices.Compact(slices.Sorted(slices.Values(t.Rung)))) < len(t.Rung) {
+		r.failf(alarmsRing, "an alarm of %s has rung twice: %v", name, t.Rung)
+	}
+}

@@ -1,0 +1,201 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+const (
+	// A reader of a feed gets each event once, in order, on whichever machines it follows. It is not
+	// kept waiting for what was acknowledged, and gets [typed.ErrCursor] only if events were dropped
+	// or the state was replaced.
+	readersMissNothing = "readers miss nothing"
+	// The receiver gets each event at least once, and none before it has taken the one before.
+	allIsDelivered = "all is delivered"
+)
+
+// readers is how many follow feeds at a time.
+const readers = 2
+
+// readerPatience is how long a reader may be left without news or an error: a few times the ten
+// election timeouts that the manual names, since a call may first wait for the directory.
+const readerPatience = 3 * lateness
+
+// reader follows the feed of one name.
+type reader struct {
+	name   raft.GroupID
+	prefix string
+	since  time.Duration // when it asked for the state
+	Tail                 // up to where it has read
+}
+
+func (f *reader) String() string {
+	return fmt.Sprintf("the reader of %q in %s since %.3f, at %s", f.prefix, f.name, f.since.Seconds(),
+		f.Cursor)
+}
+
+func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
+	if m == nil {
+		return t, errors.New("no machine runs")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
+	defer cancel()
+	r.unlocked(func() { t, err = r.directed.Tail(ctx, m.ID, name) })
+	return t, err
+}
+
+// keepReading is a reader, mostly of the group that the faults are aimed at. It changes machines,
+// and takes breaks in which it may fall behind.
+func (r *run) keepReading(ctx context.Context, d dice) {
+	var f *reader
+	for ; ctx.Err() == nil; r.pause(d.upTo(pick(d, []time.Duration{time.Second, lateness}))) {
+		m := r.anywhere(d)
+		if f == nil {
+			f = &reader{name: pick(d, names), prefix: pick(d, []string{"", "", "a", "r"}), since: r.now()}
+			if r.target != nil && !d.oneIn(3) {
+				f.name = r.target.alias
+			}
+			var err error
+			if f.Tail, err = r.tail(f.name, m); err != nil {
+				f = nil
+			}
+		} else if m != nil && !r.follow(ctx, f, m, d.upTo(readerPatience)) {
+			f = nil
+		}
+	}
+}
+
+// follow reads for some time, and reports whether the reader can go on.
+func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Duration) bool {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	left, neglect := time.Now().Add(stay), errors.New("neither news nor an error")
+	timer := time.AfterFunc(readerPatience, func() { cancel(neglect) })
+	defer timer.Stop()
+	var end error
+	r.unlocked(func() {
+		waited := false
+		for batch, err := range r.directed.Follow(ctx, m.ID, f.name, f.prefix, f.Cursor) {
+			if end = err; err != nil {
+				return
+			}
+			timer.Reset(readerPatience)
+			r.mu.Lock()
+			r.checkBatch(f, batch, waited)
+			r.mu.Unlock()
+			if waited = true; time.Now().After(left) {
+				return
+			}
+		}
+	})
+	switch {
+	case errors.Is(context.Cause(ctx), neglect):
+		r.failf(readersMissNothing, "%v has had %v from %s for %v", f, neglect, m.ID, readerPatience)
+	case errors.Is(end, typed.ErrCursor):
+		r.checkCursorIsLost(f, m, end)
+		return false
+	}
+	return !errors.Is(end, ErrNoGroup)
+}
+
+// checkBatch also moves the reader on. A replica may be behind until it has waited for news.
+func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
+	for _, e := range batch.Events {
+		r.Counts["events read"]++
+		r.checkEvent(readersMissNothing, e)
+		key := slices.Index(keys[:], e.Key)
+		if !strings.HasPrefix(e.Key, f.prefix) || e.Value.Prev[key] != f.Last[key].ID ||
+			f.prefix == "" && e.Value.After != latest(f.Last).ID {
+			r.failf(readersMissNothing, "%v gets %+v after %+v", f, e, f.Last)
+		}
+		f.Last[key] = e.Value
+	}
+	f.Cursor = batch.Cursor
+	record, now := r.judge.records[f.name], r.now()
+	if !waited || len(batch.Events) > 0 || !strings.HasPrefix(keys[added], f.prefix) ||
+		len(record.resets(f.since, now)) > 0 {
+		return
+	}
+	if items := record.acknowledged(&call{began: now - lateness, ended: now}); len(items) >
+		f.Last[added].Items {
+		r.failf(readersMissNothing, "%v is told that there is no news, %v after %v was acknowledged", f,
+			lateness, items)
+	}
+}
+
+func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
+	r.Counts["cursors lost"]++
+	var read int // the events up to the cursor, also those with other keys
+	_, _ = fmt.Sscanf(string(f.Cursor), "%d-", &read)
+	t, failed := r.tail(f.name, m)
+	if failed == nil && latest(t.Last).Number-read <= keptEvents &&
+		len(r.judge.records[f.name].resets(f.since, r.now())) == 0 {
+		r.failf(readersMissNothing, "%v is refused although the feed ends at %s: %v", f, t.Cursor, err)
+	}
+}
+
+// checkEvent holds an event against what the writer of its item was told.
+func (r *run) checkEvent(checker string, e typed.Event[Event]) {
+	if r.checkAlarm(e); e.Key != keys[added] {
+		return
+	}
+	w := r.judge.writes[e.Value.Item]
+	if w.refused() || w.succeeded() && len(w.items) != e.Value.Items &&
+		len(r.judge.records[w.name].resets(w.began, w.ended)) == 0 {
+		r.failf(checker, "%+v is not the event of %v", e, w)
+	}
+}
+
+// Receive implements [Program]. It fails now and then, and may be slow.
+func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.receiver.oneIn(20) {
+		slow := time.After(r.receiver.upTo(lateness))
+		r.unlocked(func() {
+			select {
+			case <-slow:
+			case <-ctx.Done():
+			}
+		})
+	}
+	var err error
+	if r.receiver.oneIn(8) {
+		events, err = events[:r.receiver.IntN(len(events)+1)], errors.New("the receiver has failed")
+	}
+	for _, e := range events {
+		r.checkEvent(allIsDelivered, e)
+		if e.Value.After != 0 && !r.delivered[e.Value.After] || !slices.Contains(names, name) {
+			r.failf(allIsDelivered, "%s delivers %+v before the event that it follows", name, e)
+		}
+		if !r.delivered[e.Value.ID] {
+			r.Counts["events delivered"]++
+		}
+		r.delivered[e.Value.ID] = true
+	}
+	return err
+}
+
+// checkFeedEnds is for the end, when each name has just acknowledged a write.
+func (r *run) checkFeedEnds(name raft.GroupID) {
+	var t Tail
+	var err error
+	if !r.await(lateness, func() bool {
+		t, err = r.tail(name, r.anywhere(r.choices))
+		return err == nil
+	}) {
+		r.failf(everyMachineServes, "in the end, %s can't be read: %v", name, err)
+		return
+	}
+	last := latest(t.Last)
+	if !r.await(readerPatience, func() bool { return r.delivered[last.ID] }) {
+		r.failf(allIsDelivered, "in the end, %s has not delivered %+v", name, last)
+	}
+}
