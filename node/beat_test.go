@@ -181,12 +181,12 @@ func TestJanitorLeavesSleepingGroupsAlone(t *testing.T) {
 		for range 100 {
 			time.Sleep(100 * time.Millisecond)
 			for _, h := range s.hosts {
-				require.False(t, h.runtime.Stirred())
+				require.False(t, h.runtime.Dirty())
 			}
 		}
 		s.kill(0)
 		time.Sleep(2 * time.Second)
-		require.True(t, s.hosts[1].runtime.Stirred(), "its groups miss a voter")
+		require.True(t, s.hosts[1].runtime.Dirty(), "its groups miss a voter")
 	})
 }
 

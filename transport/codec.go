@@ -65,12 +65,12 @@ const (
 	kindMembers              = 15
 
 	// Revision 1.
-	kindExtended = 16 // a binary body of another kind, after its extension
-	kindHello    = 17
-	kindLocated  = 18
-	kindReport   = 19
-	kindBeat     = 20
-	lastKind     = kindBeat
+	kindExtended      = 16 // a binary body of another kind, after its extension
+	kindHello         = 17
+	kindLocated       = 18
+	kindReport        = 19
+	kindHostHeartbeat = 20
+	lastKind          = kindHostHeartbeat
 
 	// kindRequest is the first of the kinds of requests, which are not sent among messages.
 	kindRequest = 64
@@ -129,8 +129,8 @@ func EncodedBytes(m *raft.Message) int {
 		n += smallBodyBytes + len(raft.EncodeConfiguration(b.Configuration))
 	case *message.Heartbeat:
 		n += smallBodyBytes + len(b.Addr)
-	case *message.Beat:
-		n += beatBytes(b)
+	case *message.HostHeartbeat:
+		n += hostHeartbeatBytes(b)
 	case *message.Report:
 		n += smallBodyBytes + len(b.Schema)
 	case *message.AskMembers:

@@ -85,8 +85,8 @@ func kindOf(body raft.Body) byte {
 		return kindLocated
 	case *message.Report:
 		return kindReport
-	case *message.Beat:
-		return kindBeat
+	case *message.HostHeartbeat:
+		return kindHostHeartbeat
 	}
 	return 0
 }

@@ -142,8 +142,8 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.Report:
 		w = &wireReport{b.Round, b.Version, b.Labels, uint64(b.Digest.Index), b.Digest.Sum[:],
 			uint64(b.VerifyAfter), b.Withheld, []byte(b.Schema)}
-	case *message.Beat:
-		w = beatToWire(b)
+	case *message.HostHeartbeat:
+		w = hostHeartbeatToWire(b)
 	case *message.Hello:
 		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index)}
 	case *message.Members:
@@ -201,8 +201,8 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 		return &message.Located{ID: w.ID}, err
 	case kindReport:
 		return decodeReport(body)
-	case kindBeat:
-		return decodeBeat(body)
+	case kindHostHeartbeat:
+		return decodeHostHeartbeat(body)
 	case kindHello:
 		var w wireHello
 		err := decodeMap(body, &w, &w.RecoveryTerm, &w.RecoveryIndex)

@@ -48,12 +48,12 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		bondFields(f, &b.Bond)
+		supportFields(f, &b.Support)
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
-		bondFields(f, &b.Bond)
+		supportFields(f, &b.Support)
 	}
 }
 

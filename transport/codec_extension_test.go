@@ -102,15 +102,15 @@ func goldenOfRevision1() map[string]raft.Message {
 				Agreed: []raft.PeerID{"a"}, Diverged: []raft.PeerID{"b"}, Disputed: []raft.PeerID{"c"},
 			},
 		}},
-		"heartbeat_bond": &message.Heartbeat{Round: 5, Bond: message.Bond{Run: 7, Sleep: true}},
+		"heartbeat_bond": &message.Heartbeat{Round: 5, Support: message.Support{Run: 7, Sleep: true}},
 		"heartbeat_reply_bond": &message.HeartbeatReply{
-			Round: 5, Bond: message.Bond{Run: math.MaxUint32, Sleep: true, Vouched: true},
+			Round: 5, Support: message.Support{Run: math.MaxUint32, Sleep: true, LeaderLive: true},
 		},
-		"beat":       &message.Beat{Run: 7, Seq: 1, Addr: "a:1", Interval: 1e8},
-		"beat_joins": &message.Beat{Run: 7, Seq: 2, Joins: 3},
-		"beat_buckets": &message.Beat{
+		"beat":       &message.HostHeartbeat{Run: 7, Seq: 1, Addr: "a:1", Interval: 1e8},
+		"beat_joins": &message.HostHeartbeat{Run: 7, Seq: 2, Joins: 3},
+		"beat_buckets": &message.HostHeartbeat{
 			Run: 7, Seq: 9, Hears: 8, Interval: 1e8, Lag: 5e9, Stalled: true, DiskFull: true, Wall: 1 << 50,
-			Pings: 2, Digest: 1<<31 | 3, Buckets: &[message.BeatBuckets]uint32{0: 3, 255: 1 << 31},
+			Pings: 2, Digest: 1<<31 | 3, Buckets: &[message.DigestBuckets]uint32{0: 3, 255: 1 << 31},
 		},
 		"report": &message.Report{
 			Round: 5, Version: 2, Labels: map[string]string{"zone": "a", "http": "a:80"},

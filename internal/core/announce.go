@@ -42,7 +42,7 @@ func (c *Core) planAnnouncement() {
 func (c *Core) announceCommit() {
 	l, commit := c.leading, c.box.Commit()
 	if l.announce.commit != 0 && l.rest.pause >= sparseAfter && commit == c.tail.Last().Index &&
-		c.unwatched() {
+		c.allRelyOnHosts() {
 		c.announceAtOnce()
 	}
 	overdue, forIdle := raft.Index(0), min(c.applied, commit)
@@ -74,7 +74,7 @@ func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
 	for _, p := range l.peers {
-		if p.bond.vouched && p.State == replicator.Replicate && p.Next > commit {
+		if p.support.live && p.State == replicator.Replicate && p.Next > commit {
 			p.toldAhead = commit
 			c.send(p.ID, &message.Heartbeat{Commit: commit})
 		}

@@ -46,7 +46,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	if proven <= c.durableInTerm() {
 		c.send(from, reply)
 	} else {
-		c.promise(from, reply)
+		c.sendWhenDurable(from, reply)
 	}
 }
 

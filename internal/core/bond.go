@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bond is a follower's side of its bond with the leader, see links.go.
-type bond struct {
+// leaderSupport is a follower's side of its bond with the leader, see links.go.
+type leaderSupport struct {
 	run     uint32 // of the leader's Host; 0: there is no bond
 	round   uint64 // the newest one heard
-	doubted bool   // since then, that Host has seemed to lack the bond
+	recheck bool   // since then, that Host has seemed to lack the bond
 
 	agreed   bool       // to sleep, in that round
 	last     raft.Index // of the log at that time
@@ -22,61 +22,61 @@ type bond struct {
 	brokenAt, resetAt time.Duration
 }
 
-// answerBond makes or confirms the bond that a heartbeat offers, and returns the answer.
-func (c *Core) answerBond(h *message.Heartbeat) message.Bond {
+// answerSupport makes or confirms the bond that a heartbeat offers, and returns the answer.
+func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if c.o.Links == nil {
-		return message.Bond{}
+		return message.Support{}
 	}
-	b := &c.bond
+	b := &c.support
 	_, reaches := c.Address(c.leader) // else it could neither answer, nor ask for a heartbeat
-	if h.Bond.Run != 0 && h.Round >= b.round && reaches {
-		b.run, b.round, b.doubted = h.Bond.Run, h.Round, false
-		c.judgeLeader(false)
+	if h.Support.Run != 0 && h.Round >= b.round && reaches {
+		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
+		c.updateLeaderLiveness(false)
 		b.last, b.promptAt = c.tail.Last().Index, c.now
 		// An old heartbeat may be about a directory that this member had before.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
-		if b.agreed = h.Bond.Sleep && known && c.detector.vouched && c.idle(); !b.agreed {
+		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
 			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
 		}
 	}
 	if b.run == 0 {
-		return message.Bond{}
+		return message.Support{}
 	}
-	return message.Bond{Run: c.o.Links.Self().Run, Sleep: b.agreed, Vouched: c.detector.vouched}
+	return message.Support{Run: c.o.Links.Self().Run, Sleep: b.agreed, LeaderLive: c.detector.hostLive}
 }
 
-// judgeLeader stops the failure detector while the beat vouches for the leader, and starts it again
-// when that ends.
-func (c *Core) judgeLeader(doubted bool) {
-	b, d, link := &c.bond, &c.detector, c.o.Links.To(c.leader)
+// updateLeaderLiveness stops the failure detector while the beat vouches for the leader, and starts
+// it again when that ends.
+func (c *Core) updateLeaderLiveness(recheck bool) {
+	b, d, link := &c.support, &c.detector, c.o.Links.To(c.leader)
 	c.hosted.cutOff = false
-	if doubted && !b.doubted && b.run != 0 {
-		b.doubted, b.promptAt = true, c.now
+	if recheck && !b.recheck && b.run != 0 {
+		b.recheck, b.promptAt = true, c.now
 	}
-	if d.vouched && link.Run == b.run {
+	if d.hostLive && link.Run == b.run {
 		d.heardAt = max(d.heardAt, min(link.HeardAt, c.now))
-		c.keepSpeaker(c.leader)
+		c.keepRevision(c.leader)
 	}
 	switch {
-	case link.Vouches(b.run) && !b.doubted:
-		d.vouch(c.now + c.drawTimeout())
+	case link.Live(b.run) && !b.recheck:
+		d.suspend(c.now + c.drawTimeout())
 		if c.candidacy.reason == leaderSuspected {
 			c.dropCandidacy()
 		}
-	case d.vouched:
+	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		if !link.Vouches(b.run) { // a doubt alone is usually about another group
+		if !link.Live(b.run) { // a doubt alone is usually about another group
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
 }
 
-// flushBond handles the events of the leader's stream, after the messages that came before them. It
-// also asks for a heartbeat if this member needs one.
-func (c *Core) flushBond() {
-	b, link := &c.bond, c.o.Links.To(c.leader)
+// flushSupport handles the events of the leader's stream, after the messages that came before them.
+// It also asks for a heartbeat if this member needs one.
+func (c *Core) flushSupport() {
+	b, link := &c.support, c.o.Links.To(c.leader)
 	switch {
-	case !b.watching || link.Up || c.detector.vouched || c.detector.verdict != trusted:
+	case !b.watching || link.Up || c.detector.hostLive || c.detector.state != trusted:
 	case link.BrokenAt != b.brokenAt:
 		c.StreamBroken(c.now, c.leader)
 	case link.ResetAt != b.resetAt:
@@ -95,9 +95,9 @@ func (c *Core) flushBond() {
 // promptDeadline returns when a follower asks its leader, which may sleep, for a heartbeat. Until
 // it has agreed to sleep it expects them: the leader may have taken an older answer for its last.
 func (c *Core) promptDeadline() time.Duration {
-	switch b := &c.bond; {
+	switch b := &c.support; {
 	case b.run == 0:
-	case b.doubted || c.needsRounds():
+	case b.recheck || c.needsRounds():
 		return b.promptAt
 	case !b.agreed:
 		return b.promptAt + c.times.forgotten + c.timerSlack()
@@ -107,4 +107,4 @@ func (c *Core) promptDeadline() time.Duration {
 
 // leaderGone reports whether the beat has given the leader up. Commands then wait for the next one:
 // once they are sent, their outcome would be unknown.
-func (c *Core) leaderGone() bool { return c.bond.run != 0 && c.detector.verdict == suspected }
+func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// move is the trial of the addresses that a change gives to voters.
-type move struct {
+// addressCheck is the trial of the addresses that a change gives to voters.
+type addressCheck struct {
 	round   uint64 // of heartbeats, with which it began; 0: it has not
 	triedAt time.Duration
 	found   []raft.PeerID // at their new addresses
@@ -41,14 +41,14 @@ func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 
 // confirmMove notes who was found by the routes on which a peer has answered.
 func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
-	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.move.round == 0 {
+	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
 		return
 	}
 	ch := c.leading.change
 	for i, r := range c.moveRoutes(ch, from) {
 		found := [...]raft.PeerID{from, c.o.ID}[i]
-		if answered(r.ID(ch.move.round), r) && !slices.Contains(ch.move.found, found) {
-			ch.move.found = append(ch.move.found, found)
+		if answered(r.ID(ch.addresses.round), r) && !slices.Contains(ch.addresses.found, found) {
+			ch.addresses.found = append(ch.addresses.found, found)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (c *Core) confirmOldMove(from raft.PeerID) {
 // They count at once, for the old voters too. An error means that it has not for too long.
 func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
-	voters, mv := both.Members(), &ch.move
+	voters, mv := both.Members(), &ch.addresses
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
 	unanswerable := c.revision() == envelope.Revision0 // it can't read where a member was found
 	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
@@ -81,7 +81,7 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	lately := max(mv.round, uint64(max(c.now-c.o.ElectionTimeout, 0)))
 	answers := func(id raft.PeerID) bool {
 		switch p := c.peer(id); {
-		case c.standing(id).suspended():
+		case c.voteStatus(id).suspended():
 			return false
 		case moves(raft.Peer{ID: id}):
 			return slices.Contains(mv.found, id)

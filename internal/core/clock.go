@@ -89,8 +89,8 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	c.clocks.Read(c.now, from, wall)
 }
 
-// keepBeatReading replaces a peer's reading by that of its last beat.
-func (c *Core) keepBeatReading(from raft.PeerID, link *liveness.Link) {
+// keepHostReading replaces a peer's reading by that of its last beat.
+func (c *Core) keepHostReading(from raft.PeerID, link *liveness.Link) {
 	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
 		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))
 	}

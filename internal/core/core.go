@@ -111,11 +111,11 @@ type Core struct {
 	wall      clock.Wall
 	clocks    clock.Group
 	observer  observe.Self
-	notes     metadata.Own
+	metadata  metadata.Own
 	addresses addresses.Book
 
-	soundness soundness
-	hosted    hosted
+	divergence divergenceCache
+	hosted     hosted
 
 	roleState
 
@@ -128,23 +128,23 @@ type Core struct {
 	times          times
 	detector       detector // of the leader's failure, while another member leads
 	candidacy      candidacy
-	horizon        horizon
+	applyTarget    applyTarget
 	ballot         ballotbox.Ballot // of the current round of votes or pre-votes
 	previousBallot ballotbox.Ballot // of the round of pre-votes before it
 	founding       founding
-	held           held
+	waiting        waitingProposals
 	leaderless     leaderless
 
-	promised  leasePromise // to a leader
-	leaseHeld bool         // see HoldLease
-	working   bool         // likewise
-	leaseSeq  uint64       // the write that makes the promised lease durable
-	fresh     Fresh
+	promised   leasePromise // to a leader
+	leaseHeld  bool         // see HoldLease
+	leaseInUse bool         // likewise
+	leaseSeq   uint64       // the write that makes the promised lease durable
+	fresh      Fresh
 
-	termSeq    uint64    // the write that makes the term durable
-	renewedSeq uint64    // the write that makes a new incarnation durable, see renewIncarnation
-	promises   []promise // messages that rest on a write, in the order of their writes
-	writes     []writing // writes in flight, oldest first
+	termSeq      uint64          // the write that makes the term durable
+	renewedSeq   uint64          // the write that makes a new incarnation durable
+	heldMessages []heldMessage   // messages that rest on a write, in the order of their writes
+	writes       []inflightWrite // writes in flight, oldest first
 
 	dispatched    raft.Index // the last index handed out for applying
 	applied       raft.Index
@@ -155,7 +155,7 @@ type Core struct {
 
 	room           room              // on this member's disk
 	snapshot       raft.SnapshotMeta // the newest one on this member; zero: none
-	older          []raft.Index      // last indexes of the snapshots kept before it, oldest first
+	olderSnapshots []raft.Index      // last indexes of the snapshots kept before it, oldest first
 	saveAgainAt    time.Duration     // when a follower may cause another snapshot, see offerSnapshot
 	installing     Install           // the install in progress; zero: none
 	installedBytes int64             // of its snapshot, received so far
@@ -168,36 +168,36 @@ type Core struct {
 	lastForward  uint64        // number of the last batch forwarded to a leader
 	lastQuestion uint64        // id of the last ReadIndex; the first one is drawn anew at each start
 
-	told           toldConfiguration // see identity_doubt.go
-	askedAt        time.Duration     // when the voters were last asked for it; 0: never
-	doubt          doubt
-	believed       raft.PeerID   // the last stranger that was believed
-	wasMember      bool          // some configuration, now or earlier, contained this member
-	wasCurrent     bool          // since its start, it has once caught up with a leader
-	arrivedAt      raft.Index    // the commit index then, if it has a schema; 0: not yet
-	rolledBack     bool          // since its start, the log has lacked what it had acknowledged
-	outsiderTermAt time.Duration // when a peer without a vote may end a term of this leader again
+	told            toldConfiguration // see identity_doubt.go
+	askedAt         time.Duration     // when the voters were last asked for it; 0: never
+	peerCheck       peerCheck
+	acceptedUnknown raft.PeerID   // the last stranger that was believed
+	wasMember       bool          // some configuration, now or earlier, contained this member
+	wasCurrent      bool          // since its start, it has once caught up with a leader
+	arrivedAt       raft.Index    // the commit index then, if it has a schema; 0: not yet
+	rolledBack      bool          // since its start, the log has lacked what it had acknowledged
+	outsiderTermAt  time.Duration // when a peer without a vote may end a term of this leader again
 
 	handovers []handover
 	yielding  yielding
 	blockage  blockage
 
-	speakers     []speaker
+	revisions    []peerRevision
 	searchAt     time.Duration // when to look for silent peers next, see locate.go
 	mismatches   []mismatch
 	coveredLives []lifeAt  // see recallLives
 	refused      []Refused // the first ones
 	refusals     uint64    // how many messages were refused in all
 
-	out     Output
-	seen    Situation // as of the last Take
-	wasFull bool      // likewise, the disk
+	out           Output
+	lastSituation Situation // as of the last Take
+	diskWasFull   bool      // likewise, the disk
 
-	readable Readable // likewise
+	lastReadable Readable // likewise
 }
 
-// writing is a write in flight.
-type writing struct {
+// inflightWrite is a write in flight.
+type inflightWrite struct {
 	seq   uint64
 	at    time.Duration
 	bytes int64 // of entries
@@ -240,7 +240,7 @@ func New(
 		promised: rememberedPromise(now, s.HardState),
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
-		c.older = append(c.older, tail.First()-1) // there may be older ones
+		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // there may be older ones
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
 	c.recallLives(s.Configurations)
@@ -254,18 +254,18 @@ func New(
 	if c.alone() && c.lacksState() {
 		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
 	}
-	c.horizon = horizon{next: tail.Last().Index}
+	c.applyTarget = applyTarget{next: tail.Last().Index}
 	c.wall = clock.NewWall(o.ElectionTimeout, o.ClockDrift)
 	c.detector = newDetector(&o, &c.times)
-	c.electAfter(c.firstTurn())
+	c.electAfter(c.firstElectionDelay())
 	c.searchAt = now + c.times.search
 	verifyFrom := now
 	if o.Links != nil { // groups that start together must not all be verified together
 		verifyFrom += c.jitter(o.VerifyInterval / 2)
 	}
 	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
-	c.notes = metadata.NewOwn(self, verifyFrom)
-	c.seen = c.situation()
+	c.metadata = metadata.NewOwn(self, verifyFrom)
+	c.lastSituation = c.situation()
 	return c, nil
 }
 
@@ -274,7 +274,7 @@ func (c *Core) term() raft.Term { return c.tail.HardState().Term }
 func (c *Core) advance(now time.Duration) {
 	invariant.Check(now >= c.now, "time never goes back", uint64(now), uint64(c.now))
 	c.now = now
-	c.moveHorizon()
+	c.advanceApplyTarget()
 }
 
 // configuration returns the one in force: the newest in the log, committed or not (§6).
@@ -339,7 +339,7 @@ func (c *Core) Written(now time.Duration, seq uint64) {
 		"a write that finishes was taken, and finishes once", seq, uint64(len(c.writes)))
 	c.writes = append(c.writes[:0], c.writes[done:]...)
 	c.tail.Written(seq)
-	c.keepPromises()
+	c.releaseMessages()
 	if c.selfVote != 0 && c.selfVote <= c.tail.WrittenSeq() {
 		c.selfVote = 0
 		c.recordVote(c.self(), true)

@@ -54,10 +54,10 @@ func TestFollowerAnswersOnceDurable(t *testing.T) {
 	a.propose("x")
 	c.settle()
 	require.Empty(t, a.commands())
-	beat := a.Status().Peers[0]
+	heartbeat := a.Status().Peers[0]
 	c.pass(3 * testHeartbeat)
 	require.Equal(t, Leader, a.role, "heartbeats don't wait for the follower's disk")
-	require.Equal(t, beat.Next, a.Status().Peers[0].Next,
+	require.Equal(t, heartbeat.Next, a.Status().Peers[0].Next,
 		"entries that wait for a slow disk are not sent again")
 	b.finishWrites(len(b.writes))
 	c.settle()

@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// verdict is what a follower thinks of its leader.
-type verdict uint8
+// suspicion is what a follower thinks of its leader.
+type suspicion uint8
 
 const (
-	trusted   verdict = iota // it is alive: candidates are refused
-	suspected                // it may be dead: follow it, but ask the other voters
-	lost                     // it has been silent for the election timeout: stop following it
+	trusted   suspicion = iota // it is alive: candidates are refused
+	suspected                  // it may be dead: follow it, but ask the other voters
+	lost                       // it has been silent for the election timeout: stop following it
 )
 
 // detector is a follower's failure detector. It answers one question: is the leader alive?
@@ -33,14 +33,14 @@ type detector struct {
 	leader raft.PeerID
 	pace   message.Pace // as it says; zero: it does not, so its silence proves nothing
 
-	verdict   verdict
-	vouched   bool // by the beat of a Host, so its silence means nothing: see links.go
+	state     suspicion
+	hostLive  bool // by the beat of a Host, so its silence means nothing: see links.go
 	heardAt   time.Duration
 	suspectAt time.Duration // unless it is heard before; never: its silence has another explanation
 	lostAt    time.Duration // likewise
 
-	accused      raft.PeerID // the last leader that was suspected for its silence, until it speaks
-	accusedDueAt time.Duration
+	lastSuspect      raft.PeerID // the last leader that was suspected for its silence, until it speaks
+	lastSuspectDueAt time.Duration
 }
 
 const (
@@ -71,16 +71,16 @@ func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.
 // watch turns to another leader, or another term of the same one.
 func (d *detector) watch(leader raft.PeerID) {
 	d.leader, d.pace, d.suspectAt = leader, message.Pace{}, never
-	d.vouched = false
+	d.hostLive = false
 }
 
-// vouch stops the detector. If the leader's term ends now, an election is due at lostAt.
-func (d *detector) vouch(lostAt time.Duration) {
-	d.vouched, d.verdict, d.suspectAt, d.lostAt = true, trusted, never, lostAt
+// suspend stops the detector. If the leader's term ends now, an election is due at lostAt.
+func (d *detector) suspend(lostAt time.Duration) {
+	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
 
 // resume undoes vouch.
-func (d *detector) resume(lostAt time.Duration) { d.vouched, d.lostAt = false, lostAt }
+func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, lostAt }
 
 // hear notes a message of the leader, which is lost if no other follows within timeout.
 func (d *detector) hear(now, timeout time.Duration) {
@@ -103,19 +103,19 @@ func (d *detector) expect(pace message.Pace) {
 // trust ends a suspicion because the leader's process has answered. That alone does not prove that
 // it still leads, so it is lost at the same time as before.
 func (d *detector) trust(now time.Duration) {
-	d.verdict, d.suspectAt = trusted, never
-	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election && !d.vouched {
+	d.state, d.suspectAt = trusted, never
+	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election && !d.hostLive {
 		d.suspectAt = now + max(d.least, silentHeartbeats*d.pace.Interval) +
 			roundTripMargin*d.pace.RoundTrip + latenessMargin*max(d.lateness.at(now), d.pace.Lateness)
 	}
 }
 
-// notice notes any message of any peer. It reveals a false alarm even if that has cost the sender
+// hearAny notes any message of any peer. It reveals a false alarm even if that has cost the sender
 // its leadership.
-func (d *detector) notice(now time.Duration, from raft.PeerID) {
-	if from == d.accused {
-		d.accused = ""
-		d.learn(now, d.accusedDueAt)
+func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
+	if from == d.lastSuspect {
+		d.lastSuspect = ""
+		d.learn(now, d.lastSuspectDueAt)
 	}
 }
 
@@ -127,15 +127,15 @@ func (d *detector) learn(now, dueAt time.Duration) {
 	}
 }
 
-// excuse notes that the leader is silent because it has to connect again.
-func (d *detector) excuse() { d.suspectAt = never }
+// expectReconnect notes that the leader is silent because it has to connect again.
+func (d *detector) expectReconnect() { d.suspectAt = never }
 
 // disconnect notes that the stream from the leader broke for good.
-func (d *detector) disconnect() { d.verdict, d.suspectAt = suspected, never }
+func (d *detector) disconnect() { d.state, d.suspectAt = suspected, never }
 
 // deadline returns when tick must be called next.
 func (d *detector) deadline() time.Duration {
-	if d.vouched {
+	if d.hostLive {
 		return never
 	}
 	return min(d.suspectAt, d.lostAt)
@@ -147,13 +147,13 @@ func (d *detector) tick(now time.Duration) bool {
 	case now < d.deadline():
 		return false
 	case now >= d.lostAt:
-		d.verdict = lost
+		d.state = lost
 	case now-d.suspectAt > d.pace.Interval/2:
 		d.trust(now) // this process was paused itself, so the heartbeats may wait in its socket
 		return false
 	default:
-		d.verdict, d.suspectAt = suspected, never
-		d.accused, d.accusedDueAt = d.leader, d.heardAt+d.pace.Interval
+		d.state, d.suspectAt = suspected, never
+		d.lastSuspect, d.lastSuspectDueAt = d.leader, d.heardAt+d.pace.Interval
 	}
 	return true
 }

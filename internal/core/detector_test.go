@@ -18,12 +18,12 @@ func watching() *detector {
 	times := newTimes(&o)
 	d := newDetector(&o, &times)
 	d.watch("a")
-	d.beat(0)
+	d.heartbeat(0)
 	return &d
 }
 
-// beat is a heartbeat. It returns how long the leader may be silent after it.
-func (d *detector) beat(now time.Duration) time.Duration {
+// heartbeat is a heartbeat. It returns how long the leader may be silent after it.
+func (d *detector) heartbeat(now time.Duration) time.Duration {
 	d.hear(now, 1500*ms)
 	d.expect(message.Pace{Interval: 100 * ms})
 	return d.deadline() - now
@@ -33,10 +33,10 @@ func TestSilentLeaderIsSuspectedAndThenLost(t *testing.T) {
 	d := watching()
 	require.False(t, d.tick(299*ms))
 	require.True(t, d.tick(300*ms))
-	require.Equal(t, suspected, d.verdict)
+	require.Equal(t, suspected, d.state)
 	require.False(t, d.tick(1499*ms))
 	require.True(t, d.tick(1500*ms))
-	require.Equal(t, lost, d.verdict)
+	require.Equal(t, lost, d.state)
 }
 
 func TestDetectorGoesByTheLeadersPace(t *testing.T) {
@@ -57,14 +57,14 @@ func TestDetectorGoesByTheLeadersPace(t *testing.T) {
 func TestSuspicionOfSilenceCanBeTurnedOff(t *testing.T) {
 	d := watching()
 	d.least = d.election
-	require.Equal(t, 1500*ms, d.beat(100*ms))
+	require.Equal(t, 1500*ms, d.heartbeat(100*ms))
 }
 
 func TestLateHeartbeatAddsPatienceThatDecays(t *testing.T) {
 	d, now := watching(), 200*ms
 	for _, want := range []time.Duration{700 * ms, 500 * ms, 400 * ms, 350 * ms} {
 		for end := now + time.Minute; now < end; now += 100 * ms {
-			require.Equal(t, want, d.beat(now))
+			require.Equal(t, want, d.heartbeat(now))
 		}
 	}
 }
@@ -75,35 +75,35 @@ func TestDeposedLeaderThatSpeaksSoonWasAFalseAlarm(t *testing.T) {
 	} {
 		d := watching()
 		d.tick(300 * ms)
-		d.notice(320*ms, "b")
+		d.hearAny(320*ms, "b")
 		d.watch("b")
-		d.notice(back, "a")
-		require.Equal(t, want, d.beat(back))
+		d.hearAny(back, "a")
+		require.Equal(t, want, d.heartbeat(back))
 	}
 }
 
 func TestPausedFollowerListensOnceMore(t *testing.T) {
 	d := watching()
 	require.False(t, d.tick(600*ms))
-	require.Equal(t, trusted, d.verdict)
+	require.Equal(t, trusted, d.state)
 	require.True(t, d.tick(900*ms))
 }
 
 func TestResetExplainsOneSilence(t *testing.T) {
 	d := watching()
-	d.excuse()
+	d.expectReconnect()
 	require.Equal(t, 1500*ms, d.deadline())
-	require.Equal(t, 300*ms, d.beat(900*ms))
-	d.excuse()
+	require.Equal(t, 300*ms, d.heartbeat(900*ms))
+	d.expectReconnect()
 	d.disconnect()
-	require.Equal(t, suspected, d.verdict)
+	require.Equal(t, suspected, d.state)
 }
 
 func TestAnswerOfAFormerLeaderDoesNotPutOffTheElection(t *testing.T) {
 	d := watching()
-	for now := 300 * ms; d.tick(now) && d.verdict == suspected; now += 300 * ms {
+	for now := 300 * ms; d.tick(now) && d.state == suspected; now += 300 * ms {
 		d.trust(now)
 		require.Less(t, now, 1500*ms)
 	}
-	require.Equal(t, lost, d.verdict)
+	require.Equal(t, lost, d.state)
 }

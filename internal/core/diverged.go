@@ -20,10 +20,10 @@ import (
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
 
-// soundness remembers the result of soundFrom for one configuration of one leadership.
-type soundness struct {
-	term     raft.Term
-	of, from raft.Index
+// divergenceCache remembers the result of divergenceEnd for one configuration of one leadership.
+type divergenceCache struct {
+	term               raft.Term
+	configuration, end raft.Index
 }
 
 // diverged reports whether a configuration names this member as diverged.
@@ -31,28 +31,28 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// soundFrom returns the configuration that has ended the last finding about this leader's state;
-// 0: the log has no such finding.
-func (c *Core) soundFrom() raft.Index {
-	conf, known := c.configuration(), &c.soundness
-	if known.term != c.term() || known.of != conf.Index {
-		*known = soundness{term: c.term(), of: conf.Index}
-		for later := noSnapshot; conf.Index > 0 && known.from == 0; {
+// divergenceEnd returns the configuration that has ended the last finding about this leader's
+// state; 0: the log has no such finding.
+func (c *Core) divergenceEnd() raft.Index {
+	conf, known := c.configuration(), &c.divergence
+	if known.term != c.term() || known.configuration != conf.Index {
+		*known = divergenceCache{term: c.term(), configuration: conf.Index}
+		for later := noSnapshot; conf.Index > 0 && known.end == 0; {
 			if c.diverged(conf) {
-				known.from = later
+				known.end = later
 			}
 			later, conf = conf.Index, c.tail.ConfigurationAt(conf.Index-1)
 		}
 	}
-	return known.from
+	return known.end
 }
 
 // firstToOffer returns the entry that a snapshot must cover before this leader may offer it.
-func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.soundFrom()) }
+func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.divergenceEnd()) }
 
 // withdrawOffer ends an install that began before this leader was named.
 func (c *Core) withdrawOffer(p *follower) {
-	if p.State == replicator.Snapshot && p.Installing.Last.Index < c.soundFrom() {
+	if p.State == replicator.Snapshot && p.Installing.Last.Index < c.divergenceEnd() {
 		p.Retreat(p.Next)
 	}
 }

@@ -60,7 +60,7 @@ func (c *Core) requestPreVotes() {
 	c.eachVoter(func(id raft.PeerID) {
 		c.sendTerm(id, c.term()+1, &message.RequestVote{
 			Pre: true, Transfer: k.wantedByLeader(), Released: k.released,
-			Last: c.lastWithoutDoubt(), Addr: addr,
+			Last: c.lastBeforeReset(), Addr: addr,
 		})
 	})
 	c.recordVote(c.self(), true)
@@ -85,7 +85,7 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	c.selfVote = c.termSeq
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
-		c.promise(id, &message.RequestVote{
+		c.sendWhenDurable(id, &message.RequestVote{
 			Transfer: transfer, Released: released, Last: c.tail.Last(), Addr: addr,
 		})
 	})
@@ -143,7 +143,7 @@ func (c *Core) challengeLeader() {
 // Whether the vote counts is for the candidate to say: its configuration may be newer.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
-	c.inquire(m)
+	c.checkUnknownPeer(m)
 	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
 	v := c.voter(r, b.Released)
 	no := v.objections(r)
@@ -162,7 +162,7 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 	c.meetRival(r, no)
 	if r.pre && (!r.transfer || c.Asleep()) {
-		c.remind(r.from)
+		c.planHeartbeat(r.from)
 	}
 }
 
@@ -171,8 +171,8 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 func (c *Core) voter(r *voteRequest, released uint64) voter {
 	v := voter{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
-		leader: c.leader, beforeReset: c.lastWithoutDoubt(),
-		stranger:    !c.mayCommand(r.from),
+		leader: c.leader, beforeReset: c.lastBeforeReset(),
+		unknownPeer: !c.acceptsAsVoter(r.from),
 		hearsLeader: c.hearsLeader(),
 		promised:    c.promisedVote(r.term, released),
 		stalled:     c.stalled(c.o.ElectionTimeout),
@@ -203,7 +203,8 @@ func (c *Core) answerVote(r *voteRequest, no objections) {
 		c.setRole(Follower, "", nil)
 	}
 	c.awaitElection()
-	c.promise(r.from, &message.RequestVoteReply{Granted: true, Asked: r.term, Blank: c.blank()})
+	vote := &message.RequestVoteReply{Granted: true, Asked: r.term, Blank: c.blank()}
+	c.sendWhenDurable(r.from, vote)
 }
 
 // answerPreVote says whether this member would vote for another. The answer promises nothing. It
@@ -232,13 +233,13 @@ func (c *Core) hearsLeader() bool {
 	if c.role == Leader {
 		return !c.blocked()
 	}
-	return c.heardLately() && c.detector.verdict == trusted && c.candidacy.reason != leaderBlocked
+	return c.heardLately() && c.detector.state == trusted && c.candidacy.reason != leaderBlocked
 }
 
 // heardLately reports whether this member heard a leader within one election timeout, or leads
 // itself (a leader that loses its quorum steps down within that time).
 func (c *Core) heardLately() bool {
-	if c.follows() && c.detector.vouched {
+	if c.follows() && c.detector.hostLive {
 		return true
 	}
 	return c.role == Leader || (c.leader != "" && c.now-c.detector.heardAt < c.o.ElectionTimeout)

@@ -10,14 +10,14 @@ func (c *Core) Footprint(l *prefetch.List) {
 	prefetch.Add(l, conf)
 	prefetch.AddSlice(l, conf.Voters)
 	prefetch.AddSlice(l, conf.Incarnations)
-	prefetch.AddSlice(l, c.speakers)
+	prefetch.AddSlice(l, c.revisions)
 	prefetch.AddSlice(l, c.writes)
 	if c.o.Links != nil {
 		c.o.Links.Footprint(l)
 	}
 	if c.leading == nil {
 		prefetch.Add(l, c.rand)
-		prefetch.AddSlice(l, c.promises)
+		prefetch.AddSlice(l, c.heldMessages)
 		c.addresses.Footprint(l)
 		return
 	}

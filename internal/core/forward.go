@@ -118,7 +118,7 @@ func (c *Core) takeWaiting() {
 // refused, the follower would send the next one at once, and most of what is sent would be in vain.
 // As it is, commands are refused where they come from.
 func (c *Core) roomForBatch(b *message.Propose) bool {
-	if c.holdsCommands() || c.held.overtaken {
+	if c.delaysCommands() || c.waiting.overtaken {
 		return false
 	}
 	return c.pendingBytes == 0 || c.pendingBytes+int64(forward.Bytes(b)) <= c.o.MaxPendingBytes ||
@@ -135,7 +135,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		At: make([]raft.LogID, len(b.Commands)), Refused: make([]message.Refusal, len(b.Commands)),
 	}
 	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
-	r := run{data: make([][]byte, 0, len(b.Commands))}
+	r := entryBatch{data: make([][]byte, 0, len(b.Commands))}
 	for i := range b.Commands {
 		cmd := &b.Commands[i]
 		err := c.admit(len(cmd.Data), cmd.ExpectTerm)
@@ -156,7 +156,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		c.gather(&r, cmd.Data, cmd.Kind)
 	}
 	c.place(&r)
-	c.held.overtaken = len(c.held.proposals) > 0
+	c.waiting.overtaken = len(c.waiting.proposals) > 0
 	c.send(from, reply)
 	return reply
 }

@@ -39,37 +39,37 @@ func (c *Core) learnFreshness(f message.Freshness) {
 	}
 }
 
-// inquiry is the question, on behalf of all followers, what was committed when a round of
+// freshnessRound is the question, on behalf of all followers, what was committed when a round of
 // heartbeats began.
-type inquiry struct {
+type freshnessRound struct {
 	round uint64 // 0: none is open
 	index raft.Index
 }
 
-// beginInquiry ties what followers have said of their clocks to the round that begins.
-func (c *Core) beginInquiry() {
+// beginFreshnessRound ties what followers have said of their clocks to the round that begins.
+func (c *Core) beginFreshnessRound() {
 	l := c.leading
-	if l.inquiry.round != 0 || !c.box.OwnTermCommitted() {
+	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
 		return
 	}
-	l.inquiry = inquiry{l.round, c.box.Commit()}
+	l.freshness = freshnessRound{l.round, c.box.Commit()}
 	for _, p := range l.peers {
 		p.Inquiry = p.Clock
 	}
 }
 
-// endInquiry notes what a quorum has confirmed by answering a round.
-func (c *Core) endInquiry(answered uint64) {
+// endFreshnessRound notes what a quorum has confirmed by answering a round.
+func (c *Core) endFreshnessRound(answered uint64) {
 	l := c.leading
 	if !c.box.OwnTermCommitted() {
 		return
 	}
 	c.learnFresh(Fresh{time.Duration(min(answered, uint64(c.now))), c.box.Commit()})
-	if l.inquiry.round == 0 || answered < l.inquiry.round {
+	if l.freshness.round == 0 || answered < l.freshness.round {
 		return
 	}
 	for _, p := range l.peers {
-		p.FreshClock, p.FreshIndex = p.Inquiry, l.inquiry.index
+		p.FreshClock, p.FreshIndex = p.Inquiry, l.freshness.index
 	}
-	l.inquiry = inquiry{}
+	l.freshness = freshnessRound{}
 }

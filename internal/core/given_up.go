@@ -40,15 +40,15 @@ func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarna
 // predatesRecovery reports whether this member is of a recovered group, and a peer does not say
 // that it is. A member of an earlier release never does, so a voter has to vouch for it.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
-	term, s := c.configuration().Recovery.Term, c.speaker(id)
+	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
-// givenUpUnnoted is predatesRecovery for a group whose configuration does not name its recovery,
-// because an earlier release has made that, or has led since. Only the log can tell then: it has a
-// reset that left the peer out, and no later configuration has the peer.
-func (c *Core) givenUpUnnoted(id raft.PeerID) bool {
+// leftOutOfOldRecovery is predatesRecovery for a group whose configuration does not name its
+// recovery, because an earlier release has made that, or has led since. Only the log can tell then:
+// it has a reset that left the peer out, and no later configuration has the peer.
+func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
 	}
@@ -125,7 +125,7 @@ func (c *Core) giveUpIfBacked(backs func(raft.PeerID) bool) bool {
 	}
 	c.becomeFollower(c.term(), "", errGivenUp)
 	c.abortInstall()
-	c.dropPromises()
+	c.dropHeldMessages()
 	c.tail.SetIncarnation(message.GivenUpIncarnation)
 	c.leaderless = leaderless{}
 	return true

@@ -181,6 +181,6 @@ func TestGivenUpVotersAreNotBelievedWithoutTheNote(t *testing.T) {
 
 	c.startAll("a", "b", "c")
 	c.pass(40 * testElection)
-	require.Empty(t, a.Status().Believed)
+	require.Empty(t, a.Status().AcceptedUnknown)
 	require.Equal(t, last, a.tail.Last())
 }

@@ -6,17 +6,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// held are the proposals that wait, in order: for the group's life to be committed, or for room.
-// They take turns with forwarded batches, because either could fill all the room for ever.
-type held struct {
+// waitingProposals are the proposals that wait, in order: for the group's life to be committed, or
+// for room. They take turns with forwarded batches, because either could fill all the room for
+// ever.
+type waitingProposals struct {
 	proposals []Proposal
 	bytes     int64
 	overtaken bool // by a forwarded batch, so they are next
 }
 
-// decidable returns how many of the first proposals can be taken or refused now.
-func (c *Core) decidable(ps []Proposal) int {
-	if c.holdsCommands() {
+// readyProposals returns how many of the first proposals can be taken or refused now.
+func (c *Core) readyProposals(ps []Proposal) int {
+	if c.delaysCommands() {
 		return 0
 	}
 	pending := c.pendingBytes
@@ -32,12 +33,12 @@ func (c *Core) decidable(ps []Proposal) int {
 
 // batchIsNext reports whether a forwarded batch waits for room, and gets it first.
 func (c *Core) batchIsNext() bool {
-	return c.leading != nil && !c.held.overtaken && c.leading.forwarded.Waiting(c.configuration())
+	return c.leading != nil && !c.waiting.overtaken && c.leading.forwarded.Waiting(c.configuration())
 }
 
-// hold keeps proposals behind those that wait already.
-func (c *Core) hold(ps []Proposal) {
-	h := &c.held
+// queueProposals keeps proposals behind those that wait already.
+func (c *Core) queueProposals(ps []Proposal) {
+	h := &c.waiting
 	for _, p := range ps {
 		bytes := int64(raft.FrameHead + len(p.Data))
 		switch {
@@ -52,10 +53,10 @@ func (c *Core) hold(ps []Proposal) {
 	}
 }
 
-// releaseHeld proposes what need not wait any longer.
-func (c *Core) releaseHeld() {
-	for h := &c.held; len(h.proposals) > 0; {
-		ps := h.proposals[:c.decidable(h.proposals)]
+// releaseProposals proposes what need not wait any longer.
+func (c *Core) releaseProposals() {
+	for h := &c.waiting; len(h.proposals) > 0; {
+		ps := h.proposals[:c.readyProposals(h.proposals)]
 		if len(ps) == 0 {
 			return
 		}
@@ -63,7 +64,7 @@ func (c *Core) releaseHeld() {
 		for i := range ps {
 			h.bytes -= int64(raft.FrameHead + len(ps[i].Data))
 		}
-		c.decide(ps)
+		c.takeProposals(ps)
 		clear(ps)
 		if h.overtaken {
 			h.overtaken = false

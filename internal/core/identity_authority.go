@@ -48,15 +48,17 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
 
-// isStranger reports whether this member can tell who may lead it, and a peer is not among them.
-func (c *Core) isStranger(id raft.PeerID) bool {
+// isUnknownPeer reports whether this member can tell who may lead it, and a peer is not among them.
+func (c *Core) isUnknownPeer(id raft.PeerID) bool {
 	conf := c.configuration()
-	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.standing(c.o.ID).suspended()
+	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
 	return c.founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.portable()
 }
 
-// mayCommand reports whether a peer may lead this member, or ask for its vote.
-func (c *Core) mayCommand(id raft.PeerID) bool { return !c.isStranger(id) || c.outwaited(id) }
+// acceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
+func (c *Core) acceptsAsVoter(id raft.PeerID) bool {
+	return !c.isUnknownPeer(id) || c.acceptsUnknownPeer(id)
+}
 
 // authorize reports whether the sender of a message may send it in its term. If not, the message is
 // refused. A message of an earlier term passes: it changes nothing, and is answered with the
@@ -75,7 +77,7 @@ func (c *Core) authorize(m *raft.Message) bool {
 			return c.refuse(m.From, "it claims to lead a term that has another leader")
 		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
 		default:
-			if c.inquire(m); !c.mayCommand(m.From) {
+			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
 				return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
 			}
 		}

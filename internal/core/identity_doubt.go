@@ -17,17 +17,17 @@ import (
 //     caught up, so the stranger is vouched for if it is one of them.
 //   - They disprove the claim: one of them follows a leader, or a quorum has nothing newer. Then
 //     the group does not need the stranger, and it stays refused.
-//   - Neither, for times.doubt. Then the stranger is believed, as Raft believes any candidate: it
-//     and this member may be the only majority that is left. Fewer than a quorum disprove nothing,
-//     because they may all have missed the same change.
+//   - Neither, for times.peerCheck. Then the stranger is believed, as Raft believes any candidate:
+//     it and this member may be the only majority that is left. Fewer than a quorum disprove
+//     nothing, because they may all have missed the same change.
 //
 // A recovered group never believes a stranger from before the recovery: see given_up.go.
 // With Options.StrictMembership the last case needs an operator, unless this member has nothing to
 // lose.
 
-// doubt is what has come of the questions about strangers since this member last heard a leader,
-// or their claims were last disproved.
-type doubt struct {
+// peerCheck is what has come of the questions about strangers since this member last heard a
+// leader, or their claims were last disproved.
+type peerCheck struct {
 	asked    bool
 	waited   time.Duration // for answers, while strangers kept trying
 	answered []raft.PeerID // voters that have their data, and have sent their configuration
@@ -56,12 +56,13 @@ func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
 	return c.configuration(), own
 }
 
-// outwaited reports whether a stranger is believed although no known voter has vouched for it.
-func (c *Core) outwaited(id raft.PeerID) bool {
-	if c.doubt.waited < c.times.doubt || c.heardLately() || c.predatesRecovery(id) {
+// acceptsUnknownPeer reports whether a stranger is believed although no known voter has vouched for
+// it.
+func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
+	if c.peerCheck.waited < c.times.peerCheck || c.heardLately() || c.predatesRecovery(id) {
 		return false
 	}
-	if c.givenUpUnnoted(id) {
+	if c.leftOutOfOldRecovery(id) {
 		return false
 	}
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
@@ -71,7 +72,7 @@ func (c *Core) outwaited(id raft.PeerID) bool {
 // replays the log, its configuration names the voters of long ago, which may all be gone.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
-		return sameDirectory(c.incarnation(), k.Incarnation(c.o.ID))
+		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
 	}
 	return c.newestConfiguration(listed) == nil
 }
@@ -88,10 +89,10 @@ func (c *Core) everVoter(id raft.PeerID) bool {
 	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
 
-// inquire is called when a peer claims to lead, or asks for a vote. If it is a stranger, the known
-// voters are asked about it. That goes on while it is believed: they may come back.
-func (c *Core) inquire(m *raft.Message) {
-	if !c.isStranger(m.From) {
+// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If it is a stranger,
+// the known voters are asked about it. That goes on while it is believed: they may come back.
+func (c *Core) checkUnknownPeer(m *raft.Message) {
+	if !c.isUnknownPeer(m.From) {
 		return
 	}
 	vote, _ := m.Body.(*message.RequestVote)
@@ -102,8 +103,8 @@ func (c *Core) inquire(m *raft.Message) {
 	if c.askedAt == 0 || c.now-c.askedAt >= pause {
 		c.askMembers()
 	}
-	if (vote == nil || !vote.Pre) && c.outwaited(m.From) {
-		c.believed = m.From
+	if (vote == nil || !vote.Pre) && c.acceptsUnknownPeer(m.From) {
+		c.acceptedUnknown = m.From
 	}
 }
 
@@ -114,7 +115,7 @@ func (c *Core) askMembers() {
 	if c.isMember() {
 		question.Addr, _ = c.Address(c.o.ID)
 	}
-	switch d := &c.doubt; {
+	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
 	case d.asked: // a longer gap means that this process was paused, or that nobody tried meanwhile
@@ -167,7 +168,7 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 
 // countAnswer ends the doubt once the voters that have answered disprove the strangers' claims.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
-	d := &c.doubt
+	d := &c.peerCheck
 	newest, _ := c.newestKnown()
 	if !d.asked || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
 		return
@@ -182,6 +183,6 @@ func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 		return slices.Contains(d.answered, id)
 	}
 	if led || ballotbox.Agreed(newest, nothingNewer) {
-		*d = doubt{}
+		*d = peerCheck{}
 	}
 }

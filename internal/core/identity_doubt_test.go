@@ -57,7 +57,7 @@ func TestMajorityElectsAVoterThatOthersHaveNeverSeen(t *testing.T) {
 				}
 				c.pass(12 * testElection)
 				require.Equal(t, []string{"acknowledged"}, c.member("b").commands())
-				require.Equal(t, raft.PeerID("new"), c.member("b").Status().Believed)
+				require.Equal(t, raft.PeerID("new"), c.member("b").Status().AcceptedUnknown)
 			})
 		}
 	}
@@ -102,7 +102,7 @@ func TestDeposedLeaderLearnsAConfigurationAtALowerIndex(t *testing.T) {
 	require.Equal(t, raft.PeerID("d"), old.leader)
 }
 
-func TestStrangerIsRefusedWhileAVoterWithALeaderAnswers(t *testing.T) {
+func TestUnknownPeerIsRefusedWhileAVoterWithALeaderAnswers(t *testing.T) {
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	c.elect("a")
 	c.pass(2 * testHeartbeat)
@@ -112,10 +112,10 @@ func TestStrangerIsRefusedWhileAVoterWithALeaderAnswers(t *testing.T) {
 	e := c.member("e")
 	e.lie("z")
 	require.Equal(t, raft.Term(1), e.term())
-	require.Empty(t, e.Status().Believed)
+	require.Empty(t, e.Status().AcceptedUnknown)
 }
 
-func TestStrangerIsRefusedWhileAQuorumAnswers(t *testing.T) {
+func TestUnknownPeerIsRefusedWhileAQuorumAnswers(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.pass(2 * testHeartbeat)
@@ -127,10 +127,10 @@ func TestStrangerIsRefusedWhileAQuorumAnswers(t *testing.T) {
 	b := c.member("b")
 	b.lie("z")
 	require.Equal(t, raft.Term(1), b.term())
-	require.Empty(t, b.Status().Believed)
+	require.Empty(t, b.Status().AcceptedUnknown)
 }
 
-func TestStrangerIsRefusedAgainOnceTheVotersAreBack(t *testing.T) {
+func TestUnknownPeerIsRefusedAgainOnceTheVotersAreBack(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.pass(2 * testHeartbeat)
@@ -144,15 +144,15 @@ func TestStrangerIsRefusedAgainOnceTheVotersAreBack(t *testing.T) {
 	for range 8 * testElection / testHeartbeat {
 		knock()
 	}
-	require.True(t, b.mayCommand("z"))
+	require.True(t, b.acceptsAsVoter("z"))
 	c.member("c").start()
 	knock()
 	knock()
-	require.False(t, b.mayCommand("z"))
+	require.False(t, b.acceptsAsVoter("z"))
 }
 
 // The answers to its question may be waiting in its socket.
-func TestPauseDoesNotEndTheDoubt(t *testing.T) {
+func TestPauseDoesNotEndThePeerCheck(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.settle()
@@ -166,15 +166,15 @@ func TestPauseDoesNotEndTheDoubt(t *testing.T) {
 }
 
 // A voter of an older release does not say the term of its configuration.
-func TestOlderVoterVouchesByIndex(t *testing.T) {
+func TestOlderVoterConfirmsByIndex(t *testing.T) {
 	c := newClusterOf(t, strict, "a", "b", "c")
 	c.elect("a")
 	c.settle()
 	b := c.member("b")
 	sent := raft.Configuration{Index: b.configuration().Index - 1, Voters: peersOf("a", "z")}
 	b.from("a", 9, &message.Members{Configuration: sent})
-	require.False(t, b.mayCommand("z"))
+	require.False(t, b.acceptsAsVoter("z"))
 	sent.Index += 2
 	b.from("a", 9, &message.Members{Configuration: sent})
-	require.True(t, b.mayCommand("z"))
+	require.True(t, b.acceptsAsVoter("z"))
 }

@@ -26,13 +26,13 @@ type founding struct {
 	goFirst, wentFirst []raft.PeerID
 }
 
-func (c *Core) newFounding() founding { return founding{majorityAt: c.consentDue()} }
+func (c *Core) newFounding() founding { return founding{majorityAt: c.majorityDue()} }
 
-// consentDue returns when a majority may elect the first leader if it agrees from now on.
-func (c *Core) consentDue() time.Duration { return c.now + c.times.founding }
+// majorityDue returns when a majority may elect the first leader if it agrees from now on.
+func (c *Core) majorityDue() time.Duration { return c.now + c.times.founding }
 
-// silenceConsents reports whether a majority may elect the first leader without the silent voters.
-func (c *Core) silenceConsents() bool {
+// majoritySuffices reports whether a majority may elect the first leader without the silent voters.
+func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
@@ -64,7 +64,7 @@ func (c *Core) recordReply(from raft.PeerID, b *message.RequestVoteReply) {
 
 // awaitsAll reports whether the first election has a majority only with blank voters.
 func (c *Core) awaitsAll() bool {
-	return len(c.missingConsents()) > 0 && c.previousBallot.Won(c.configuration()) &&
+	return len(c.awaitedFounders()) > 0 && c.previousBallot.Won(c.configuration()) &&
 		!c.foundersAgree(&c.previousBallot)
 }
 
@@ -74,7 +74,7 @@ func (c *Core) awaitsAll() bool {
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
-		c.role != PreCandidate && c.silenceConsents() && c.foundersAgree(&c.ballot))
+		c.role != PreCandidate && c.majoritySuffices() && c.foundersAgree(&c.ballot))
 }
 
 // endFoundingRound ends a round of pre-votes of the first election, and reports whether it was won
@@ -85,10 +85,10 @@ func (c *Core) endFoundingRound() bool {
 	}
 	c.founding.wentFirst, c.founding.goFirst = c.founding.goFirst, nil
 	if !c.foundersAgree(&c.ballot) { // the other voters get their time once a majority agrees
-		c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())
+		c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())
 		return false
 	}
-	return c.asking() && c.silenceConsents()
+	return c.asking() && c.majoritySuffices()
 }
 
 // noteWentFirst is called when this member gives way to a rival.
@@ -138,9 +138,9 @@ func (c *Core) foundedElsewhere() bool {
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
 }
 
-// missingConsents returns the voters that have not agreed to the group's first election in the last
+// awaitedFounders returns the voters that have not agreed to the group's first election in the last
 // complete round of pre-votes.
-func (c *Core) missingConsents() (list []raft.PeerID) {
+func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	conf := c.configuration()
 	if conf.Founded() || c.role != PreCandidate {
 		return nil
@@ -175,7 +175,7 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 		return false
 	}
 	if m.Term >= c.term() { // else the leader is told the later term
-		c.dropPromises()
+		c.dropHeldMessages()
 		c.verified = 0
 		c.tail.Truncate(1)
 	}
@@ -200,7 +200,7 @@ func (c *Core) openingConfiguration() raft.Configuration {
 		return n
 	})
 	older := func(v raft.Incarnation) bool {
-		return (v.ID == c.o.ID || c.speaker(v.ID) != nil) && !c.understands(v.ID, envelope.Revision1)
+		return (v.ID == c.o.ID || c.peerRevision(v.ID) != nil) && !c.understands(v.ID, envelope.Revision1)
 	}
 	if first.Life == 0 && !slices.ContainsFunc(first.Incarnations, older) &&
 		c.newestConfiguration((*raft.Configuration).Founded) == nil {
@@ -211,9 +211,9 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// holdsCommands reports whether this member leads, and must not append commands yet: see
+// delaysCommands reports whether this member leads, and must not append commands yet: see
 // identity.go and schema.go.
-func (c *Core) holdsCommands() bool {
+func (c *Core) delaysCommands() bool {
 	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas
 }
 

@@ -309,9 +309,9 @@ func TestReplacedMemberMayNameOtherPeers(t *testing.T) {
 	e, _ := raft.MakeEntry(nil, 0, 1, raft.EntryConfiguration, raft.EncodeConfiguration(conf))
 	b.stored, b.hard.Term = []raft.Entry{e}, 1
 	b.restart()
-	beat := raft.Message{Cluster: "test", Group: "g", From: "a", To: "b",
+	heartbeat := raft.Message{Cluster: "test", Group: "g", From: "a", To: "b",
 		Body: &message.Heartbeat{Round: 1, Origin: first.Origin}}
-	b.Receive(c.now, beat)
+	b.Receive(c.now, heartbeat)
 	require.Equal(t, raft.LogID{Index: 1}, b.Status().Last, "a message of term 0 is ignored")
 	c.pass(10 * testElection)
 	require.Equal(t, []string{"x"}, b.commands())

@@ -40,7 +40,7 @@ func (c *Core) askForConfiguration(candidate raft.PeerID) {
 // configuration. It reports whether it did.
 func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
 	term, ok := c.tail.TermAt(b.Last.Index)
-	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.mayCommand(from) ||
+	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||
 		b.Configuration.Index >= c.tail.First() || b.Configuration.Index < c.configuration().Index {
 		return false
 	}

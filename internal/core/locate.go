@@ -31,11 +31,11 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 		if wanted && r.ID(0) == b.ID {
 			c.relocate(m.From, r.There)
 			c.relocate(c.o.ID, r.Back)
-			c.remind(m.From)
+			c.planHeartbeat(m.From)
 		}
 	}
 	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
-		!sameDirectory(m.Envelope.Incarnation, p.Incarnation) {
+		!sameDataDir(m.Envelope.Incarnation, p.Incarnation) {
 		return // another process with the member's id, and without its data
 	}
 	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })

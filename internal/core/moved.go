@@ -41,7 +41,7 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 // countsNoSuccessors reports whether a member is known to run a release that would take a successor
 // for a replaced disk.
 func (c *Core) countsNoSuccessors(p raft.Peer) bool {
-	return (p.ID == c.o.ID || c.speaker(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
+	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
 // renewAfterMove gives this member's directory a successor of its number, if that is due. It never
@@ -55,7 +55,7 @@ func (c *Core) renewAfterMove() {
 	}
 }
 
-// sameDirectory reports whether a number is an earlier one, or its successor.
-func sameDirectory(now, earlier uint64) bool {
+// sameDataDir reports whether a number is an earlier one, or its successor.
+func sameDataDir(now, earlier uint64) bool {
 	return now == earlier || message.Succeeds(now, earlier)
 }

@@ -71,18 +71,18 @@ func TestOriginIsKept(t *testing.T) {
 		require.Len(t, conf.Voters, 2)
 		require.Equal(t, first.Origin, conf.Origin)
 	}
-	beat := raft.Message{Cluster: "test", Group: "g", From: "x", To: "b", Term: 9,
+	heartbeat := raft.Message{Cluster: "test", Group: "g", From: "x", To: "b", Term: 9,
 		Body: &message.Heartbeat{Round: 1}}
-	require.True(t, c.member("b").checkIdentity(&beat), "a message without an origin is accepted")
-	beat.Body = &message.InstallSnapshot{Meta: raft.SnapshotMeta{
+	require.True(t, c.member("b").checkIdentity(&heartbeat), "a message without an origin is accepted")
+	heartbeat.Body = &message.InstallSnapshot{Meta: raft.SnapshotMeta{
 		Configuration: raft.Configuration{Origin: first.Origin + 1},
 	}}
-	require.False(t, c.member("b").checkIdentity(&beat))
+	require.False(t, c.member("b").checkIdentity(&heartbeat))
 }
 
 // The only voter that may lead comes back with an empty directory, and with the addresses of today
 // as its first peers. The others don't take it for one of them, but they must bring it up to date.
-func TestOnlyVoterThatMayLeadComesBackAsAStranger(t *testing.T) {
+func TestOnlyVoterThatMayLeadComesBackUnknown(t *testing.T) {
 	conf := peers("a", "b", "c")
 	for i, priority := range []int{0, raft.NeverLeader, raft.NeverLeader} {
 		conf.Voters[i].Priority = priority

@@ -2,36 +2,36 @@ package core
 
 import "github.com/jraft-go/jraft/raft"
 
-// Outline is the part of a [Status] that somebody must be told of, without allocating. While it is
+// Summary is the part of a [Status] that somebody must be told of, without allocating. While it is
 // calm and stays the same, only indexes, times and counts change in the status: nothing is worth an
 // event or a line in the log.
-type Outline struct {
-	// Calm: there is a leader, and nothing is wrong or under way that the other fields don't show.
+type Summary struct {
+	// Stable: there is a leader, and nothing is wrong or under way that the other fields don't show.
 	// Without it they are zero.
-	Calm bool
+	Stable bool
 
 	Situation
-	LeaderAddr    string
-	Configuration raft.Index
-	Committed     bool // that configuration is
-	Snapshot      raft.Index
-	Refused       int
-	Believed      raft.PeerID
-	RolledBack    bool
+	LeaderAddr      string
+	Configuration   raft.Index
+	Committed       bool // that configuration is
+	Snapshot        raft.Index
+	Refused         int
+	AcceptedUnknown raft.PeerID
+	RolledBack      bool
 	// A bit for each of Status.Peers: it was not heard for an election timeout; it is absent.
 	Silent, Absent uint64
 }
 
-// Outline returns the outline of the present status.
-func (c *Core) Outline() Outline {
-	if !c.calm() {
-		return Outline{}
+// Summary returns the outline of the present status.
+func (c *Core) Summary() Summary {
+	if !c.stable() {
+		return Summary{}
 	}
 	conf := c.configuration()
-	o := Outline{
-		Calm: true, Situation: c.situation(),
+	o := Summary{
+		Stable: true, Situation: c.situation(),
 		Configuration: conf.Index, Committed: conf.Index <= c.box.Commit(),
-		Snapshot: c.snapshot.Last.Index, Refused: len(c.refused), Believed: c.believed,
+		Snapshot: c.snapshot.Last.Index, Refused: len(c.refused), AcceptedUnknown: c.acceptedUnknown,
 		RolledBack: c.rolledBack,
 	}
 	o.LeaderAddr, _ = c.Address(c.leader)
@@ -39,14 +39,14 @@ func (c *Core) Outline() Outline {
 		if c.now-p.LastReply > c.o.ElectionTimeout {
 			o.Silent |= 1 << i
 		}
-		if p.bond.absent {
+		if p.support.absent {
 			o.Absent |= 1 << i
 		}
 	}
 	return o
 }
 
-func (c *Core) calm() bool {
+func (c *Core) stable() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.lacksState() ||
 		c.room.full() || c.removed() || c.givenUp() || c.superseded() ||
@@ -54,7 +54,7 @@ func (c *Core) calm() bool {
 		return false
 	}
 	for i := range conf.Voters {
-		if c.standing(conf.Voters[i].ID).suspended() {
+		if c.voteStatus(conf.Voters[i].ID).suspended() {
 			return false
 		}
 	}

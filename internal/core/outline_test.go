@@ -10,14 +10,14 @@ import (
 )
 
 // A host that goes by the outline would be late to report a new field of Status, unless
-// Core.Outline knows it.
-func TestOutlineAccountsForAllOfTheStatus(t *testing.T) {
-	shown := "Situation Configuration Snapshot Refused Believed RolledBack Peers"
+// Core.Summary knows it.
+func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
+	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers"
 	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
 		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
-		"DiskFull Backlogged GivenUp RecoveredWithout Doubting"
+		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer"
 	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
-		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep Vouched"
+		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive"
 	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
 	for f := range reflect.TypeFor[Status]().Fields() {
 		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+

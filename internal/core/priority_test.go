@@ -73,7 +73,7 @@ func TestHighestPriorityTakesOverAgainWithoutLosses(t *testing.T) {
 	require.Greater(t, placed, 30)
 }
 
-func TestLowerPrioritiesTakeOverInTurn(t *testing.T) {
+func TestLowerPrioritiesTakeOverInOrder(t *testing.T) {
 	c := prioritized(t, 1, 2, 3, 4, 5)
 	for n := 4; n >= 2; n-- {
 		c.pass(8 * testElection)
@@ -133,7 +133,7 @@ func TestNeverLeaderWithTheLongestLogLeadsForAMoment(t *testing.T) {
 
 // Only the voter of the lowest priority is left to lead, and it defers to five others. It may be
 // started long after the voters with NeverLeader, which must still leave it its turn.
-func TestNeverLeaderWaitsForEveryTurn(t *testing.T) {
+func TestNeverLeaderWaitsForEveryOtherVoter(t *testing.T) {
 	const never = raft.NeverLeader
 	for _, restarts := range []bool{false, true} {
 		c := prioritized(t, 6, 5, 4, 3, 2, 1, never, never, never, never, never)
@@ -169,7 +169,7 @@ func TestLeaderThatWasBlockedDefersToEveryPriority(t *testing.T) {
 		blocked := c.member("a")
 		blocked.rememberBlockage(true)
 		for _, m := range c.members[1:] {
-			require.Greater(t, blocked.deference(), m.deference(), priorities)
+			require.Greater(t, blocked.priorityDelay(), m.priorityDelay(), priorities)
 		}
 	}
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// promise is a message that is true only once write seq is durable, and is held until then. Votes,
-// requests for votes and answers to entries are promises (§5.1, Figure 2 "persistent state").
-type promise struct {
+// heldMessage is a message that is true only once write seq is durable, and is held until then.
+// Votes, requests for votes and answers to entries are promises (§5.1, Figure 2 "persistent
+// state").
+type heldMessage struct {
 	seq uint64
 	msg raft.Message
 }
@@ -28,9 +29,9 @@ func (c *Core) durableInTerm() raft.Index {
 // termDurable reports whether this member would be in the current term after a crash.
 func (c *Core) termDurable() bool { return c.termSeq <= c.tail.WrittenSeq() }
 
-// promise sends a message as soon as the present log and hard state are durable.
-func (c *Core) promise(to raft.PeerID, body raft.Body) {
-	c.sign(body)
+// sendWhenDurable sends a message as soon as the present log and hard state are durable.
+func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
+	c.addIncarnation(body)
 	seq := c.tail.Seq()
 	if seq <= c.tail.WrittenSeq() {
 		c.send(to, body)
@@ -38,16 +39,16 @@ func (c *Core) promise(to raft.PeerID, body raft.Body) {
 	}
 	// A peer may ask again and again while the disk hangs, and its requests may arrive in any order.
 	// The same promise is held once.
-	for n := len(c.promises); n > 0; n-- {
-		switch old := &c.promises[n-1]; {
+	for n := len(c.heldMessages); n > 0; n-- {
+		switch old := &c.heldMessages[n-1]; {
 		case old.msg.To != to:
 		case replaces(body, old.msg.Body):
 			return
 		case old.seq == seq && replaces(old.msg.Body, body):
-			c.promises = slices.Delete(c.promises, n-1, n)
+			c.heldMessages = slices.Delete(c.heldMessages, n-1, n)
 		}
 	}
-	c.promises = append(c.promises, promise{seq, raft.Message{
+	c.heldMessages = append(c.heldMessages, heldMessage{seq, raft.Message{
 		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: c.term(), Body: body,
 	}})
 }
@@ -69,12 +70,12 @@ func replaces(old, body raft.Body) bool {
 	return false
 }
 
-// keepPromises sends the messages that rest on writes which are durable now.
-func (c *Core) keepPromises() {
+// releaseMessages sends the messages that rest on writes which are durable now.
+func (c *Core) releaseMessages() {
 	written := c.tail.WrittenSeq()
 	done := 0
-	for done < len(c.promises) && c.promises[done].seq <= written {
-		p := &c.promises[done]
+	for done < len(c.heldMessages) && c.heldMessages[done].seq <= written {
+		p := &c.heldMessages[done]
 		invariant.Check(p.msg.Term == c.term(), "a promise is kept in the term in which it was made",
 			uint64(p.msg.Term), uint64(c.term()))
 		if a, ok := p.msg.Body.(*message.AppendEntriesReply); ok && !a.Reject {
@@ -88,18 +89,20 @@ func (c *Core) keepPromises() {
 		if _, ok := p.msg.Body.(*message.RequestVote); ok {
 			c.awaitElection() // the voters' time to answer starts now
 		}
-		c.post(p.msg)
+		c.emit(p.msg)
 		done++
 	}
-	c.promises = slices.Delete(c.promises, 0, done)
+	c.heldMessages = slices.Delete(c.heldMessages, 0, done)
 }
 
-// dropPromises drops all promises: see beginTerm.
-func (c *Core) dropPromises() { c.promises = slices.Delete(c.promises, 0, len(c.promises)) }
+// dropHeldMessages drops all promises: see beginTerm.
+func (c *Core) dropHeldMessages() {
+	c.heldMessages = slices.Delete(c.heldMessages, 0, len(c.heldMessages))
+}
 
 // dropVoteRequests drops requests for votes that have not left yet: the candidacy is over.
 func (c *Core) dropVoteRequests() {
-	c.promises = slices.DeleteFunc(c.promises, func(p promise) bool {
+	c.heldMessages = slices.DeleteFunc(c.heldMessages, func(p heldMessage) bool {
 		_, ask := p.msg.Body.(*message.RequestVote)
 		return ask
 	})

@@ -13,15 +13,15 @@ import (
 func (c *Core) Propose(now time.Duration, ps []Proposal) {
 	c.advance(now)
 	n := 0
-	if len(c.held.proposals) == 0 {
-		n = c.decidable(ps)
+	if len(c.waiting.proposals) == 0 {
+		n = c.readyProposals(ps)
 	}
-	c.decide(ps[:n])
-	c.hold(ps[n:])
+	c.takeProposals(ps[:n])
+	c.queueProposals(ps[n:])
 }
 
-// decide appends, forwards or refuses proposals.
-func (c *Core) decide(ps []Proposal) {
+// takeProposals appends, forwards or refuses proposals.
+func (c *Core) takeProposals(ps []Proposal) {
 	if c.role != Leader {
 		for i := range ps {
 			if err := c.enqueue(&ps[i]); err != nil {
@@ -30,7 +30,7 @@ func (c *Core) decide(ps []Proposal) {
 		}
 		return
 	}
-	r := run{data: make([][]byte, 0, len(ps))}
+	r := entryBatch{data: make([][]byte, 0, len(ps))}
 	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
 	for i := range ps {
 		p := &ps[i]
@@ -107,14 +107,14 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 	return nil
 }
 
-// run is a series of admitted commands that become entries of one kind.
-type run struct {
+// entryBatch is a series of admitted commands that become entries of one kind.
+type entryBatch struct {
 	data [][]byte
 	kind raft.EntryKind // 0: commands
 }
 
 // gather adds an admitted command to the run. If it is of another kind, the run is placed first.
-func (c *Core) gather(r *run, data []byte, kind raft.EntryKind) {
+func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 	if kind != r.kind {
 		c.place(r)
 		r.kind = kind
@@ -124,7 +124,7 @@ func (c *Core) gather(r *run, data []byte, kind raft.EntryKind) {
 }
 
 // place appends the run to the log, and empties it.
-func (c *Core) place(r *run) {
+func (c *Core) place(r *entryBatch) {
 	if len(r.data) == 0 {
 		return
 	}

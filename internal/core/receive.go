@@ -18,7 +18,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		return
 	}
 	c.tellRecovery(&m)
-	c.detector.notice(now, m.From)
+	c.detector.hearAny(now, m.From)
 	if c.receiveInAnyTerm(&m) {
 		return
 	}
@@ -99,7 +99,7 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.AskMembers:
 		c.onAskMembers(m.From, b)
-		c.remindAbsent(m.From)
+		c.answerPrompt(m.From)
 	case *message.Members:
 		c.confirmOldMove(m.From)
 		c.onMembers(m, b)
@@ -137,8 +137,8 @@ func (c *Core) answerOldTerm(m *raft.Message) {
 	}
 }
 
-// check asserts what holds between any two inputs.
-func (c *Core) check() {
+// checkInvariants asserts what holds between any two inputs.
+func (c *Core) checkInvariants() {
 	last, commit := c.tail.Last().Index, c.box.Commit()
 	invariant.Check(c.applied <= c.dispatched && c.dispatched <= commit,
 		"applied <= handed out <= committed", uint64(c.applied), uint64(c.dispatched), uint64(commit))
@@ -153,8 +153,8 @@ func (c *Core) check() {
 	invariant.Check(c.tail.Last().Term <= c.term(), "no entry is of a later term than the member",
 		uint64(c.tail.Last().Term), uint64(c.term()))
 	invariant.Check(c.pendingBytes >= 0 && c.applyingBytes >= 0, "no byte is settled twice")
-	invariant.Check(len(c.promises) == 0 || c.tail.Seq() > c.tail.WrittenSeq(),
-		"a promise is held only while its write is in flight", uint64(len(c.promises)))
+	invariant.Check(len(c.heldMessages) == 0 || c.tail.Seq() > c.tail.WrittenSeq(),
+		"a promise is held only while its write is in flight", uint64(len(c.heldMessages)))
 	if c.role == Leader || c.role == Candidate {
 		vote := c.tail.HardState().Vote
 		invariant.Check(vote == c.o.ID, "a candidate votes for itself (§5.2)", uint64(c.term()))

@@ -106,8 +106,8 @@ func TestPlacedCommandIsDecidedWhenTheLeaderIsLost(t *testing.T) {
 	c.member("c").crash()
 	c.lose = func(m *raft.Message) bool {
 		_, reply := m.Body.(*message.AppendEntriesReply)
-		_, beat := m.Body.(*message.HeartbeatReply)
-		return reply || beat
+		_, heartbeat := m.Body.(*message.HeartbeatReply)
+		return reply || heartbeat
 	}
 	b.propose("x")
 	c.settle()

@@ -232,7 +232,7 @@ func TestReadsDoNotRepeatInstallSnapshot(t *testing.T) {
 }
 
 // The disk hangs, and old copies of the leader's messages arrive, the latest one first.
-func TestOldCopiesAddNoPromises(t *testing.T) {
+func TestOldCopiesAddNoHeldMessages(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a := c.elect("a")
 	c.settle()
@@ -250,12 +250,12 @@ func TestOldCopiesAddNoPromises(t *testing.T) {
 		c.settle()
 	}
 	require.GreaterOrEqual(t, len(copies), 10)
-	before := len(b.promises)
+	before := len(b.heldMessages)
 	for _, m := range slices.Backward(copies) {
 		b.Receive(c.now, m)
 		b.pump()
 	}
-	require.Len(t, b.promises, before)
+	require.Len(t, b.heldMessages, before)
 	b.hold = false
 	b.finishWrites(len(b.writes))
 	c.settle()
@@ -263,7 +263,7 @@ func TestOldCopiesAddNoPromises(t *testing.T) {
 }
 
 // The disk hangs in a new term, and the leader keeps asking.
-func TestRepeatedPromisesAreHeldOnce(t *testing.T) {
+func TestRepeatedAnswersAreHeldOnce(t *testing.T) {
 	c, a := compacted(t)
 	f := c.member("c")
 	meta := f.install.Meta
@@ -275,7 +275,7 @@ func TestRepeatedPromisesAreHeldOnce(t *testing.T) {
 	f.Installed(c.now, meta, true)
 	f.pump()
 	c.pass(5 * testElection)
-	require.LessOrEqual(t, len(f.promises), 3)
+	require.LessOrEqual(t, len(f.heldMessages), 3)
 	f.hold = false
 	f.finishWrites(len(f.writes))
 	c.pass(5 * testHeartbeat)

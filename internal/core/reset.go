@@ -34,7 +34,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	}
 	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
-	message.CopyNotes(&next, c.configuration())
+	message.CopyMetadata(&next, c.configuration())
 	next.Verification = raft.Verification{} // the operator has chosen whose state counts
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)

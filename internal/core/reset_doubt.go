@@ -18,8 +18,8 @@ import (
 // resetPatience is for how many election timeouts a reset gives way: enough for several elections.
 const resetPatience = 10
 
-// lastWithoutDoubt returns the last entry of the log, leaving out resets that still give way.
-func (c *Core) lastWithoutDoubt() raft.LogID {
+// lastBeforeReset returns the last entry of the log, leaving out resets that still give way.
+func (c *Core) lastBeforeReset() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
 		return last

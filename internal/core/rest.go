@@ -67,20 +67,20 @@ func (c *Core) noteRound() {
 func (c *Core) mayRest() bool {
 	l, last := c.leading, c.tail.Last().Index
 	needsRound := func(p *follower) bool {
-		b := &p.bond
+		b := &p.support
 		if b.absent {
 			return !c.o.Links.To(p.ID).Down() // it may be back
 		}
-		return !b.vouched || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.rest.owed ||
-			p.State != replicator.Replicate || p.DiskFull || c.standing(p.ID).suspended()
+		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.rest.owed ||
+			p.State != replicator.Replicate || p.DiskFull || c.voteStatus(p.ID).suspended()
 	}
 	return !c.o.LeaseReads && l.sleep.offered == 0 && c.box.Commit() == last &&
 		c.applied >= l.rest.owed && c.pendingReads() == 0 && !slices.ContainsFunc(l.peers, needsRound) &&
-		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.vouchedQuorum()
+		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
 // restedSince reports whether this leader has left out rounds since a follower's last reply. The
 // follower kept up then, and the applied index in that reply says nothing about the present.
 func (c *Core) restedSince(p *follower) bool {
-	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.bond.repliedAt
+	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }

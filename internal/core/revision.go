@@ -14,8 +14,8 @@ import (
 // A peer may go back to an older release at any restart. So only its latest word counts, and only
 // while it keeps talking: a silent peer is addressed in revision 0, which everybody reads.
 
-// speaker is what a peer has last said that it understands.
-type speaker struct {
+// peerRevision is what a peer has last said that it understands.
+type peerRevision struct {
 	id          raft.PeerID
 	understands envelope.Revision
 	heardAt     time.Duration
@@ -25,17 +25,17 @@ type speaker struct {
 // revision returns the newest revision that this member understands.
 func (c *Core) revision() envelope.Revision { return c.o.Revision }
 
-// speaker returns what a peer has said lately; nil: nothing.
-func (c *Core) speaker(id raft.PeerID) *speaker {
-	for i := range c.speakers {
-		if s := &c.speakers[i]; s.id == id && !c.expired(*s) {
+// peerRevision returns what a peer has said lately; nil: nothing.
+func (c *Core) peerRevision(id raft.PeerID) *peerRevision {
+	for i := range c.revisions {
+		if s := &c.revisions[i]; s.id == id && !c.expired(*s) {
 			return s
 		}
 	}
 	return nil
 }
 
-func (c *Core) expired(s speaker) bool {
+func (c *Core) expired(s peerRevision) bool {
 	return c.now-s.heardAt > c.times.revision+c.slack()
 }
 
@@ -44,7 +44,7 @@ func (c *Core) sharedRevision(id raft.PeerID) envelope.Revision {
 	if id == c.o.ID {
 		return c.revision()
 	}
-	if s := c.speaker(id); s != nil {
+	if s := c.peerRevision(id); s != nil {
 		return min(s.understands, c.revision())
 	}
 	return envelope.Revision0
@@ -77,20 +77,20 @@ func (c *Core) noteRevision(m *raft.Message) {
 			return // these have no flags with which to say it
 		}
 	}
-	said := speaker{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
-	if s := c.speaker(m.From); s != nil {
+	said := peerRevision{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
+	if s := c.peerRevision(m.From); s != nil {
 		*s = said
 		return
 	}
 	// There is room for every member, and for as many that join or leave.
-	if c.speakers = slices.DeleteFunc(c.speakers, c.expired); len(c.speakers) < 2*raft.MaxMembers {
-		c.speakers = append(c.speakers, said)
+	if c.revisions = slices.DeleteFunc(c.revisions, c.expired); len(c.revisions) < 2*raft.MaxMembers {
+		c.revisions = append(c.revisions, said)
 	}
 }
 
-// fillMessage reports whether entries leave no room for an envelope. The limits of commands and
+// fillsMessage reports whether entries leave no room for an envelope. The limits of commands and
 // batches are older than envelopes, and stay.
-func (c *Core) fillMessage(entries []raft.Entry) bool {
+func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	bytes := envelope.MaxBytes
 	for i := range entries {
 		bytes += entries[i].FrameBytes()
@@ -98,14 +98,14 @@ func (c *Core) fillMessage(entries []raft.Entry) bool {
 	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
 }
 
-// post puts a message into its envelope, and into the output.
-func (c *Core) post(m raft.Message) {
+// emit puts a message into its envelope, and into the output.
+func (c *Core) emit(m raft.Message) {
 	if _, grant := m.Body.(*message.RequestVoteReply); c.givenUp() && !grant {
 		return
 	}
 	c.reportWallClock(m.Body)
 	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
-	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillMessage(b.Entries) {
+	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillsMessage(b.Entries) {
 		m.Envelope.Revision = envelope.Revision0
 	}
 	c.identify(&m)

@@ -56,7 +56,7 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
 		c.leaderless.gaveWay == 0 &&
 		r.term == c.term()+1 && r.last == c.tail.Last() && !r.transfer && c.mayOutdo(r.from) &&
-		c.lineup().precedes(c.o.ID, r.from) && c.fitness() == fit && c.deference() == 0
+		c.ranking().precedes(c.o.ID, r.from) && c.fitness() == fit && c.priorityDelay() == 0
 }
 
 // giveWay leaves the election to a rival that has this member's pre-vote. If both are asking, only
@@ -64,19 +64,19 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 func (c *Core) giveWay(to raft.PeerID) {
 	l, why := &c.leaderless, c.candidacy.reason
 	if why == noReason || why == leaderInvites || l.gaveWay >= maxGiveWays ||
-		c.asking() && !c.lineup().precedes(to, c.o.ID) {
+		c.asking() && !c.ranking().precedes(to, c.o.ID) {
 		return
 	}
 	l.gaveWay++
 	c.noteWentFirst(to)
-	c.pauseCandidacy(c.times.headStart + c.timerSlack() + c.turn())
+	c.pauseCandidacy(c.times.headStart + c.timerSlack() + c.electionDelay())
 }
 
 // retrySplitVote brings this candidate's next election forward, once in a term. The wait doubles
 // each time.
 func (c *Core) retrySplitVote() {
 	if l := &c.leaderless; l.splitBefore <= c.term() {
-		c.askWithin(l.splits.scale(2 * (c.allTurns() + c.turn() + c.detector.pace.RoundTrip)))
+		c.askWithin(l.splits.scale(2 * (c.allSlots() + c.electionDelay() + c.detector.pace.RoundTrip)))
 		l.splitBefore = c.term() + 1
 		l.splits.fail()
 	}

@@ -32,7 +32,7 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
-	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || c.arriving() || c.hasBacklog() {
+	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || c.arriving() || c.needsReplay() {
 		return ""
 	}
 	if c.role != Leader &&
@@ -47,9 +47,9 @@ func (c *Core) arriving() bool {
 	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
 }
 
-// tendSchemas lets a member make its schema known without waiting for a heartbeat, once for each
+// advanceSchemas lets a member make its schema known without waiting for a heartbeat, once for each
 // leader, and ends the wait of a first leader for those reports.
-func (c *Core) tendSchemas() {
+func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
 	}

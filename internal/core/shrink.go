@@ -31,10 +31,10 @@ func (c *Core) SetMaxApplyBytes(n int) { c.o.MaxApplyBytes = n }
 // lists. It may be called at any time. A follower that lags is then served from the disk.
 func (c *Core) Shrink() {
 	c.tail.Evict(c.dispatched)
-	trim(&c.promises)
+	trim(&c.heldMessages)
 	trim(&c.writes)
 	trim(&c.applying)
-	trim(&c.held.proposals)
+	trim(&c.waiting.proposals)
 	c.forwards.Shrink()
 	trim(&c.reads.waiting)
 	trim(&c.reads.inRound)

@@ -58,7 +58,7 @@ func (h *hosts) run(d time.Duration) {
 			out.Wake = nil
 			if t := h.tables[m.id]; t != nil && h.now >= t.Deadline() {
 				t.Tick(h.now, time.Unix(0, int64(h.now)), h.levels[m.id], &out)
-				for _, b := range out.Beats {
+				for _, b := range out.Messages {
 					if to := h.tables[b.Message.To]; to != nil && !h.drop(&b.Message) {
 						to.Receive(h.now, b.Message)
 					}
@@ -144,15 +144,15 @@ func TestTurnGoesOnAfterTheProbeOfAnAbsentFollower(t *testing.T) {
 	var o Output
 	h.now = leader.NextDeadline()
 	h.turn(leader).Tick(h.now)
-	_, outlook := leader.TakeAndLook(&o)
+	_, shortcuts := leader.TakeWithShortcuts(&o)
 	require.IsType(t, &message.Heartbeat{}, o.Messages[0].Body)
-	require.False(t, outlook.Drained, "the probe begins a round, and that calls for a review")
+	require.False(t, shortcuts.Drained, "the probe begins a round, and that calls for a review")
 
-	_, outlook = leader.TakeAndLook(&o)
-	require.True(t, outlook.Drained)
+	_, shortcuts = leader.TakeWithShortcuts(&o)
+	require.True(t, shortcuts.Drained)
 }
 
-func TestNothingButLivenessRestsOnTheBeat(t *testing.T) {
+func TestNothingButLivenessDependsOnHostHeartbeats(t *testing.T) {
 	h := newHosts(t, func(o *Options) { o.LeaseReads = true })
 	h.requireSleep()
 	leader, _ := h.roles()
@@ -297,7 +297,7 @@ func TestMembersOutsideHostsKeepTheGroupAwake(t *testing.T) {
 		h.drop = func(m *raft.Message) bool {
 			require.False(t, m.To == plain && m.Group == liveness.Group)
 			if b, ok := m.Body.(*message.Heartbeat); ok && h.member(m.To).o.Revision == 0 {
-				require.Zero(t, b.Bond)
+				require.Zero(t, b.Support)
 			}
 			return false
 		}
@@ -406,12 +406,12 @@ func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
 	m, refused := others[0], false
 	h.drop = func(msg *raft.Message) bool {
 		r, ok := msg.Body.(*message.HeartbeatReply)
-		refused = refused || ok && !r.Bond.Sleep
+		refused = refused || ok && !r.Support.Sleep
 		return ok
 	}
 	m.pendingBytes++
 	h.turn(leader).send(m.id, &message.Heartbeat{
-		Round: m.bond.round, Bond: message.Bond{Run: m.bond.run, Sleep: true},
+		Round: m.support.round, Support: message.Support{Run: m.support.run, Sleep: true},
 		Acked: message.Acked{Incarnation: m.incarnation(), Last: m.tail.Last()},
 	})
 	leader.pump()

@@ -31,8 +31,8 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
 	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked ||
-		c.lineup().priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
-		!c.lineup().letsLead(candidate) {
+		c.ranking().priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
+		!c.ranking().letsLead(candidate) {
 		return
 	}
 	if c.leaderless.refusedAt == 0 {
@@ -46,16 +46,16 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 func (c *Core) mustStandIn() bool {
 	l := &c.leaderless
 	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
-		l.grants.first != 0 && c.now-l.grants.first >= c.lastDeference()+c.times.standIn &&
+		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.standIn &&
 			c.now-l.grants.last < c.grantLife()
 }
 
 // grantLife is how long a grant counts: beyond the next election timer, which lag makes longer.
 func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSlack() }
 
-// lastDeference is how long the voters of the lowest rank defer to all others.
-func (c *Core) lastDeference() time.Duration {
-	return time.Duration(c.lineup().lastRank()) * c.o.ElectionTimeout
+// lastPriorityDelay is how long the voters of the lowest rank defer to all others.
+func (c *Core) lastPriorityDelay() time.Duration {
+	return time.Duration(c.ranking().lastRank()) * c.o.ElectionTimeout
 }
 
 // awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
@@ -75,12 +75,12 @@ func (c *Core) lookForIdleVoters() {
 		return
 	}
 	l := &c.leaderless
-	if l.dueAt = cmp.Or(l.dueAt, c.now); c.now < l.dueAt+c.lastDeference() || c.hosted.cutOff {
+	if l.dueAt = cmp.Or(l.dueAt, c.now); c.now < l.dueAt+c.lastPriorityDelay() || c.hosted.cutOff {
 		return
 	}
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
-		if c.lineup().letsLead(id) {
+		if c.ranking().letsLead(id) {
 			c.sendTerm(id, c.term()+1, &message.RequestVote{Pre: true, Last: c.tail.Last(), Addr: addr})
 		}
 	})
@@ -90,7 +90,7 @@ func (c *Core) lookForIdleVoters() {
 // has no entry that this member lacks. The series goes on while this member stands in.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
-	if !c.lineup().letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
+	if !c.ranking().letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
 		return
 	}
 	if g.first == 0 || c.now-g.last >= 2*c.grantLife() {
@@ -102,7 +102,7 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 // noteGrantedCandidate takes that sign back when a voter that may lead campaigns after all, with
 // this member's pre-vote. If it does not win, this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
-	if c.lineup().letsLead(id) {
+	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
@@ -115,7 +115,7 @@ func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 func (c *Core) askForStandIn() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)
-	diverged := c.lineup().priority(p) != p.Priority
+	diverged := c.ranking().priority(p) != p.Priority
 	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
 		p.Priority == raft.NeverLeader {
 		return

@@ -35,7 +35,7 @@ func (c *cluster) inLine(ids ...raft.PeerID) (line []*member) {
 		line = append(line, c.member(id))
 	}
 	slices.SortFunc(line, func(a, b *member) int {
-		if a.lineup().precedes(a.id, b.id) {
+		if a.ranking().precedes(a.id, b.id) {
 			return -1
 		}
 		return 1

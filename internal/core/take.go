@@ -15,19 +15,19 @@ func (c *Core) Take(o *Output) bool {
 	resumes := wasTransferring && !c.transferring() // the next Take does what has waited for that
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
-		c.writes = append(c.writes, writing{c.out.Write.Seq, c.now, c.room.takeGathered()})
+		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
 	}
 	c.dispatchCommitted()
 	c.out.Committed = c.box.Commit()
 	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.Steady()}
-	readableChanged := c.out.Readable != c.readable
-	c.readable = c.out.Readable
+	readableChanged := c.out.Readable != c.lastReadable
+	c.lastReadable = c.out.Readable
 	c.wasMember = c.wasMember || c.isMember()
 	full := c.room.full()
-	c.out.MakeRoom, c.wasFull = full && !c.wasFull, full
+	c.out.MakeRoom, c.diskWasFull = full && !c.diskWasFull, full
 	c.out.Situation = c.situation()
-	c.out.SituationChanged = c.out.Situation != c.seen
-	c.seen = c.out.Situation
+	c.out.SituationChanged = c.out.Situation != c.lastSituation
+	c.lastSituation = c.out.Situation
 	*o, c.out = c.out, reuse(*o)
 	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
 		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
@@ -55,11 +55,11 @@ func (c *Core) flush() {
 		c.releaseLeavers() // this member may have been paused
 	}
 	c.checkBacklog()
-	c.tendSchemas()
-	c.releaseHeld()
+	c.advanceSchemas()
+	c.releaseProposals()
 	c.search()
 	c.startReads()
-	c.trackCatchUps()
+	c.trackCatchUp()
 	c.advanceChange()
 	c.advanceTransfer()
 	if l := c.leading; l != nil {
@@ -72,7 +72,7 @@ func (c *Core) flush() {
 	c.flushLinks()
 	c.sendBatches()
 	c.tail.Release(c.dispatched)
-	c.check()
+	c.checkInvariants()
 }
 
 // dispatchCommitted hands out committed entries for applying, up to MaxApplyBytes at a time.
@@ -141,10 +141,10 @@ func (c *Core) send(to raft.PeerID, body raft.Body) {
 
 func (c *Core) sendTerm(to raft.PeerID, term raft.Term, body raft.Body) {
 	invariant.Check(to != c.o.ID && to != "", "messages go to other members")
-	if c.sign(body) && !c.incarnationDurable() {
+	if c.addIncarnation(body) && !c.incarnationDurable() {
 		return // the other side asks again
 	}
-	c.post(raft.Message{
+	c.emit(raft.Message{
 		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: term, Body: body,
 	})
 }

@@ -6,9 +6,9 @@ import "time"
 // heartbeat interval. Most bound a time without progress, so they hold for any link, disk and state
 // machine.
 type times struct {
-	// turn separates two followers that ask for pre-votes. It covers an election on a local network,
+	// slot separates two followers that ask for pre-votes. It covers an election on a local network,
 	// so the second one rarely has to ask.
-	turn time.Duration
+	slot time.Duration
 	// headStart is how long a handicapped follower leaves a suspected leader's place to others: enough
 	// for an election on any link that suits the election timeout.
 	headStart time.Duration
@@ -43,9 +43,9 @@ type times struct {
 
 	// responsive is how lately a successor must have answered. It tolerates one lost heartbeat.
 	responsive time.Duration
-	// secondThoughts is how long a member that replays lets an invitation wait. By then it has
+	// replayNotice is how long a member that replays lets an invitation wait. By then it has
 	// answered a heartbeat, so the leader knows.
-	secondThoughts time.Duration
+	replayNotice time.Duration
 	// endOfWork is how long a transfer waits for work that rests on the lease. The other half of the
 	// transfer's time is for the election.
 	endOfWork time.Duration
@@ -73,9 +73,9 @@ type times struct {
 	// recovery is how long a voter's word counts that the group was recovered. A member that is told
 	// that it was removed asks again within that time.
 	recovery time.Duration
-	// doubt is how long a member waits for the voters that it knows to say whether a stranger may
+	// peerCheck is how long a member waits for the voters that it knows to say whether a stranger may
 	// lead. If they were there, they would have answered, or elected one of them.
-	doubt time.Duration
+	peerCheck time.Duration
 	// search is how long a peer is silent before it is looked for at another address, and the time
 	// between attempts. A healthy group never dials an outdated address.
 	search time.Duration
@@ -116,7 +116,7 @@ type times struct {
 func newTimes(o *Options) times {
 	election, heartbeat := o.ElectionTimeout, o.HeartbeatInterval
 	return times{
-		turn:         election / 50,
+		slot:         election / 50,
 		headStart:    election / 2,
 		removedPause: 10 * election,
 		standIn:      3 * election,
@@ -131,22 +131,22 @@ func newTimes(o *Options) times {
 		blocked:        5 * election,
 		blockedInvited: 2 * election,
 
-		responsive:     3 * heartbeat,
-		secondThoughts: 2 * heartbeat,
-		endOfWork:      election / 2,
-		handover:       2 * election,
-		yieldPause:     10 * election,
+		responsive:   3 * heartbeat,
+		replayNotice: 2 * heartbeat,
+		endOfWork:    election / 2,
+		handover:     2 * election,
+		yieldPause:   10 * election,
 
 		revision:     2 * election,
 		clockMemory:  10 * election,
 		outsiderTerm: 10 * election,
 		saveAgain:    10 * election,
 
-		mismatch: 5 * election,
-		recovery: 30 * election,
-		doubt:    4 * election,
-		search:   election / 2,
-		move:     5 * election,
+		mismatch:  5 * election,
+		recovery:  30 * election,
+		peerCheck: 4 * election,
+		search:    election / 2,
+		move:      5 * election,
 
 		repeat:     2 * heartbeat,
 		catchUp:    10 * election,

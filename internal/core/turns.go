@@ -19,45 +19,46 @@ func (c *Core) drawTimeout() time.Duration {
 	return timeout + c.jitter(timeout)
 }
 
-// firstTurn returns how long a member waits after its start before it asks for pre-votes: hardly at
-// all, so that a group that was down elects a leader as soon as a majority is up. If there is a
-// leader, the others refuse.
-func (c *Core) firstTurn() time.Duration {
+// firstElectionDelay returns how long a member waits after its start before it asks for pre-votes:
+// hardly at all, so that a group that was down elects a leader as soon as a majority is up. If
+// there is a leader, the others refuse.
+func (c *Core) firstElectionDelay() time.Duration {
 	switch {
 	case c.alone():
 		return c.loneFounderWait()
 	case c.o.Foreign:
 		return c.drawTimeout()
 	case c.o.Links != nil:
-		return c.turn()
+		return c.electionDelay()
 	}
-	return c.jitter(c.times.turn)
+	return c.jitter(c.times.slot)
 }
 
-// turn returns how long this member lets others ask first when all have a reason at the same
-// moment. It is never 0.
-func (c *Core) turn() time.Duration {
-	wait := 1 + c.jitter(c.times.turn/4)
+// electionDelay returns how long this member lets others ask first when all have a reason at the
+// same moment. It is never 0.
+func (c *Core) electionDelay() time.Duration {
+	wait := 1 + c.jitter(c.times.slot/4)
 	for _, p := range c.configuration().Voters {
-		if p.ID != c.leader && c.lineup().precedes(p.ID, c.o.ID) {
-			wait += c.turnLength()
+		if p.ID != c.leader && c.ranking().precedes(p.ID, c.o.ID) {
+			wait += c.slotLength()
 		}
 	}
 	return wait
 }
 
-// allTurns returns the time in which every voter has its turn.
-func (c *Core) allTurns() time.Duration {
-	return time.Duration(max(len(c.configuration().Voters), 1)) * c.turnLength()
+// allSlots returns the time in which every voter has its turn.
+func (c *Core) allSlots() time.Duration {
+	return time.Duration(max(len(c.configuration().Voters), 1)) * c.slotLength()
 }
 
-func (c *Core) turnLength() time.Duration { return c.times.turn + c.timerSlack()/2 }
+func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
-// deference returns how long a member without a leader leaves elections to better ones: an election
-// timeout for each priority above its own. A member with a handicap comes after all priorities, and
-// so does one that has just failed as the leader: its log is the longest, so it would win.
-func (c *Core) deference() time.Duration {
-	line := c.lineup()
+// priorityDelay returns how long a member without a leader leaves elections to better ones: an
+// election timeout for each priority above its own. A member with a handicap comes after all
+// priorities, and so does one that has just failed as the leader: its log is the longest, so it
+// would win.
+func (c *Core) priorityDelay() time.Duration {
+	line := c.ranking()
 	own := line.merit(c.o.ID)
 	if !c.alone() && !c.mustStandIn() {
 		own.fitness = c.fitness()

@@ -12,21 +12,21 @@ import (
 // Digested reports the digest of this member's state, for a pending comparison that it has applied.
 func (c *Core) Digested(now time.Duration, d message.Digest) {
 	c.advance(now)
-	c.notes.Digested(now, d)
+	c.metadata.Digested(now, d)
 }
 
 // VerifyAfter asks for a comparison of the states at a later index than i, which is committed. The
 // result appears in the configuration.
 func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.advance(now)
-	c.notes.VerifyAfter(i)
+	c.metadata.VerifyAfter(i)
 }
 
 // DeferComparisons keeps this member from asking for a comparison, or lets it again. It still takes
 // part in those that others ask for.
 func (c *Core) DeferComparisons(now time.Duration, waits bool) {
 	c.advance(now)
-	c.notes.Defer(waits)
+	c.metadata.Defer(waits)
 }
 
 // Comparison reports whether this member would ask for a comparison now, and whether one runs.
@@ -37,7 +37,7 @@ func (c *Core) Comparison() (wanted, running bool) {
 	}
 	running = conf.Verification.Pending != 0
 	due := c.role == Leader && !running && c.now >= c.scheduledComparison()
-	return due || c.notes.WantsComparison(conf), running
+	return due || c.metadata.WantsComparison(conf), running
 }
 
 // Compared returns the index of the last comparison whose result is in the log.
@@ -48,11 +48,11 @@ func (c *Core) scheduledComparison() time.Duration {
 	if c.o.VerifyInterval <= 0 {
 		return never
 	}
-	last := c.leading.review.LastComparison(&c.notes)
+	last := c.leading.review.LastComparison(&c.metadata)
 	return last + min(c.o.VerifyInterval, never-last)
 }
 
 // verificationDue reports whether that time has come, and this member may ask.
 func (c *Core) verificationDue() bool {
-	return !c.notes.Deferred() && c.now >= c.scheduledComparison()
+	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }

@@ -15,7 +15,7 @@ import (
 // have to go back to an earlier program, because other groups of it wait for their upgrade.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	c.notes.Withhold(versions, now+2*c.times.revision) // the leader's older reports expire by then
+	c.metadata.Withhold(versions, now+2*c.times.revision) // the leader's older reports expire by then
 }
 
 // versionRises reports whether this leader expects to raise the version once it has new reports.
@@ -26,7 +26,7 @@ func (c *Core) versionRises() bool {
 		return conf.Description(p.ID).Version <= conf.Version ||
 			f != nil && f.report != nil && f.report.Allows() <= conf.Version
 	}
-	return c.notes.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
+	return c.metadata.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
 // admitVersion returns why a command that needs a version can't be taken; nil: it can.

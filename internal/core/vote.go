@@ -25,7 +25,7 @@ type voter struct {
 	leader      raft.PeerID // of the term; empty: not known
 	beforeReset raft.LogID  // last, without a recovery that still gives way: see reset_doubt.go
 
-	stranger    bool        // the candidate is no voter as far as this member knows
+	unknownPeer bool        // the candidate is no voter as far as this member knows
 	hearsLeader bool        // a leader is alive and not blocked; it may be this member
 	leads       bool        // this member is the leader
 	successor   raft.PeerID // to which it hands over
@@ -94,7 +94,7 @@ func (v *voter) byThePaper(r *voteRequest) objections {
 func (v *voter) byOurRules(r *voteRequest) (no objections) {
 	// A follower takes the candidate's word that the leader wants a successor. The leader knows.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)
-	if v.stranger {
+	if v.unknownPeer {
 		no |= notAVoter
 	}
 	if v.hearsLeader && r.term > v.term && !invited {

@@ -34,7 +34,7 @@ func TestObjections(t *testing.T) {
 			v.last, v.beforeReset = raft.LogID{Term: 5, Index: 10}, raft.LogID{Term: 4, Index: 9}
 		}},
 
-		"a stranger": {func(v *voter, _ *voteRequest) { v.stranger = true }, notAVoter, true},
+		"a stranger": {func(v *voter, _ *voteRequest) { v.unknownPeer = true }, notAVoter, true},
 		"a leader":   {func(v *voter, _ *voteRequest) { v.hearsLeader = true }, leaderIsHeard, true},
 		"a leader, and a pre-vote": {
 			func(v *voter, r *voteRequest) { v.hearsLeader, r.pre = true, true }, leaderIsHeard, false},

@@ -17,10 +17,10 @@ const lowRoom = 64 << 20
 type room struct {
 	shared   bool
 	measured atomic.Int64 // bytes that the store can take, as it last said
-	promised atomic.Int64 // bytes on their way there; only counted if the store is shared
+	reserved atomic.Int64 // bytes on their way there; only counted if the store is shared
 }
 
-func (r *room) promise(entries []raft.Entry) {
+func (r *room) reserve(entries []raft.Entry) {
 	if !r.shared {
 		return
 	}
@@ -28,13 +28,13 @@ func (r *room) promise(entries []raft.Entry) {
 	for i := range entries {
 		bytes += entries[i].FrameBytes()
 	}
-	r.promised.Add(int64(bytes))
+	r.reserved.Add(int64(bytes))
 }
 
 // settle undoes promise, once the measured room accounts for the entries.
 func (r *room) settle(bytes int64) {
 	if r.shared {
-		r.promised.Add(-bytes)
+		r.reserved.Add(-bytes)
 	}
 }
 
@@ -42,11 +42,11 @@ func (r *room) settle(bytes int64) {
 // say. The caller's own writes that are not reported yet may have used some of it.
 func (e *Engine) Room() int64 {
 	r := &e.writer.room
-	promised, measured := r.promised.Load(), r.measured.Load() // in this order it is never too high
+	reserved, measured := r.reserved.Load(), r.measured.Load() // in this order it is never too high
 	if measured == math.MaxInt64 {
 		return measured
 	}
-	return max(measured-promised, 0)
+	return max(measured-reserved, 0)
 }
 
 // measure asks the store for its room.

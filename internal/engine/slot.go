@@ -61,7 +61,7 @@ func (s *Slot) Serve(input func()) {
 
 // Write appends to the log. The member is woken when that is durable, if it awaits that.
 func (s *Slot) Write(w logmanager.Write) {
-	s.loop.engine.writer.room.promise(w.Entries)
+	s.loop.engine.writer.room.reserve(w.Entries)
 	s.seat.Write(w)
 }
 

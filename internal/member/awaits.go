@@ -31,7 +31,7 @@ func (a *Awaits) Written() bool { return a.waiting.Load()&writtenWaits == 0 }
 func (a *Awaits) Applied() bool { return a.waiting.Load()&appliedWaits == 0 }
 
 // set ends a turn.
-func (a *Awaits) set(o core.Outlook) {
+func (a *Awaits) set(o core.Shortcuts) {
 	var waiting uint32
 	if o.WrittenWaits {
 		waiting |= writtenWaits

@@ -12,7 +12,7 @@ import (
 // Dispatch takes the core's next output into o, and has the host carry it out. It reports false if
 // there was none, which ends the turn.
 func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
-	if m.outlook.Drained || !m.take(o) {
+	if m.shortcuts.Drained || !m.take(o) {
 		m.endTurn(o)
 		return false
 	}
@@ -49,7 +49,7 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 }
 
 func (m *Member[C]) take(o *core.Output) (found bool) {
-	found, m.outlook = m.core.TakeAndLook(o)
+	found, m.shortcuts = m.core.TakeWithShortcuts(o)
 	return found
 }
 
@@ -57,8 +57,8 @@ func (m *Member[C]) endTurn(last *core.Output) {
 	m.updateTenure(last) // it depends on more than the core
 	m.discardInstalled()
 	m.finishResets()
-	m.Awaits.set(m.outlook)
-	m.outlook = core.Outlook{}
+	m.Awaits.set(m.shortcuts)
+	m.shortcuts = core.Shortcuts{}
 }
 
 // changeSituation follows the core to another role, term or leader.

@@ -15,7 +15,7 @@ import (
 // still in the inputs, never in both.
 func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
 	c := m.core
-	m.outlook = core.Outlook{}
+	m.shortcuts = core.Shortcuts{}
 	c.SetWallClock(now, wall)
 	c.ReadLinks(now)
 	if in.Written > 0 {
@@ -34,7 +34,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	c.Unsaved(now, l.Unsaved)
 	c.WithholdVersions(now, l.WithheldVersions)
 	c.VerifyAfter(now, l.Verifying.After)
-	c.DeferComparisons(now, l.Verifying.Paced && l.Verifying.Turns == 0)
+	c.DeferComparisons(now, l.Verifying.Paced && l.Verifying.Permits == 0)
 	if l.Verifying.Digest.Index != m.levels.Verifying.Digest.Index {
 		c.Digested(now, l.Verifying.Digest)
 	}

@@ -59,8 +59,8 @@ type Verifying struct {
 	After  raft.Index     // a caller waits for a comparison at a later index
 	Digest message.Digest // the newest one, see [apply.Applier].Compare
 	// Paced: the member asks for a comparison only while it has one of its Host's Turns.
-	Paced bool
-	Turns int
+	Paced   bool
+	Permits int
 }
 
 // UnlimitedRoom is the room of a log that knows of no limit.

@@ -37,10 +37,10 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	outlook  core.Outlook // of this turn's last Take; zero: there was none since the last input
-	levels   Levels       // as the core knows them
-	applied  raft.Index   // likewise
-	applying apply.Work   // what the applier is to be given next
+	shortcuts core.Shortcuts // of this turn's last Take; zero: there was none since the last input
+	levels    Levels         // as the core knows them
+	applied   raft.Index     // likewise
+	applying  apply.Work     // what the applier is to be given next
 
 	minApplyBytes, maxApplyBytes int // see TrimCache
 
@@ -97,7 +97,7 @@ func (m *Member[C]) Tick(now time.Duration) bool {
 	due := now >= m.core.NextDeadline()
 	if due {
 		m.core.Tick(now)
-		m.outlook = core.Outlook{}
+		m.shortcuts = core.Shortcuts{}
 	}
 	return due
 }

@@ -21,8 +21,8 @@ func (m *Member[C]) Facts() health.Facts {
 	}
 }
 
-// Outline is [core.Core.Outline].
-func (m *Member[C]) Outline() core.Outline { return m.core.Outline() }
+// Summary is [core.Core.Summary].
+func (m *Member[C]) Summary() core.Summary { return m.core.Summary() }
 
 // SeesWrongClock is [core.Core.SeesWrongClock].
 func (m *Member[C]) SeesWrongClock() bool { return m.core.SeesWrongClock() }

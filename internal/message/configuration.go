@@ -108,23 +108,23 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
-// CopyNotes gives a configuration the version of an earlier one, and what that says about the
+// CopyMetadata gives a configuration the version of an earlier one, and what that says about the
 // members that remain: their descriptions and schemas, and how their states compared.
-func CopyNotes(next, before *raft.Configuration) {
+func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)
 		return !member
 	}
-	notes := before.Clone()
-	v := &notes.Verification
+	earlier := before.Clone()
+	v := &earlier.Verification
 	for _, list := range [...]*[]raft.PeerID{&v.Agreed, &v.Diverged, &v.Disputed} {
 		*list = slices.DeleteFunc(*list, gone)
 	}
-	next.Version, next.Verification = notes.Version, *v
-	next.Descriptions = slices.DeleteFunc(notes.Descriptions,
+	next.Version, next.Verification = earlier.Version, *v
+	next.Descriptions = slices.DeleteFunc(earlier.Descriptions,
 		func(d raft.Description) bool { return gone(d.ID) })
 	next.Schemas = nil
-	for _, s := range notes.Schemas {
+	for _, s := range earlier.Schemas {
 		if s.Members = slices.DeleteFunc(s.Members, gone); len(s.Members) > 0 {
 			next.Schemas = append(next.Schemas, s)
 		}

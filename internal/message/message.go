@@ -85,9 +85,9 @@ type Heartbeat struct {
 	Fresh Freshness
 	// Acked is what the follower has acknowledged to this leader. Renew: it lacks that, so it must
 	// give its directory a new incarnation.
-	Acked Acked
-	Renew bool
-	Bond  Bond
+	Acked   Acked
+	Renew   bool
+	Support Support
 }
 
 // Pace is what a follower needs to judge the silence of its leader.
@@ -137,7 +137,7 @@ type HeartbeatReply struct {
 	// Replaying: its state machine is far behind, so it should not lead yet.
 	Replaying bool
 	Wall      uint64 // the follower's wall clock, see [raft.EncodeTime]; 0: it does not say
-	Bond      Bond
+	Support   Support
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }

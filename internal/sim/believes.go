@@ -49,9 +49,9 @@ func (m *member) assured() bool {
 		})
 }
 
-// believesStrangers reports whether docs/internals/TRUST.md lists the member among those that
+// acceptsUnknownPeers reports whether docs/internals/TRUST.md lists the member among those that
 // believe a non-member.
-func (m *member) believesStrangers() bool {
+func (m *member) acceptsUnknownPeers() bool {
 	s := &m.Status
 	switch {
 	case !m.Configuration().Founded() || !s.Configuration.Founded(): // it never had a leader

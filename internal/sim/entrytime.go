@@ -37,11 +37,11 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 		t := e.Time.Add(-time.Second - max(c.swarm.Election, m.LongestTimeout))
 		conf := &m.Status.Configuration // it is not in force for its own entry
 		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
-		vouched := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
+		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
-			vouched = vouched || other.everReportedNothing || other != m && other.shown.covers(c.now, t)
+			confirmed = confirmed || other.everReportedNothing || other != m && other.shown.covers(c.now, t)
 		}
-		c.check(vouched, groupTime, "m%d gives entry %d a time that only its own clock shows: %v",
+		c.check(confirmed, groupTime, "m%d gives entry %d a time that only its own clock shows: %v",
 			m.Index, e.Index, e.Time)
 		c.entryTimes.raise(c.now, e.Time)
 	}

@@ -19,32 +19,32 @@ import (
 // host is a machine with a member of each group. They share its process, clocks, log and
 // connections. The shard, the beat and the log are those of node.Host; its goroutines are events.
 type host struct {
-	s           *site
-	index       int
-	draw        *swarm.Stream
-	members     []*member // by group
-	volume      *storage.Volume
-	connections []connection // to each host
-	beatLinks   []*link      // likewise
-	sleepless   bool         // it exchanges no beats, like a process that calls node.Start
-	life        uint64       // rises with each boot and each crash
+	s             *site
+	index         int
+	draw          *swarm.Stream
+	members       []*member // by group
+	volume        *storage.Volume
+	connections   []connection // to each host
+	livenessLinks []*link      // likewise
+	sleepless     bool         // it exchanges no beats, like a process that calls node.Start
+	life          uint64       // rises with each boot and each crash
 	process
 }
 
 // process is what a host loses in a crash.
 type process struct {
-	shard    *shard.Shard[*member] // nil while the host is down
-	writes   shard.Batch[*member]
-	beat     *liveness.Table // nil if the host is down or sleepless
-	beats    liveness.Output
-	shedding shard.Shedding
-	heard    map[raft.PeerID]lastBeat // for the checkers; looked up, never ranged over
+	shard          *shard.Shard[*member] // nil while the host is down
+	writes         shard.Batch[*member]
+	liveness       *liveness.Table // nil if the host is down or sleepless
+	livenessOutput liveness.Output
+	shedding       shard.Shedding
+	heard          map[raft.PeerID]lastHeartbeat // for the checkers; looked up, never ranged over
 
-	turnAt, beatAt time.Duration // the virtual times of the two timers; 0: not set
-	stuck          bool          // the shard takes no turns, while the beat goes on
-	paused         bool
-	resumeAt       time.Duration
-	deferred       []func() // events that came while it was paused
+	turnAt, livenessAt time.Duration // the virtual times of the two timers; 0: not set
+	stuck              bool          // the shard takes no turns, while the beat goes on
+	paused             bool
+	resumeAt           time.Duration
+	deferred           []func() // events that came while it was paused
 }
 
 func newHost(s *site, index, machines int) *host {
@@ -130,7 +130,7 @@ func (h *host) boot() {
 	h.life++
 	h.note("host boots")
 	h.volume.Open()
-	h.shard, h.heard = new(shard.Shard[*member]), map[raft.PeerID]lastBeat{}
+	h.shard, h.heard = new(shard.Shard[*member]), map[raft.PeerID]lastHeartbeat{}
 	offset := h.draw.Between(time.Millisecond, time.Hour)
 	for _, m := range h.members {
 		m.offset = offset
@@ -149,12 +149,12 @@ func (h *host) boot() {
 	}
 	m := h.timekeeper()
 	o := &m.c.swarm.Limits
-	h.beat = liveness.New(h.clock(), liveness.Options{
+	h.liveness = liveness.New(h.clock(), liveness.Options{
 		Cluster: o.Cluster, ID: m.ID, Addr: m.addr, Run: uint32(h.draw.Pcg.Uint64()) | 1,
 		ElectionTimeout: o.ElectionTimeout, HeartbeatInterval: o.HeartbeatInterval,
 		SuspicionTimeout: o.SuspicionTimeout,
 	})
-	h.armBeat()
+	h.armLiveness()
 }
 
 // admits reports whether a member can start now. If not, it will be started later.
@@ -218,8 +218,8 @@ func (h *host) wake(m *member) {
 	h.armTurn()
 }
 
-func (h *host) armTurn() { h.arm(&h.turnAt, h.shard.Deadline(), h.turn) }
-func (h *host) armBeat() { h.arm(&h.beatAt, h.beat.Deadline(), h.tick) }
+func (h *host) armTurn()     { h.arm(&h.turnAt, h.shard.Deadline(), h.turn) }
+func (h *host) armLiveness() { h.arm(&h.livenessAt, h.liveness.Deadline(), h.tick) }
 
 func (h *host) turn() {
 	if h.stuck {
@@ -247,17 +247,18 @@ func (h *host) tick() {
 		m.shown.raise(h.s.now, wall)
 	}
 	lag := max(h.volume.Lag(), now-h.shard.Deadline())
-	h.beat.Tick(now, wall, liveness.Levels{Lag: lag, DiskFull: core.Full(h.volume.Room())}, &h.beats)
-	for i := range h.beats.Beats {
-		h.send(h.beats.Beats[i].Addr, &h.beats.Beats[i].Message)
+	levels := liveness.Levels{Lag: lag, DiskFull: core.Full(h.volume.Room())}
+	h.liveness.Tick(now, wall, levels, &h.livenessOutput)
+	for i := range h.livenessOutput.Messages {
+		h.send(h.livenessOutput.Messages[i].Addr, &h.livenessOutput.Messages[i].Message)
 	}
-	for _, g := range h.beats.Wake {
+	for _, g := range h.livenessOutput.Wake {
 		if m := h.member(g); m.up() {
 			m.note("woken")
 			m.arrived()
 		}
 	}
-	h.armBeat()
+	h.armLiveness()
 }
 
 // send encodes a beat or a message of a group, and puts it on its link.
@@ -268,33 +269,34 @@ func (h *host) send(addr string, msg *raft.Message) {
 	}
 	data := transport.Encode(nil, msg)
 	if msg.Group == liveness.Group {
-		h.beatLinks[to.index].send(data, laneOf(msg), to.receiveBeat)
+		h.livenessLinks[to.index].send(data, laneOf(msg), to.receiveHeartbeat)
 		return
 	}
 	l := h.member(msg.Group).c.links[h.index*len(h.s.hosts)+to.index]
 	l.send(data, laneOf(msg), l.deliver)
 }
 
-func (h *host) receiveBeat(data []byte) {
+func (h *host) receiveHeartbeat(data []byte) {
 	c := h.s.first()
 	c.check(!h.sleepless, "codec", "m%d gets a beat, which it does not understand", h.index)
 	switch {
 	case h.paused:
-		h.deferred = append(h.deferred, func() { h.receiveBeat(data) })
-	case h.beat != nil:
+		h.deferred = append(h.deferred, func() { h.receiveHeartbeat(data) })
+	case h.liveness != nil:
 		msg, err := transport.Decode(data)
 		c.check(err == nil, "codec", "decode a beat: %v", err)
-		if b, ok := msg.Body.(*message.Beat); ok {
-			h.noteBeat(c.member(msg.From), b)
+		if b, ok := msg.Body.(*message.HostHeartbeat); ok {
+			h.noteHeartbeat(c.member(msg.From), b)
 		}
-		h.beat.Receive(h.clock(), msg)
-		h.armBeat()
+		h.liveness.Receive(h.clock(), msg)
+		h.armLiveness()
 	}
 }
 
 // streamEnded reports the end of a peer's connection to the beat or, without one, to each member.
 func (h *host) streamEnded(
-	peer *member, toBeat func(*liveness.Table, time.Duration, raft.PeerID), toCore decide.StreamInput,
+	peer *member, toLiveness func(*liveness.Table, time.Duration, raft.PeerID),
+	toCore decide.StreamInput,
 ) {
 	h.after(0, func() {
 		h.note("stream ends", uint64(peer.Index))
@@ -303,12 +305,12 @@ func (h *host) streamEnded(
 				m.streamEvent(toCore, peer)
 			}
 		}
-		if h.beat != nil {
+		if h.liveness != nil {
 			last := h.heard[peer.ID]
 			last.goodUntil = 0
 			h.heard[peer.ID] = last
-			toBeat(h.beat, h.clock(), peer.ID)
-			h.armBeat()
+			toLiveness(h.liveness, h.clock(), peer.ID)
+			h.armLiveness()
 		}
 	})
 }

@@ -52,7 +52,7 @@ func (m *member) takeSeat(o *core.Options) {
 	}
 	o.NeverFounds = o.NeverFounds || m.LostBefore()
 	m.snapshots.Applier.Compare = m.digest
-	if t := m.host.beat; t != nil {
+	if t := m.host.liveness; t != nil {
 		m.links = t.Join(o.Group)
 		o.Links = m.links
 	}

@@ -93,7 +93,7 @@ func (h *hostile) act() {
 // the commands of a learner, which are committed.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
-	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.believesStrangers()) {
+	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {
 		return false
 	}
 	p, ok := msg.Body.(*message.Propose)

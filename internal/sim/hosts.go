@@ -71,8 +71,8 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	for from, h := range s.hosts {
 		for to := range machines {
 			l := newLink(s.first(), from, to)
-			l.beats, l.draw = true, swarm.NewStream(c.Seed, 9300+uint64(from*16+to))
-			h.beatLinks = append(h.beatLinks, l)
+			l.betweenHosts, l.draw = true, swarm.NewStream(c.Seed, 9300+uint64(from*16+to))
+			h.livenessLinks = append(h.livenessLinks, l)
 		}
 		h.sleepless = w.Sleepless>>from&1 == 1
 		h.boot()

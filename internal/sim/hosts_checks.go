@@ -16,12 +16,12 @@ import (
 
 // The invariants of groups that share hosts. Those of their log are in package storage.
 const (
-	beatsProveNothing = "I90 nothing rests on a beat"
-	noFalseSleep      = "I91 no sleep without a leader"
-	catchesUp         = "I92 a group recovers without a call"
-	fallsSilent       = "I93 an idle group falls silent"
-	failsAlone        = "I94 a group fails alone"
-	sleepingVerdict   = "I95 the verdict on a sleeping group is true"
+	livenessProvesNothing = "I90 nothing rests on a beat"
+	noFalseSleep          = "I91 no sleep without a leader"
+	catchesUp             = "I92 a group recovers without a call"
+	fallsSilent           = "I93 an idle group falls silent"
+	failsAlone            = "I94 a group fails alone"
+	sleepingVerdict       = "I95 the verdict on a sleeping group is true"
 )
 
 // notice is how many election timeouts a member may take to notice what has happened elsewhere.
@@ -41,43 +41,44 @@ func (m *member) checkConfirmed(o *op, lease bool) {
 		return
 	}
 	m.noteAlone()
-	m.c.check(m.heardAt >= o.Start, beatsProveNothing,
+	m.c.check(m.heardAt >= o.Start, livenessProvesNothing,
 		"m%d of %s serves read %d, and has not heard its group since", m.Index, m.label, o.Serial)
 }
 
 // checkLease is I90 for leases: each ends within an election timeout of the group's last message.
 func (m *member) checkLease() {
 	if m.noteAlone(); m.c.now-m.heardAt > m.c.swarm.Election {
-		m.c.check(!m.holdsLease(), beatsProveNothing,
+		m.c.check(!m.holdsLease(), livenessProvesNothing,
 			"m%d of %s has a lease, and last heard its group at %v", m.Index, m.label, m.heardAt)
 	}
 }
 
-// lastBeat is the newest beat of a peer.
-type lastBeat struct {
-	message.Beat
+// lastHeartbeat is the newest beat of a peer.
+type lastHeartbeat struct {
+	message.HostHeartbeat
 	goodUntil time.Duration // it rules out silence; 0: the peer is stalled, or does not hear this host
 	// Runs have no order. So a late beat of an ended process may pass for a restart, until it is
 	// followed by silence.
 	ghostUntil time.Duration
 }
 
-// noteBeat extends I34 to followers that go by the beat: it counts as a heartbeat of their leader.
-func (h *host) noteBeat(from *member, b *message.Beat) {
-	good := b.Hears == h.beat.Self().Run && !b.Stalled
+// noteHeartbeat extends I34 to followers that go by the beat: it counts as a heartbeat of their
+// leader.
+func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
+	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
 	if last := h.heard[from.ID]; b.Run == last.Run && b.Seq <= last.Seq {
 		return
 	}
-	next := lastBeat{Beat: *b, ghostUntil: h.heard[from.ID].ghostUntil}
-	if t := from.host.beat; t == nil || t.Self().Run != b.Run {
+	next := lastHeartbeat{HostHeartbeat: *b, ghostUntil: h.heard[from.ID].ghostUntil}
+	if t := from.host.liveness; t == nil || t.Self().Run != b.Run {
 		next.ghostUntil = h.s.now + 2*h.s.election
 	} else if good && !from.c.history.Excuse(checkers.LateBeat, h.s.now < next.ghostUntil) {
 		next.goodUntil = h.s.now + from.c.swarm.Limits.SuspicionTimeout*9/10
 	}
 	h.heard[from.ID] = next
 	for _, m := range h.members {
-		if m.Status.Vouched && m.Status.Leader == from.ID {
+		if m.Status.LeaderLive && m.Status.Leader == from.ID {
 			m.c.history.HearsHost(m.Member)
 		}
 	}
@@ -125,7 +126,7 @@ func (m *member) misled() bool {
 
 // idle reports whether no timer of the member would soon look for a leader or a quorum.
 func (m *member) idle() bool {
-	return m.Status.Asleep || m.Status.Vouched ||
+	return m.Status.Asleep || m.Status.LeaderLive ||
 		m.machine.Deadline()-m.clock() > notice*m.c.swarm.Election
 }
 

@@ -119,7 +119,7 @@ var (
 		{name: "kill", begin: func(m *member) {
 			m.host.crash(false, never)
 			for _, i := range m.c.others(m.Index) {
-				m.host.beatLinks[i].disconnect()
+				m.host.livenessLinks[i].disconnect()
 			}
 		}},
 		{name: "pause", begin: func(m *member) { m.host.pause(never) }},

@@ -30,11 +30,11 @@ var claimMutants = []mutant{
 	{"a member whose log has no configuration reports that it was removed", "internal/core/removed.go",
 		[][2]string{{"&& i > 0 && i <=", "&& i <="}}},
 	{"a non-member is followed as leader", "internal/core/identity_authority.go", [][2]string{
-		{"c.inquire(m); !c.mayCommand(m.From) {", "c.inquire(m); false {"}}},
+		{"c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {", "c.checkUnknownPeer(m); false {"}}},
 	{"a non-member can raise the term", "internal/core/identity_authority.go", [][2]string{
 		{"if !c.mayRaiseTerm(m.From) {", "if false {"}}},
 	{"a non-member gets votes", "internal/core/vote.go", [][2]string{
-		{"if v.stranger {", "if false {"}}},
+		{"if v.unknownPeer {", "if false {"}}},
 }
 
 // claimScripted are found by a scenario.

@@ -9,15 +9,15 @@ var electionMutants = []mutant{
 // electionScripted are found by a scenario: they cost time or elections, which faults excuse.
 var electionScripted = []mutant{
 	{"silence raises no suspicion", "internal/core/heartbeat.go", [][2]string{
-		{"beat.Pace = c.pace(p)", ""}}},
+		{"heartbeat.Pace = c.pace(p)", ""}}},
 	{"a suspicion ends the promise of a lease", "internal/core/lease.go", [][2]string{
-		{"if c.now >= p.until {", "if c.now >= p.until || c.detector.verdict == suspected {"}}},
+		{"if c.now >= p.until {", "if c.now >= p.until || c.detector.state == suspected {"}}},
 	{"a new leader keeps a false alarm to itself", "internal/core/pace.go", [][2]string{
 		{"c.detector.lateness.at(c.now)", "0"}}},
 	{"a late heartbeat teaches nothing", "internal/core/detector.go", [][2]string{
 		{"latenessMargin*max(", "0*max("}}},
 	{"a reset is taken for a death", "internal/core/candidacy.go", [][2]string{
-		{"c.detector.excuse()", ""}}},
+		{"c.detector.expectReconnect()", ""}}},
 	{"rivals don't give way", "internal/core/rivals.go", [][2]string{
 		{"c.giveWay(r.from)", ""}}},
 	{"rivals that have given way campaign", "internal/core/election.go", [][2]string{
@@ -27,7 +27,7 @@ var electionScripted = []mutant{
 	{"a better member holds back every pre-vote", "internal/core/rivals.go", [][2]string{
 		{"!slices.Contains(c.leaderless.outdone, rival) &&", "!slices.Contains([]int{}, 0) &&"}}},
 	{"bytes that move are no progress", "internal/core/blocked.go", [][2]string{
-		{"p != nil && c.awaits(p) {", "p != nil && false {"}}},
+		{"p != nil && c.commitAwaits(p) {", "p != nil && false {"}}},
 	{"leadership is handed to a member that replays", "internal/core/fitness.go", [][2]string{
 		{"return p.replies.replaying ||", "return false &&"}}},
 }

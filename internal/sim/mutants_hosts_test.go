@@ -13,10 +13,10 @@ var hostScripted = []mutant{
 		"internal/core/metadata/own.go", [][2]string{
 			{"return now < o.tellUntil &&", "return false &&"}}},
 	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
-		{"c.notes.Defer(waits)", ""}}},
+		{"c.metadata.Defer(waits)", ""}}},
 	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
 		{"\tslept, rested :=",
-			"\tif c.vouchedQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
+			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
 	{"on a host, each write puts off the next round", "internal/core/rest.go", [][2]string{
 		{"\tif pause < c.times.rest {", "\tif c.planRest(); pause < c.times.rest {"}}},
 	{"on a host, a leader never rests", "internal/core/rest.go", [][2]string{
@@ -36,10 +36,10 @@ var hostScripted = []mutant{
 	{"on a host, the commit index is announced twice", "internal/core/announce.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
 	{"on a host, the beat acknowledges entries", "internal/core/sleep.go", [][2]string{
-		{"\tc.keepSpeaker(p.ID)\n",
-			"\tc.keepSpeaker(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
+		{"\tc.keepRevision(p.ID)\n",
+			"\tc.keepRevision(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
 	{"on a host, a leader sleeps without a quorum", "internal/core/sleep.go", [][2]string{
-		{"objects) && c.vouchedQuorum() &&", "objects) &&"}}},
+		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/sleep.go", [][2]string{
 		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
 	{"on a host, a leader sleeps on a lost probe", "internal/core/sleep.go", [][2]string{
@@ -49,17 +49,17 @@ var hostScripted = []mutant{
 	{"on a host, a follower waits for heartbeats for ever", "internal/core/bond.go", [][2]string{
 		{"case !b.agreed:", "case false:"}}},
 	{"on a host, an empty member agrees to an old offer of sleep", "internal/core/bond.go",
-		[][2]string{{"h.Bond.Sleep && known &&", "h.Bond.Sleep && (known || true) &&"}}},
+		[][2]string{{"h.Support.Sleep && known &&", "h.Support.Sleep && (known || true) &&"}}},
 	{"on a host, a member trusts a leader that it can't answer", "internal/core/bond.go",
 		[][2]string{{" && reaches {", " && (reaches || true) {"}}},
 	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
-		{"return !b.absent && (!b.vouched ||", "return (!b.vouched ||"}}},
+		{"return !b.absent && (!b.live ||", "return (!b.live ||"}}},
 	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{
 		{"min(c.probeAbsent(), ", "min("}}},
 	{"on a host, a leader misses the pings before it sleeps", "internal/core/sleep.go", [][2]string{
 		{"\tc.observeLink(p) //", "\t//"}}},
 	{"on a host, an overtaken heartbeat starts a campaign", "internal/core/candidacy.go", [][2]string{
-		{"case round < c.bond.round:", "case false:"}}},
+		{"case round < c.support.round:", "case false:"}}},
 	{"on a host, a former learner keeps asking", "internal/core/links.go", [][2]string{
 		{"return !member && !c.electable()", "return !member && false"}}},
 	{"on a host, a beat counts that can't be answered", "internal/core/liveness/peer.go", [][2]string{
@@ -69,7 +69,7 @@ var hostScripted = []mutant{
 	{"on a host, a hung disk puts off every doubt", "internal/core/liveness/digest.go", [][2]string{
 		{"if !t.Self().Stalled {", "if true {"}}},
 	{"on a host, a member that ends keeps its bonds", "internal/core/liveness/links.go", [][2]string{
-		{"\tl.SetTies(nil)\n", ""}}},
+		{"\tl.SetWatches(nil)\n", ""}}},
 	{"on a host, a silent peer is never given up", "internal/core/liveness/peer.go", [][2]string{
 		{"if p.heard && t.now >= p.silentAt {", "if p.silentAt = t.now + time.Minute; false {"}}},
 	{"on a host, a link is up although the peer is deaf",

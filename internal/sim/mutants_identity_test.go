@@ -21,7 +21,7 @@ var identityScripted = []mutant{
 	{"a lone founder serves beside its old group", "internal/core/identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",
-		[][2]string{{" || c.outwaited(id)", ""}}},
+		[][2]string{{" || c.acceptsUnknownPeer(id)", ""}}},
 	{"a majority waits for voters that are gone", "internal/core/identity_doubt.go", [][2]string{
 		{"return !c.o.StrictMembership || ", "return "}}},
 	{"a strict member believes a stranger", "internal/core/identity_doubt.go", [][2]string{

@@ -3,13 +3,13 @@ package sim
 // lostMutants are defects that matter when a member restarts with an empty directory.
 var lostMutants = []mutant{
 	{"an acknowledgement from a lost log counts", "internal/core/replicate.go", [][2]string{
-		{"c.standing(id) == counts {", "c.standing(id) != mustRenew {"}}},
+		{"c.voteStatus(id) == counts {", "c.voteStatus(id) != mustRenew {"}}},
 	{"a vote from a lost log counts", "ballotbox/ballot.go", [][2]string{
 		{"return granted && c.Counts(id, n)", "return granted && n != 0"}}},
 	{"a voter's directory is replaced in a single step", "internal/core/incarnation.go",
 		[][2]string{
 			{"case listed == 0 && c.caughtUp(p):", "case c.caughtUp(p):"},
-			{"invariant.Check(was == 0 || sameDirectory(n.Number, was),", "invariant.Check(true,"}}},
+			{"invariant.Check(was == 0 || sameDataDir(n.Number, was),", "invariant.Check(true,"}}},
 	{"a voter that lost its log never gets its vote back", "internal/core/incarnation.go", [][2]string{
 		{"case listed == 0 && c.caughtUp(p):", "case false:"}}},
 	{"a member that lost its log campaigns", "internal/core/fitness.go", [][2]string{
@@ -17,7 +17,7 @@ var lostMutants = []mutant{
 	{"a change begins although too many of its voters lost their logs",
 		"internal/core/change.go", [][2]string{
 			{"c.awaitNewVoters(ch); !ready", "true, error(nil); !ready"},
-			{"if c.standing(p.ID).suspended() && !slices", "if false && !slices"}}},
+			{"if c.voteStatus(p.ID).suspended() && !slices", "if false && !slices"}}},
 	{"a member with a new disk is rejected for its first peers",
 		"internal/core/identity.go", [][2]string{
 			{" && !c.dropFirstPeers(m),", ","}}},
@@ -30,14 +30,14 @@ var lostScripted = []mutant{
 	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
 		[][2]string{{"if b.Renew && same", "if false && same"}}},
 	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",
-		[][2]string{{"c.standing(from) == mustRenew {", "false {"},
-			{"c.standing(id) == counts {", "c.standing(id) != unlisted {"}}},
+		[][2]string{{"c.voteStatus(from) == mustRenew {", "false {"},
+			{"c.voteStatus(id) == counts {", "c.voteStatus(id) != unlisted {"}}},
 	{"a reply from a lost log confirms reads", "internal/core/heartbeat.go", [][2]string{
-		{"p != nil && c.standing(id) == counts {", "p != nil {"}}},
+		{"p != nil && c.voteStatus(id) == counts {", "p != nil {"}}},
 	{"a second group is founded while the voter with data restarts",
 		"internal/core/identity_founding.go", [][2]string{
 			{"if !b.Granted { // it has", "if false { // it has"},
-			{"c.founding.majorityAt = max(c.founding.majorityAt, c.consentDue())", ""}}},
+			{"c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())", ""}}},
 	{"a second group is founded although a voter has data",
 		"internal/core/election.go", [][2]string{
 			{"c.noteFoundingAnswer(from, b)",

@@ -84,7 +84,7 @@ var memberScripted = []mutant{
 		{"invited := r.transfer &&", "invited := r.transfer && r.pre &&"}}},
 	{"a follower stops following when a stream breaks",
 		"internal/core/candidacy.go", [][2]string{
-			{"c.plan(leaderSuspected, c.now+c.turn())",
+			{"c.plan(leaderSuspected, c.now+c.electionDelay())",
 				"c.setRole(Follower, \"\", nil)"}}},
 	{"a removed member is not sent its removal", "internal/core/change.go", [][2]string{
 		{"c.leading.leavers = append(c.leading.leavers, leaver{peer: p})", ""}}},
@@ -101,7 +101,7 @@ var memberScripted = []mutant{
 			"\t\tc.tail.Truncate(i)\n\t}\n\tc.abortInstall()"}}},
 	{"a broken stream is ignored",
 		"internal/core/candidacy.go", [][2]string{
-			{"c.plan(leaderSuspected, c.now+c.turn())",
+			{"c.plan(leaderSuspected, c.now+c.electionDelay())",
 				""}}},
 	{"a blocked leader does not report it", "internal/core/heartbeat.go", [][2]string{
 		{"Blocked: c.blocked(),", ""}}},

@@ -16,13 +16,13 @@ var programScripted = []mutant{
 	{"a new group takes commands before it knows the schemas", "internal/core/role.go", [][2]string{
 		{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
 	{"the schema of a member that is down does not count", "internal/core/schema.go", [][2]string{
-		{`p != nil && p.schema != ""`, `p != nil && (p.schema != "" || c.speaker(id) == nil)`}}},
+		{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.peerRevision(id) == nil)"}}},
 	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
-		{"ballotbox.Agreed(conf, witness)", "witness(p.ID)"}}},
+		{"ballotbox.Agreed(conf, confirms)", "confirms(p.ID)"}}},
 	{"a diverged member is a witness", "internal/core/metadata/compare.go", [][2]string{
 		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
 	{"a diverged member offers its snapshot", "internal/core/diverged.go", [][2]string{
-		{"max(c.leading.earlierLifeEnd, c.soundFrom())", "c.leading.earlierLifeEnd"}}},
+		{"max(c.leading.earlierLifeEnd, c.divergenceEnd())", "c.leading.earlierLifeEnd"}}},
 	{"a member that was cleared offers its old snapshot", "internal/core/diverged.go", [][2]string{
 		{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/metadata/compare.go", [][2]string{

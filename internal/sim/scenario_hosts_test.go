@@ -86,10 +86,10 @@ func TestScenarioHostsLoseTheOfferToSleep(t *testing.T) {
 		g, terms, lost := s.first(), s.terms(), 0
 		s.loses = func(msg *raft.Message) bool {
 			b, ok := msg.Body.(*message.Heartbeat)
-			if ok && b.Bond.Sleep {
+			if ok && b.Support.Sleep {
 				lost++
 			}
-			return ok && b.Bond.Sleep && lost <= 4
+			return ok && b.Support.Sleep && lost <= 4
 		}
 		g.writeOne(g.leader())
 		s.elapse(notice * s.election)
@@ -134,7 +134,7 @@ func TestScenarioHostsHearAnOldHeartbeat(t *testing.T) {
 			var old []byte
 			s.loses = func(msg *raft.Message) bool {
 				b, ok := msg.Body.(*message.Heartbeat)
-				if ok && msg.To == m.ID && old == nil && b.Round != 0 && b.Bond.Sleep == v.sleep {
+				if ok && msg.To == m.ID && old == nil && b.Round != 0 && b.Support.Sleep == v.sleep {
 					if b.Addr = ""; v.addr {
 						b.Addr = l.addr
 					}
@@ -185,12 +185,12 @@ func TestScenarioHostsWakeAtAPace(t *testing.T) {
 			return g.leader().host == h
 		})
 		for _, i := range s.first().others(h.index) {
-			s.hosts[i].beatLinks[h.index].disconnect()
+			s.hosts[i].livenessLinks[h.index].disconnect()
 		}
 		h.pause(s.election)
 		until := s.now + 3*s.election
 		for s.first().step(until) {
-			first = cmp.Or(first, len(h.beats.Wake)) // later batches grow, if nothing lags
+			first = cmp.Or(first, len(h.livenessOutput.Wake)) // later batches grow, if nothing lags
 		}
 		require.Positive(t, first)
 		s.first().check(first < len(s.groups), "I31 bounds", "%d groups are woken at once", first)
@@ -351,7 +351,7 @@ func TestScenarioHostsForgetTwoMembers(t *testing.T) {
 func TestScenarioHostsForgetAFullDisk(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		s.loses = func(msg *raft.Message) bool {
-			if r, ok := msg.Body.(*message.HeartbeatReply); ok && r.Bond.Sleep {
+			if r, ok := msg.Body.(*message.HeartbeatReply); ok && r.Support.Sleep {
 				r.DiskFull, s.loses = true, nil
 			}
 			return false
@@ -376,10 +376,10 @@ func TestScenarioHostsDoubtOnAHungDisk(t *testing.T) {
 		l, m, _ := roles(s.first())
 		s.begin(hungDisk, m)
 		s.elapse(6 * s.election)
-		require.True(t, m.Status.Vouched)
+		require.True(t, m.Status.LeaderLive)
 		l.stop(never)
 		s.elapse(4 * s.election)
-		m.c.check(!m.Status.Vouched, noFalseSleep, "m%d still relies on its leader", m.Index)
+		m.c.check(!m.Status.LeaderLive, noFalseSleep, "m%d still relies on its leader", m.Index)
 	})
 }
 
@@ -389,7 +389,7 @@ func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
 		l, m, _ := roles(s.first())
 		var last []byte
 		s.loses = func(msg *raft.Message) bool {
-			if _, ok := msg.Body.(*message.Beat); ok && msg.From == m.ID && msg.To == l.ID {
+			if _, ok := msg.Body.(*message.HostHeartbeat); ok && msg.From == m.ID && msg.To == l.ID {
 				last = transport.Encode(nil, msg)
 			}
 			return false
@@ -399,7 +399,7 @@ func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
 		s.begin(powerLoss, m)
 		l.host.crash(false, never)
 		l.host.boot()
-		l.host.receiveBeat(last)
+		l.host.receiveHeartbeat(last)
 		s.settle()
 		s.first().askTransfer(s.first().leader(), l.ID)
 		s.elapse(3 * s.election)

@@ -90,7 +90,7 @@ func TestScenarioHostsRestThroughABlip(t *testing.T) {
 			return msg.To == l.ID && msg.Group == liveness.Group || asks && msg.To != l.ID
 		}
 		for _, i := range g.others(l.Index) {
-			s.hosts[i].beatLinks[l.Index].disconnect()
+			s.hosts[i].livenessLinks[l.Index].disconnect()
 		}
 		s.elapse(s.election / 2)
 		s.loses = nil

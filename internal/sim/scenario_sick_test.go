@@ -70,7 +70,7 @@ func TestScenarioHostsTakeTurnsToCompare(t *testing.T) {
 		}
 		m.levels.Verifying.Paced, m.levels.Verifying.After = true, g.history.Commit()
 		g.check(!compared(), "I31 bounds", "m%d compares states without a turn", m.Index)
-		m.levels.Verifying.Turns = 1
+		m.levels.Verifying.Permits = 1
 		g.check(compared(), "I33 convergence", "m%d has a turn, and no comparison", m.Index)
 	})
 }

@@ -20,7 +20,7 @@ var omissions = []omission{
 	}},
 	{why: "it is an output, or is only reported", fields: []string{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
-		"core.Core.readable", "core.Core.observer", "core.Core.refused", "core.Core.refusals",
+		"core.Core.lastReadable", "core.Core.observer", "core.Core.refused", "core.Core.refusals",
 		"core.roleState.appendCommit", "core.follower.seen",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{
@@ -34,13 +34,13 @@ var omissions = []omission{
 		"raft.Entry.Time", "raft.Entry.sum", "core.Core.clocks", "clock.Wall.driftedAt",
 	}},
 	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
-		"core.Core.fresh", "core.leadership.inquiry", "replicator.Progress.Clock",
+		"core.Core.fresh", "core.leadership.freshness", "replicator.Progress.Clock",
 		"replicator.Progress.Inquiry", "replicator.Progress.FreshClock",
 		"replicator.Progress.FreshIndex",
 	}},
 	{why: "no member changes its revision, address or description, or diverges", fields: []string{
-		"core.Core.speakers", "core.Core.addresses", "core.Core.searchAt", "core.Core.notes",
-		"core.Core.soundness",
+		"core.Core.revisions", "core.Core.addresses", "core.Core.searchAt", "core.Core.metadata",
+		"core.Core.divergence",
 		"core.leadership.reviewAt", "core.follower.report", "replicator.Progress.HasReplied",
 	}},
 	{why: "it counts probes, without end", fields: []string{
@@ -58,7 +58,7 @@ var omissions = []omission{
 			"core.leadership.announce", "core.leadership.committedAt",
 		}},
 	{why: "it measures how fast a link, a peer or a state machine is", fields: []string{
-		"core.follower.replies", "core.Core.horizon", "core.Core.appliedAt", "core.detector.lateness",
+		"core.follower.replies", "core.Core.applyTarget", "core.Core.appliedAt", "core.detector.lateness",
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.gainedAt",
 		"core.catchUp.lapEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
@@ -86,8 +86,8 @@ var omissions = []omission{
 
 // writeNumbers count from the last write that is finished. It does not matter how many came before.
 var writeNumbers = []string{
-	"core.Core.termSeq", "core.Core.leaseSeq", "core.Core.renewedSeq", "core.promise.seq",
-	"core.roleState.selfVote", "core.writing.seq", "logmanager.Tail.seq", "logmanager.mark.seq",
+	"core.Core.termSeq", "core.Core.leaseSeq", "core.Core.renewedSeq", "core.heldMessage.seq",
+	"core.roleState.selfVote", "core.inflightWrite.seq", "logmanager.Tail.seq", "logmanager.mark.seq",
 	"logmanager.Write.Seq",
 }
 

@@ -20,8 +20,8 @@ const (
 // digest sums up the bonds with one peer.
 type digest struct {
 	sum     uint32
-	buckets [message.BeatBuckets]uint32
-	differs *[message.BeatBuckets]difference // nil: the peer's is the same
+	buckets [message.DigestBuckets]uint32
+	differs *[message.DigestBuckets]difference // nil: the peer's is the same
 }
 
 // difference is how a bucket differs from the peer's; zero: it does not.
@@ -33,12 +33,12 @@ type difference struct {
 
 // toggle adds a bond, or removes it.
 func (d *digest) toggle(l *Links, term raft.Term) {
-	d.sum ^= l.bondHash(term)
-	d.buckets[l.bucket()] ^= l.bondHash(term)
+	d.sum ^= l.supportHash(term)
+	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
 // compare doubts the bonds that a peer does not seem to have.
-func (t *Table) compare(p *peer, b *message.Beat) {
+func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
 		d.differs = nil
@@ -48,7 +48,7 @@ func (t *Table) compare(p *peer, b *message.Beat) {
 		return // they come once the peer has seen the difference, too
 	}
 	if d.differs == nil {
-		d.differs = new([message.BeatBuckets]difference)
+		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
 	if !t.Self().Stalled { // else patience would not help
@@ -60,26 +60,26 @@ func (t *Table) compare(p *peer, b *message.Beat) {
 			*was = difference{by, t.now, t.now}
 		case t.now-was.since >= bucketAfter*t.o.ElectionTimeout+queues:
 			*was = difference{by, t.now, t.now}
-			t.doubt(p, t.groups[i])
+			t.requestRecheck(p, t.groups[i])
 		case by != was.by:
 			was.by, was.bySince = by, t.now
 		case t.now-was.bySince >= singleAfter*t.o.HeartbeatInterval+queues:
 			was.bySince = t.now
 			if at := slices.IndexFunc(t.groups[i], func(l *Links) bool {
-				tie := l.tie(p.id)
-				return tie != nil && l.bondHash(tie.Term) == by
+				watch := l.watch(p.id)
+				return watch != nil && l.supportHash(watch.Term) == by
 			}); at >= 0 {
-				t.doubt(p, t.groups[i][at:at+1])
+				t.requestRecheck(p, t.groups[i][at:at+1])
 			}
 		}
 	}
 }
 
-// doubt makes those of the groups that have a bond with a peer confirm it.
-func (t *Table) doubt(p *peer, groups []*Links) {
+// requestRecheck makes those of the groups that have a bond with a peer confirm it.
+func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
-		if tie := l.tie(p.id); tie != nil && tie.Term != 0 {
-			l.doubted.Store(true)
+		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {
+			l.recheck.Store(true)
 			t.wake(l)
 		}
 	}
@@ -87,13 +87,15 @@ func (t *Table) doubt(p *peer, groups []*Links) {
 
 // These hashes are part of the wire format, see docs/internals/FORMAT.md.
 
-func (l *Links) bucket() int { return int(l.hash % message.BeatBuckets) }
+func (l *Links) bucket() int { return int(l.hash % message.DigestBuckets) }
 
-func (l *Links) bondHash(term raft.Term) uint32 { return max(uint32(mix(l.hash+uint64(term))), 1) }
+func (l *Links) supportHash(term raft.Term) uint32 {
+	return max(uint32(mix(l.hash+uint64(term))), 1)
+}
 
-// Lot orders the members of a group that are equally fit to lead. Each group has an order of its
-// own.
-func Lot(group raft.GroupID, id raft.PeerID) uint64 {
+// TieBreak orders the members of a group that are equally fit to lead. Each group has an order of
+// its own.
+func TieBreak(group raft.GroupID, id raft.PeerID) uint64 {
 	return mix(hashOf(string(group)) ^ hashOf(string(id)))
 }
 

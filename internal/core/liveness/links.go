@@ -14,15 +14,15 @@ type Links struct {
 	table   *Table
 	group   raft.GroupID
 	hash    uint64
-	doubted atomic.Bool
+	recheck atomic.Bool
 
 	// These change under the table's lock.
-	ties           []Tie
+	watches        []Watch
 	queued, closed bool
 }
 
-// Tie says that a member wants a turn when the link to a peer changes.
-type Tie struct {
+// Watch says that a member wants a turn when the link to a peer changes.
+type Watch struct {
 	Peer raft.PeerID
 	// Term is that of their bond; 0: they have none. A bond says that the peer is a Host at Addr.
 	Term raft.Term
@@ -40,7 +40,7 @@ func (t *Table) Join(group raft.GroupID) *Links {
 
 // Close ends the member's bonds, which its peers then notice. It may be repeated.
 func (l *Links) Close() {
-	l.SetTies(nil)
+	l.SetWatches(nil)
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
 	l.closed = true
@@ -63,46 +63,47 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeDoubt reports whether, since the last call, a peer has seemed to lack a bond of this member.
-func (l *Links) TakeDoubt() bool { return l.doubted.Load() && l.doubted.Swap(false) }
+// TakeRecheck reports whether, since the last call, a peer has seemed to lack a bond of this
+// member.
+func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
-// SetTies replaces the member's ties, one for each peer, and reports whether they have changed. A
-// link that was read before may then be outdated. The slice is not kept.
-func (l *Links) SetTies(ties []Tie) bool {
-	if l.closed || slices.Equal(l.ties, ties) {
+// SetWatches replaces the member's ties, one for each peer, and reports whether they have changed.
+// A link that was read before may then be outdated. The slice is not kept.
+func (l *Links) SetWatches(watches []Watch) bool {
+	if l.closed || slices.Equal(l.watches, watches) {
 		return false
 	}
 	t := l.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, tie := range l.ties {
-		p := t.peer(tie.Peer)
-		p.ties, p.untiedAt = p.ties-1, t.now
-		if tie.Term != 0 {
-			p.digest.toggle(l, tie.Term)
+	for _, watch := range l.watches {
+		p := t.peer(watch.Peer)
+		p.watches, p.unwatchedAt = p.watches-1, t.now
+		if watch.Term != 0 {
+			p.digest.toggle(l, watch.Term)
 		}
 	}
-	l.ties = append(l.ties[:0], ties...)
-	for _, tie := range l.ties {
-		p := t.ensurePeer(tie.Peer)
-		p.ties++
-		if tie.Term != 0 {
+	l.watches = append(l.watches[:0], watches...)
+	for _, watch := range l.watches {
+		p := t.ensurePeer(watch.Peer)
+		p.watches++
+		if watch.Term != 0 {
 			p.isHost = true
-			p.digest.toggle(l, tie.Term)
+			p.digest.toggle(l, watch.Term)
 			// One group's wrong address must not cut off the others.
-			if tie.Addr != "" && (!p.link.Up || p.selfNamed) {
-				p.addr, p.selfNamed = tie.Addr, false
+			if watch.Addr != "" && (!p.link.Up || p.selfNamed) {
+				p.addr, p.selfNamed = watch.Addr, false
 			}
 		}
 	}
 	return true
 }
 
-// tie returns the member's tie to a peer; nil: it has none.
-func (l *Links) tie(id raft.PeerID) *Tie {
-	for i := range l.ties {
-		if l.ties[i].Peer == id {
-			return &l.ties[i]
+// watch returns the member's tie to a peer; nil: it has none.
+func (l *Links) watch(id raft.PeerID) *Watch {
+	for i := range l.watches {
+		if l.watches[i].Peer == id {
+			return &l.watches[i]
 		}
 	}
 	return nil
@@ -111,5 +112,5 @@ func (l *Links) tie(id raft.PeerID) *Tie {
 // Footprint lists the memory that each turn of the member uses.
 func (l *Links) Footprint(list *prefetch.List) {
 	prefetch.Add(list, l)
-	prefetch.AddSlice(list, l.ties)
+	prefetch.AddSlice(list, l.watches)
 }

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// silentBeats and latenessMargin are those of a single follower's failure detector.
-	silentBeats    = 3
-	latenessMargin = 4
+	// silentHeartbeats and latenessMargin are those of a single follower's failure detector.
+	silentHeartbeats = 3
+	latenessMargin   = 4
 	// latenessDecay: each beat takes one part in so many from the worst lateness. By default that
 	// halves it in about a minute.
 	latenessDecay = 1024
@@ -50,8 +50,8 @@ var unknown Link
 // Down reports whether the peer is a Host that is of no use now.
 func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
 
-// Vouches reports whether a member that answered from the given run can be relied on.
-func (k *Link) Vouches(run uint32) bool { return k.Up && k.Run == run }
+// Live reports whether a member that answered from the given run can be relied on.
+func (k *Link) Live(run uint32) bool { return k.Up && k.Run == run }
 
 // peer is another process.
 type peer struct {
@@ -65,20 +65,20 @@ type peer struct {
 	told      news      // what the groups were last woken for
 	toldClock time.Time // likewise, what its wall clock showed at time 0
 
-	last      message.Beat
+	last      message.HostHeartbeat
 	formerRun uint32
 	heard     bool
 	silentAt  time.Duration // unless a beat arrives before
-	excused   bool          // the present silence was given more time
+	extended  bool          // the present silence was given more time
 	lateness  time.Duration // the worst of recent beats
 	urgent    bool          // it is sent a beat at once
 
 	pings  uint64        // that have arrived
 	pingAt time.Duration // when it is sent the next one
 
-	ties     int
-	untiedAt time.Duration
-	digest   digest
+	watches     int
+	unwatchedAt time.Duration
+	digest      digest
 }
 
 // news is the part of a link whose change the groups must learn.
@@ -107,10 +107,10 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	defer t.mu.Unlock()
 	p := t.peer(m.From)
 	switch b := m.Body.(type) {
-	case *message.Beat:
+	case *message.HostHeartbeat:
 		// A stranger is answered: it may lead groups of which this process has lost its data.
 		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
-			t.onBeat(t.ensurePeer(m.From), b)
+			t.onHeartbeat(t.ensurePeer(m.From), b)
 		}
 	case *message.Propose:
 		if p != nil {
@@ -120,7 +120,7 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	}
 }
 
-func (t *Table) onBeat(p *peer, b *message.Beat) {
+func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	k, election := &p.link, t.o.ElectionTimeout
 	interval := min(b.Interval, election)
 	switch {
@@ -129,7 +129,7 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	case b.Addr == "" && p.addr == "":
 		return // a link that can't be answered would stay down; the peer soon sends its address
 	case b.Run != k.Run:
-		p.formerRun, p.heard, p.last = k.Run, false, message.Beat{}
+		p.formerRun, p.heard, p.last = k.Run, false, message.HostHeartbeat{}
 	default:
 		t.learnLateness(p, t.now-k.HeardAt-interval)
 	}
@@ -138,16 +138,16 @@ func (t *Table) onBeat(p *peer, b *message.Beat) {
 	}
 	if b.Joins != p.last.Joins {
 		k.JoinedAt = t.now
-		t.wakeIf(func(l *Links) bool { return slices.Contains(l.ties, Tie{Peer: p.id}) })
+		t.wakeIf(func(l *Links) bool { return slices.Contains(l.watches, Watch{Peer: p.id}) })
 	}
-	if b.Addr != "" && (p.addr == "" || p.ties == 0) { // else the groups know better
+	if b.Addr != "" && (p.addr == "" || p.watches == 0) { // else the groups know better
 		p.addr, p.selfNamed = b.Addr, true
 	}
 	p.urgent = p.urgent || !p.heard
-	p.last, p.isHost, p.heard, p.excused = *b, true, true, false
+	p.last, p.isHost, p.heard, p.extended = *b, true, true, false
 	k.Run, k.HeardAt, k.Wall, k.DiskFull = b.Run, t.now, b.Wall, b.DiskFull
 	k.Lag = min(b.Lag, stalledAfter*election)
-	p.silentAt = t.now + max(t.o.SuspicionTimeout, silentBeats*interval) +
+	p.silentAt = t.now + max(t.o.SuspicionTimeout, silentHeartbeats*interval) +
 		min(latenessMargin*max(p.lateness, k.Lag, t.lag), election)
 	t.publish(p)
 	t.compare(p, b)
@@ -161,11 +161,11 @@ func (t *Table) learnLateness(p *peer, late time.Duration) {
 	}
 }
 
-// judgeSilence gives a peer up if it has been silent for too long. If this tick is late itself,
+// checkSilence gives a peer up if it has been silent for too long. If this tick is late itself,
 // beats may wait in a socket, so it listens once more.
-func (t *Table) judgeSilence(p *peer, late time.Duration) {
-	if late > t.o.HeartbeatInterval/2 && !p.excused {
-		p.excused, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)
+func (t *Table) checkSilence(p *peer, late time.Duration) {
+	if late > t.o.HeartbeatInterval/2 && !p.extended {
+		p.extended, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)
 	}
 	if p.heard && t.now >= p.silentAt {
 		p.heard, p.urgent = false, true
@@ -218,6 +218,6 @@ func (t *Table) publish(p *peer) {
 	clock := wall.Add(-k.HeardAt)
 	if is != p.told || k.Wall != 0 && clock.Sub(p.toldClock).Abs() > clockStep {
 		p.told, p.toldClock = is, clock
-		t.wakeTied(p)
+		t.wakeWatchers(p)
 	}
 }

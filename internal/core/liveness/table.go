@@ -45,8 +45,8 @@ type Levels struct {
 
 // Output is what must be done. The next Tick reuses the slices.
 type Output struct {
-	Beats []Outgoing
-	Wake  []raft.GroupID // to be given a turn
+	Messages []Outgoing
+	Wake     []raft.GroupID // to be given a turn
 }
 
 // Outgoing is a message, and where it goes.
@@ -66,8 +66,8 @@ type Table struct {
 
 	mu     sync.Mutex
 	now    time.Duration
-	peers  []*peer                       // sorted by id
-	groups [message.BeatBuckets][]*Links // by bucket
+	peers  []*peer                         // sorted by id
+	groups [message.DigestBuckets][]*Links // by bucket
 	waker  waker
 	seq    uint64
 	lag    time.Duration // the recent peak
@@ -78,7 +78,7 @@ type Table struct {
 	joined atomic.Bool // see [Links.Announce]
 	joins  uint64
 
-	beatAt, joinsAt time.Duration
+	heartbeatAt, joinsAt time.Duration
 }
 
 // Self is what members know of their own process.
@@ -92,7 +92,7 @@ type Self struct {
 // New returns the table of a process that was just started.
 func New(now time.Duration, o Options) *Table {
 	o.SuspicionTimeout = cmp.Or(o.SuspicionTimeout, o.ElectionTimeout)
-	t := &Table{o: o, now: now, beatAt: now}
+	t := &Table{o: o, now: now, heartbeatAt: now}
 	t.self.Store(&Self{Run: o.Run})
 	t.index()
 	return t
@@ -134,7 +134,7 @@ func (t *Table) ensurePeer(id raft.PeerID) *peer {
 func (t *Table) Deadline() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := t.beatAt
+	at := t.heartbeatAt
 	if len(t.waker.queue) > 0 {
 		at = min(at, t.waker.at)
 	}
@@ -153,13 +153,13 @@ func (t *Table) Deadline() time.Duration {
 func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 	t.lock(now)
 	defer t.mu.Unlock()
-	clear(out.Beats)
-	out.Beats, out.Wake = out.Beats[:0], out.Wake[:0]
-	late := t.now - t.beatAt
+	clear(out.Messages)
+	out.Messages, out.Wake = out.Messages[:0], out.Wake[:0]
+	late := t.now - t.heartbeatAt
 	due := late >= 0
 	t.lag = max(t.lag, l.Lag)
 	if due {
-		t.beatAt = t.now + t.o.HeartbeatInterval
+		t.heartbeatAt = t.now + t.o.HeartbeatInterval
 		t.publishSelf(l)
 		t.forgetPeers()
 		if t.now >= t.joinsAt && t.joined.Swap(false) {
@@ -167,9 +167,9 @@ func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 		}
 	}
 	for _, p := range t.peers {
-		t.judgeSilence(p, late)
+		t.checkSilence(p, late)
 		if (due || p.urgent) && p.isHost && p.addr != "" {
-			t.beat(p, wall, out)
+			t.sendHeartbeat(p, wall, out)
 		}
 		p.urgent = false
 	}
@@ -193,24 +193,25 @@ func (t *Table) publishSelf(l Levels) {
 func (t *Table) forgetPeers() {
 	before := len(t.peers)
 	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool {
-		return p.ties == 0 && t.now-max(p.link.HeardAt, p.untiedAt) > forgetAfter*t.o.ElectionTimeout
+		return p.watches == 0 &&
+			t.now-max(p.link.HeardAt, p.unwatchedAt) > forgetAfter*t.o.ElectionTimeout
 	})
 	if len(t.peers) < before {
 		t.index()
 	}
 }
 
-// beat sends a beat and, once in an election timeout, a ping on the stream for entries.
-func (t *Table) beat(p *peer, wall time.Time, out *Output) {
+// sendHeartbeat sends a beat and, once in an election timeout, a ping on the stream for entries.
+func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	send := func(body raft.Body) {
-		out.Beats = append(out.Beats, Outgoing{p.addr, raft.Message{
+		out.Messages = append(out.Messages, Outgoing{p.addr, raft.Message{
 			Cluster: t.o.Cluster, Group: Group, From: t.o.ID, To: p.id, Body: body,
 			Envelope: envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Revision1},
 		}})
 	}
 	t.seq++
 	self := t.Self()
-	b := &message.Beat{
+	b := &message.HostHeartbeat{
 		Run: t.o.Run, Seq: t.seq, Interval: t.o.HeartbeatInterval, Lag: self.Lag,
 		Stalled: self.Stalled, DiskFull: self.DiskFull, Wall: raft.EncodeTime(wall),
 		Pings: p.pings, Joins: t.joins, Digest: p.digest.sum,

@@ -42,7 +42,7 @@ func newProcess(now time.Duration, id raft.PeerID, run uint32) *process {
 func (p *process) bond(groups int, with raft.PeerID) {
 	for i := range groups {
 		l := p.Join(raft.GroupID(fmt.Sprint("g", i)))
-		l.SetTies([]Tie{{with, 1, string(with)}})
+		l.SetWatches([]Watch{{with, 1, string(with)}})
 		p.members = append(p.members, l)
 	}
 }
@@ -70,7 +70,7 @@ func (w *pair) run(d time.Duration) {
 			}
 			p.Tick(w.now, time.Unix(1e9, int64(w.now)), p.levels, &out)
 			p.woken = append(p.woken, out.Wake...)
-			for _, b := range out.Beats {
+			for _, b := range out.Messages {
 				if p.sent = append(p.sent, b.Message); !p.mute && !other.paused && b.Addr == other.o.Addr {
 					other.Receive(w.now, b.Message)
 				}
@@ -86,11 +86,11 @@ func TestCostDoesNotGrowWithTheGroups(t *testing.T) {
 	for _, groups := range []int{1, 5000} {
 		w := newPair(groups)
 		w.run(election)
-		require.True(t, w.link().Vouches(2))
+		require.True(t, w.link().Live(2))
 		require.Len(t, w.a.sent, 11, "ten beats and a ping")
 		require.Empty(t, w.a.woken)
 		for _, m := range w.a.sent {
-			if b, ok := m.Body.(*message.Beat); ok {
+			if b, ok := m.Body.(*message.HostHeartbeat); ok {
 				require.Nil(t, b.Buckets)
 			}
 		}
@@ -198,7 +198,7 @@ func TestFollowersOfALostPeerAreWokenFirst(t *testing.T) {
 	var followers []raft.GroupID
 	for i, l := range w.a.members {
 		if i%2 == 0 {
-			l.SetTies([]Tie{{"b", 1, "b"}, {"c", 1, "c"}})
+			l.SetWatches([]Watch{{"b", 1, "b"}, {"c", 1, "c"}})
 		} else {
 			followers = append(followers, l.group)
 		}
@@ -214,26 +214,26 @@ func TestOneEndedMemberWakesOnlyItsGroup(t *testing.T) {
 	w.b.members[7].Close()
 	w.run(4 * interval)
 	require.Equal(t, []raft.GroupID{"g7"}, w.a.woken)
-	require.True(t, w.a.members[7].TakeDoubt())
+	require.True(t, w.a.members[7].TakeRecheck())
 
-	w.a.members[7].SetTies(nil)
+	w.a.members[7].SetWatches(nil)
 	w.run(10 * election)
 	require.Len(t, w.a.woken, 1)
 	require.Empty(t, w.b.woken)
 }
 
-func TestEveryBondThatThePeerLacksIsDoubted(t *testing.T) {
+func TestAllSupportThatThePeerLacksIsRechecked(t *testing.T) {
 	w := newPair(2000)
 	for _, l := range w.b.members[:1000] {
-		l.SetTies([]Tie{{"a", 2, "a"}})
+		l.SetWatches([]Watch{{"a", 2, "a"}})
 	}
 	w.run((bucketAfter + 1) * election)
 	for _, l := range w.a.members[:1000] {
-		require.True(t, l.TakeDoubt(), l.group)
+		require.True(t, l.TakeRecheck(), l.group)
 	}
 }
 
-func TestRestartIsNoticedAndOldBeatsAreNot(t *testing.T) {
+func TestRestartIsNoticedAndOldHeartbeatsAreNot(t *testing.T) {
 	w := newPair(1)
 	old := w.b.sent
 	w.b = newProcess(w.now, "b", 3) // it knows nobody
@@ -241,7 +241,7 @@ func TestRestartIsNoticedAndOldBeatsAreNot(t *testing.T) {
 	for _, m := range append(old, w.b.sent[0]) {
 		w.a.Receive(w.now, m)
 	}
-	require.True(t, w.link().Vouches(3))
+	require.True(t, w.link().Live(3))
 }
 
 func TestStrangersAreBoundedAndForgotten(t *testing.T) {
@@ -249,7 +249,7 @@ func TestStrangersAreBoundedAndForgotten(t *testing.T) {
 	for i := range maxPeers + 10 {
 		w.a.Receive(w.now, raft.Message{
 			Group: Group, From: raft.PeerID(fmt.Sprint("x", i)), To: "a",
-			Body: &message.Beat{Run: 2, Seq: 1, Hears: 1, Digest: 5},
+			Body: &message.HostHeartbeat{Run: 2, Seq: 1, Hears: 1, Digest: 5},
 		})
 	}
 	require.Len(t, w.a.peers, maxPeers)
@@ -261,5 +261,5 @@ func TestStrangersAreBoundedAndForgotten(t *testing.T) {
 func TestHashesNeverChange(t *testing.T) {
 	l := newProcess(0, "a", 1).Join("orders")
 	require.Equal(t, 41, l.bucket())
-	require.Equal(t, uint32(0x828e71c), l.bondHash(7))
+	require.Equal(t, uint32(0x828e71c), l.supportHash(7))
 }

@@ -41,11 +41,11 @@ func (t *Table) wakeIf(concerned func(*Links) bool) {
 	}
 }
 
-// wakeTied queues the groups that are tied to a peer. Those that have no other tie go first: they
-// follow it, and may need another leader. A leader that has lost a follower still serves.
-func (t *Table) wakeTied(p *peer) {
-	t.wakeIf(func(l *Links) bool { return len(l.ties) == 1 && l.tie(p.id) != nil })
-	t.wakeIf(func(l *Links) bool { return l.tie(p.id) != nil })
+// wakeWatchers queues the groups that are tied to a peer. Those that have no other tie go first:
+// they follow it, and may need another leader. A leader that has lost a follower still serves.
+func (t *Table) wakeWatchers(p *peer) {
+	t.wakeIf(func(l *Links) bool { return len(l.watches) == 1 && l.watch(p.id) != nil })
+	t.wakeIf(func(l *Links) bool { return l.watch(p.id) != nil })
 }
 
 func (t *Table) wakeSome(lag time.Duration, out *Output) {

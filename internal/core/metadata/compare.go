@@ -21,7 +21,7 @@ const slowDigest = 10
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
 // verify begins or finishes a comparison, and reports whether it did.
-func (r *Review) verify(next *raft.Configuration, h *Heard) bool {
+func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
 	v := &next.Verification
 	if v.Pending != 0 {
 		digests, complete := r.collectDigests(next, h)
@@ -44,7 +44,7 @@ func (r *Review) verify(next *raft.Configuration, h *Heard) bool {
 // collectDigests returns the reports that have a digest for the pending comparison, and whether no
 // other is worth waiting for.
 func (r *Review) collectDigests(
-	conf *raft.Configuration, h *Heard,
+	conf *raft.Configuration, h *Evidence,
 ) (map[raft.PeerID]*message.Report, bool) {
 	if r.index != conf.Verification.Pending {
 		*r = Review{index: conf.Verification.Pending, since: h.Now}
@@ -104,10 +104,10 @@ func majorityDigest(
 		r := digests[p.ID]
 		same := func(id raft.PeerID) bool { return digests[id] != nil && digests[id].Digest == r.Digest }
 		dissents := func(v raft.Peer) bool { return !same(v.ID) }
-		witness := func(id raft.PeerID) bool {
+		confirms := func(id raft.PeerID) bool {
 			return same(id) && !slices.Contains(conf.Verification.Diverged, id)
 		}
-		if r != nil && (ballotbox.Agreed(conf, witness) || !slices.ContainsFunc(conf.Voters, dissents)) {
+		if r != nil && (ballotbox.Agreed(conf, confirms) || !slices.ContainsFunc(conf.Voters, dissents)) {
 			return r.Digest
 		}
 	}

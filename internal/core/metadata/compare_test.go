@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-func TestDivergedMemberIsNoWitness(t *testing.T) {
+func TestDivergedMemberConfirmsNoDigest(t *testing.T) {
 	type ids = []raft.PeerID
 	for name, c := range map[string]struct {
 		states string // of a, which was named before, of b, and so on; "-": no digest

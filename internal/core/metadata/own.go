@@ -24,12 +24,12 @@ type Own struct {
 	withheld  uint32        // by how much it keeps its group below the version that it runs
 	tellUntil time.Duration // a leader that sleeps has to be woken, because that has fallen
 
-	digest      message.Digest // the newest one
-	digestedAt  time.Duration  // when that was ready, or the schedule began
-	wantedAfter raft.Index     // see [Own.VerifyAfter]
-	waits       bool           // see [Own.Defer]
-	appealed    bool           // see [Own.Appeal]
-	named       bool           // as diverged or disputed, at the last heartbeat
+	digest           message.Digest // the newest one
+	digestedAt       time.Duration  // when that was ready, or the schedule began
+	wantedAfter      raft.Index     // see [Own.VerifyAfter]
+	waits            bool           // see [Own.Defer]
+	recheckRequested bool           // see [Own.RequestRecheck]
+	flagged          bool           // as diverged or disputed, at the last heartbeat
 }
 
 // NewOwn returns the notes of a member whose schedule of comparisons begins at the given time.
@@ -108,22 +108,22 @@ func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// Appeal asks for a comparison if the last one has not confirmed the member's state. It may have
-// been rebuilt since it was named, or have shed the finding by being removed and added. It asks
-// when it has caught up: once after its start, and once whenever a finding about it has ended.
-func (o *Own) Appeal(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
+// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. It may
+// have been rebuilt since it was named, or have shed the finding by being removed and added. It
+// asks when it has caught up: once after its start, and once whenever a finding about it has ended.
+func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)
-	if o.named && !named {
-		o.appealed = false
+	if o.flagged && !named {
+		o.recheckRequested = false
 	}
-	o.named = named
-	if o.appealed || !caughtUp || applied < conf.Index {
+	o.flagged = named
+	if o.recheckRequested || !caughtUp || applied < conf.Index {
 		return
 	}
 	_, member := conf.Peer(id)
-	o.appealed = member && noted.Pending == 0
-	if o.appealed && noted.Index != 0 && !slices.Contains(noted.Agreed, id) {
+	o.recheckRequested = member && noted.Pending == 0
+	if o.recheckRequested && noted.Index != 0 && !slices.Contains(noted.Agreed, id) {
 		o.VerifyAfter(applied)
 	}
 }

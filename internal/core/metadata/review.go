@@ -16,8 +16,8 @@ type Review struct {
 	until time.Duration // when it stops waiting for the rest; 0: no majority has answered yet
 }
 
-// Heard is what a leader knows when it reviews the notes.
-type Heard struct {
+// Evidence is what a leader knows when it reviews the notes.
+type Evidence struct {
 	Now time.Duration
 	// Reports are the recent ones of the leader and of every peer that it sends the log; nil for a
 	// peer that has sent none.
@@ -32,14 +32,14 @@ type Heard struct {
 }
 
 // Revise brings the notes of a configuration up to date, and reports whether any has changed.
-func (r *Review) Revise(next *raft.Configuration, h *Heard) bool {
+func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 	described, raised, verified := describe(next, h), raiseVersion(next, h), r.verify(next, h)
 	return described || raised || verified
 }
 
 // describe brings the descriptions up to date, and reports whether one has changed. They may fill a
 // configuration by half, so that members can still be added; beyond that, new labels are left out.
-func describe(next *raft.Configuration, h *Heard) (changed bool) {
+func describe(next *raft.Configuration, h *Evidence) (changed bool) {
 	schemas := next.Schemas // they have their own share
 	next.Schemas = nil
 	defer func() { next.Schemas = schemas }()
@@ -70,21 +70,22 @@ func setDescription(conf *raft.Configuration, d raft.Description) {
 	}
 }
 
-// maxNotedBytes bounds a configuration with notes. Decoders take 64 KiB, including the message.
-const maxNotedBytes = 60 << 10
+// maxConfigurationBytes bounds a configuration with notes. Decoders take 64 KiB, including the
+// message.
+const maxConfigurationBytes = 60 << 10
 
 // MaxBytes returns how large notes may make a configuration, given the largest entry that a message
 // can carry; 0: any.
 func MaxBytes(maxEntryBytes int) int {
 	if maxEntryBytes > 0 {
-		return min(maxNotedBytes, maxEntryBytes/2)
+		return min(maxConfigurationBytes, maxEntryBytes/2)
 	}
-	return maxNotedBytes
+	return maxConfigurationBytes
 }
 
 // Trim drops the notes about former members, and those for which there is no room.
 func Trim(next *raft.Configuration, maxBytes int) {
-	message.CopyNotes(next, next)
+	message.CopyMetadata(next, next)
 	v := &next.Verification
 	if len(next.Descriptions)+len(next.Schemas) == 0 && v.Index == 0 {
 		return

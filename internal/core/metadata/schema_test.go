@@ -10,7 +10,9 @@ import (
 
 func TestTheEarliestSchemaComesFirst(t *testing.T) {
 	conf := &raft.Configuration{Voters: []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
-	report := func(id raft.PeerID, schema string) { SetSchema(conf, id, schema, maxNotedBytes) }
+	report := func(id raft.PeerID, schema string) {
+		SetSchema(conf, id, schema, maxConfigurationBytes)
+	}
 
 	report("a", "new") // a canary founds the group
 	report("b", "old")

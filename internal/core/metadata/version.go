@@ -15,7 +15,7 @@ import (
 // raiseVersion raises the version to the lowest that the members allow, and reports whether it did.
 // Each has to have said so lately. Its description is not enough: a member that is down may be on
 // its way back to the earlier program.
-func raiseVersion(next *raft.Configuration, h *Heard) bool {
+func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
 	for _, r := range h.Reports { // order: it takes the minimum
 		if r == nil {

@@ -14,7 +14,7 @@ const whyAwaitsAll = "this election needs all of them, because members without d
 func (r *Replica) reportEmptyStart() {
 	o := &r.opts
 	switch joins := len(o.First.Voters) > 0 && !o.isFirst(); {
-	case o.NeverFounds && joins && r.host.tenancy.terms().expectsJoiners:
+	case o.NeverFounds && joins && r.host.mode.settings().expectsJoiners:
 		r.log.Info("raft: this member is new to its group, and waits for the leader")
 	case o.NeverFounds:
 		r.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
@@ -26,8 +26,8 @@ func (r *Replica) reportEmptyStart() {
 	}
 }
 
-// reportStrangers warns if Options.Peers was edited in the hope of adding members.
-func (r *Replica) reportStrangers(stored raft.Configuration) {
+// reportUnlistedPeers warns if Options.Peers was edited in the hope of adding members.
+func (r *Replica) reportUnlistedPeers(stored raft.Configuration) {
 	given := r.opts.First
 	unknown := func(p raft.Peer) bool { _, member := stored.Peer(p.ID); return !member }
 	if stored.Origin != 0 && stored.Origin != given.Origin &&

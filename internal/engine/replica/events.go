@@ -130,7 +130,7 @@ func (r *Replica) setStatus(s *View) {
 	defer v.mu.Unlock()
 	before := r.view.Load()
 	r.view.Store(s)
-	r.host.stir()
+	r.host.markDirty()
 	r.leader.set(s.Leader)
 	newMembers := s.Configuration.Index <= s.Committed && !s.Configuration.Joint() &&
 		!s.Configuration.SameMembers(&v.members) // each new leader repeats the configuration

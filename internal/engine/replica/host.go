@@ -26,7 +26,7 @@ import (
 // called concurrently.
 type Host struct {
 	opts      HostOptions
-	tenancy   tenancy
+	mode      hostMode
 	log       *slog.Logger
 	epoch     time.Time // what the time of all members counts from
 	engine    *engine.Engine
@@ -39,14 +39,14 @@ type Host struct {
 	store            *logmanager.Shared
 	appliers         *apply.Workers
 	lines            *logs.Queue
-	beater           *beater
+	liveness         *livenessLoop
 	pending, inboxes *engine.Budget // bytes of commands, and of messages
 
 	comparisons comparisons
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
-	stirred     atomic.Bool // since the janitor last looked at the members, see stir
+	dirty       atomic.Bool // since the janitor last looked at the members, see stir
 	shedding    shedding
 	closeLog    func() error  // nil: the log is the user's
 	publishAt   atomic.Int64  // a time, see bookPublication
@@ -75,7 +75,7 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	lines := logs.NewQueue(o.Logger)
 	o.Logger = lines.Logger()
 	h := newHost(o)
-	h.tenancy = shared{h}
+	h.mode = shared{h}
 	h.files, h.lines, h.log = files, lines, o.Logger.With("peer", string(o.ID))
 	h.pending = engine.NewBudget(o.MaxPendingBytes)
 	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes)) // any command must fit
@@ -89,7 +89,7 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	if err = h.loadNotices(); err != nil {
 		err = fmt.Errorf("raft: %w", err)
 	} else {
-		h.beater, err = h.newBeater()
+		h.liveness, err = h.newLivenessLoop()
 	}
 	if err != nil {
 		lines.Close()
@@ -100,13 +100,13 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
-	h.comparisons.turns = make(chan struct{}, maxComparisons)
+	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())
 	// Half of the processors are left to the transport and the state machines. Thousands of replicas
 	// can't be woken whenever the room changes: they look in their next turn.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders, func() {})
-	go h.beater.run()
+	go h.liveness.run()
 	h.startJanitor()
 	h.log.Info("raft: host has started", "stored", len(store.Groups()))
 	return h, nil
@@ -219,7 +219,7 @@ func (h *Host) shutdown() {
 	for _, r := range members {
 		<-r.done
 	}
-	h.tenancy.silence()
+	h.mode.stopHeartbeats()
 	close(h.done)
 	h.engine.Stop()
 	h.janitor.Wait()
@@ -232,7 +232,7 @@ func (h *Host) shutdown() {
 			h.log.Error(closeFailed, "error", err)
 		}
 	}
-	h.tenancy.close()
+	h.mode.close()
 	close(h.closed)
 }
 

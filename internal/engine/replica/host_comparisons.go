@@ -22,8 +22,8 @@ const (
 
 // comparisons is the budget of a Host for comparing states.
 type comparisons struct {
-	turns  chan struct{} // one element for each that is taken
-	pinned atomic.Int32
+	permits chan struct{} // one element for each that is taken
+	pinned  atomic.Int32
 }
 
 // pin takes a place for a state, and reports whether there was one.
@@ -37,8 +37,8 @@ func (c *comparisons) pin() bool {
 
 func (c *comparisons) unpin() { c.pinned.Add(-1) }
 
-// turnRequest is a member's request for a turn, or the turn itself.
-type turnRequest struct {
+// permitRequest is a member's request for a turn, or the turn itself.
+type permitRequest struct {
 	withdrawn chan struct{}
 	ended     atomic.Bool
 }
@@ -46,38 +46,38 @@ type turnRequest struct {
 // paceComparisons asks for a turn when this member wants a comparison, and gives it back when that
 // is over.
 func (l *loop) paceComparisons() {
-	if l.replica.host.comparisons.turns == nil {
+	if l.replica.host.comparisons.permits == nil {
 		return
 	}
 	wanted, running := l.member.Comparison()
-	if r := l.turnRequest; r != nil && (!wanted && !running || r.ended.Load()) {
+	if r := l.permitRequest; r != nil && (!wanted && !running || r.ended.Load()) {
 		close(r.withdrawn)
-		l.turnRequest = nil
+		l.permitRequest = nil
 	}
-	if wanted && l.turnRequest == nil {
-		r := &turnRequest{withdrawn: make(chan struct{})}
-		l.turnRequest = r
-		l.replica.verifier.running.Go(func() { l.replica.takeTurn(r) })
+	if wanted && l.permitRequest == nil {
+		r := &permitRequest{withdrawn: make(chan struct{})}
+		l.permitRequest = r
+		l.replica.verifier.running.Go(func() { l.replica.takePermit(r) })
 	}
 }
 
-// takeTurn lets the member ask for a comparison while it has one of the Host's turns.
-func (r *Replica) takeTurn(t *turnRequest) {
-	turns := r.host.comparisons.turns
+// takePermit lets the member ask for a comparison while it has one of the Host's turns.
+func (r *Replica) takePermit(t *permitRequest) {
+	permits := r.host.comparisons.permits
 	select {
-	case turns <- struct{}{}:
+	case permits <- struct{}{}:
 	case <-t.withdrawn:
 		return
 	case <-r.ending:
 		return
 	}
-	r.verifier.update(r, func(v *member.Verifying) { v.Turns++ })
+	r.verifier.update(r, func(v *member.Verifying) { v.Permits++ })
 	select {
 	case <-time.After(comparisonPatience):
 	case <-t.withdrawn:
 	case <-r.ending:
 	}
 	t.ended.Store(true)
-	r.verifier.update(r, func(v *member.Verifying) { v.Turns-- })
-	<-turns
+	r.verifier.update(r, func(v *member.Verifying) { v.Permits-- })
+	<-permits
 }

@@ -81,7 +81,7 @@ func (h *Host) unclaim(id raft.GroupID) {
 		delete(h.groups, id)
 	}
 	h.changes.Add(1)
-	h.stir()
+	h.markDirty()
 	h.claims.Done()
 }
 

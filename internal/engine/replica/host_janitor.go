@@ -63,27 +63,27 @@ func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
 	}
 }
 
-// stir is called after a change of anything that the janitor goes by: a member's view or life, the
-// members, or the board. Without one it leaves the members alone, so idle groups cost nothing.
-func (h *Host) stir() {
-	if !h.stirred.Load() { // the shards share it
-		h.stirred.Store(true)
+// markDirty is called after a change of anything that the janitor goes by: a member's view or life,
+// the members, or the board. Without one it leaves the members alone, so idle groups cost nothing.
+func (h *Host) markDirty() {
+	if !h.dirty.Load() { // the shards share it
+		h.dirty.Store(true)
 	}
 }
 
-// Stirred reports whether the janitor will look at all members in its next round.
-func (h *Host) Stirred() bool { return h.stirred.Load() }
+// Dirty reports whether the janitor will look at all members in its next round.
+func (h *Host) Dirty() bool { return h.dirty.Load() }
 
 func (h *Host) makeRound(ctx context.Context) {
 	defer h.freeLate()
-	if !h.stirred.Swap(false) {
+	if !h.dirty.Swap(false) {
 		return
 	}
 	questions := map[raft.Peer][]notice.Deletion{}
 	for _, r := range h.members() {
 		switch life := r.GroupLife(); {
 		case r.Deleted():
-			h.stir()                      // until it is gone
+			h.markDirty()                 // until it is gone
 			if !h.claimed(r.opts.Group) { // or its state machine holds up an earlier attempt
 				h.tidyUp(ctx, r.opts.Group)
 			}
@@ -96,7 +96,7 @@ func (h *Host) makeRound(ctx context.Context) {
 	}
 	var calls sync.WaitGroup
 	for p, all := range questions {
-		h.stir() // until they answer, or are heard again
+		h.markDirty() // until they answer, or are heard again
 		calls.Go(func() {
 			for some := range slices.Chunk(all, maxAsked) {
 				answer, err := h.exchange(ctx, p, askNotices, notice.Board{Deletions: some})
@@ -197,7 +197,7 @@ func (h *Host) exchange(
 }
 
 // Serve implements transport.Server: it answers the exchange of another Host.
-func (b *beater) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
+func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind != transport.AdminRequest || len(r.Body) == 0 ||
 		r.Body[0] != askNotices && r.Body[0] != tellNotices {
 		return nil, nil, errors.New("unknown request")

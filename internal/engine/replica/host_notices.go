@@ -33,7 +33,7 @@ func (h *Host) Board() notice.Board {
 func (h *Host) loadNotices() error {
 	b, err := h.dataDir().LoadNotices()
 	h.notices.stored.Store(&b)
-	h.stir()
+	h.markDirty()
 	return err
 }
 
@@ -60,7 +60,7 @@ func (h *Host) record(news notice.Board) error {
 		return fmt.Errorf("store the notices: %w", err)
 	}
 	h.notices.stored.Store(&after)
-	h.stir()
+	h.markDirty()
 	if state := after.State(h.opts.ID); state != before.State(h.opts.ID) {
 		h.log.Info("raft: an operator has changed whether this host takes replicas", "state",
 			string(state))
@@ -126,7 +126,7 @@ func (k keeper) Trace(id raft.GroupID) (life uint64, found bool) {
 func (k keeper) Expect(g raft.GroupID, life uint64) {
 	if r, ok := k.Group(g); ok {
 		r.expectedLife.Store(life)
-		k.stir()
+		k.markDirty()
 	}
 }
 

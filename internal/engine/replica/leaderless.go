@@ -118,8 +118,8 @@ func (r *Replica) whyNoLeader(s *View) string {
 	case len(s.MismatchedPeers) > 0:
 		return fmt.Sprintf("%s; %v belong to another group of the same name, see the log", &b,
 			s.MismatchedPeers)
-	case s.Doubting:
-		b.WriteString(" (" + r.whyDoubting() + ")")
+	case s.ChecksUnknownPeer:
+		b.WriteString(" (" + r.whyUnknownPeerIsRefused() + ")")
 	case s.Last.Index == 0 && r.opts.NeverFounds:
 		return b.String() + "; this member has no data, and Options.Bootstrap is BootstrapNever"
 	}

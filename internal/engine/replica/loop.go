@@ -24,17 +24,17 @@ type loop struct {
 	work    *work         // taken from the inbox, and not yet given to the member; nil between turns
 	turnAt  time.Duration // the time of the last turn
 
-	initial     *logmanager.Write // see beginLog; nil: it is durable
-	leaderless  *leaderless       // nil: there is a leader
-	turnRequest *turnRequest      // for a comparison; nil: none
-	memory      memory
-	beganEmpty  bool // the member was started without data
-	diskFull    bool // as last logged
+	initial       *logmanager.Write // see beginLog; nil: it is durable
+	leaderless    *leaderless       // nil: there is a leader
+	permitRequest *permitRequest    // for a comparison; nil: none
+	memory        memory
+	beganEmpty    bool // the member was started without data
+	diskFull      bool // as last logged
 
 	stale        bool          // the status may have changed since it was published
 	notable      bool          // in more than its indexes, so it does not queue with other members
 	clockCheckAt time.Duration // see checkClocks
-	outline      core.Outline  // of the view that was published last
+	summary      core.Summary  // of the view that was published last
 	published    time.Duration // when that was
 	booked       time.Duration // when the next one is published, if that is after published
 
@@ -79,7 +79,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	r.settled.store(l.member.Settled())
 	l.paceComparisons()
 	l.reportLeaderless(now)
-	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.tendMemory(now))
+	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.manageMemory(now))
 	spareWork.Put(l.work)
 	l.work = nil
 	if r.onDemand() { // a member that is alone stays in the caches
@@ -136,7 +136,7 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 func (l *loop) levels() member.Levels {
 	r := l.replica
 	verifying := r.verifier.load()
-	verifying.Paced = r.host.comparisons.turns != nil
+	verifying.Paced = r.host.comparisons.permits != nil
 	seen, _ := raft.DecodeTime(r.appliedTime.Load())
 	return member.Levels{
 		Room: r.host.engine.Room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(),

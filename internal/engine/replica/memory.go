@@ -35,12 +35,12 @@ type memory struct {
 // noteApplied postpones the shrinking.
 func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
 
-// tendMemory ends a turn. It returns when the member needs another one, to free its buffers.
-func (l *loop) tendMemory(now time.Duration) time.Duration {
-	m, tenancy := &l.memory, l.replica.host.tenancy
-	defer tenancy.tendCache(l)
+// manageMemory ends a turn. It returns when the member needs another one, to free its buffers.
+func (l *loop) manageMemory(now time.Duration) time.Duration {
+	m, tenancy := &l.memory, l.replica.host.mode
+	defer tenancy.trimCache(l)
 	if m.shrinkAt == 0 { // even an idle turn leaves lists behind, see core.Core.Take
-		m.shrinkAt = now + tenancy.terms().shrinkAfter
+		m.shrinkAt = now + tenancy.settings().shrinkAfter
 	}
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt

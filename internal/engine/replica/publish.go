@@ -22,13 +22,13 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.reportIdentity(c)
 	l.reportGivenUp(c)
 	l.report(l.replica.view.Load(), s, c.Refused)
-	l.replica.reportNotes(l.replica.view.Load(), &s.Configuration)
+	l.replica.reportMetadata(l.replica.view.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
 	l.reportHindrances(now, c.Peers)
 	l.replica.settled.store(l.member.Settled()) // never older than the status
 	l.replica.setStatus(s)
 	l.replica.lock.outdated.Store(false)
-	l.published, l.stale, l.notable, l.outline = now, false, false, l.member.Outline()
+	l.published, l.stale, l.notable, l.summary = now, false, false, l.member.Summary()
 }
 
 // newView returns what the member knows after a turn at that time.

@@ -25,12 +25,12 @@ func (l *loop) reportIdentity(c *core.Status) {
 		log.Error("raft: " + whySuperseded)
 	}
 	logged.superseded = c.Superseded
-	if c.Believed != logged.believed {
-		logged.believed = c.Believed
+	if c.AcceptedUnknown != logged.believed {
+		logged.believed = c.AcceptedUnknown
 		log.Warn("raft: this member accepts a peer as a voter on its own word, because the voters that "+
 			"it knows don't answer. That is expected if the members have changed while it was away. If "+
 			"the peer is not a voter, stop it and revoke its certificate; see Options.StrictMembership",
-			"member", c.Believed)
+			"member", c.AcceptedUnknown)
 	}
 	if len(c.Relocated) > 0 && c.Role == core.Leader && !slices.Equal(c.Relocated, logged.relocated) {
 		logged.relocated = c.Relocated
@@ -49,8 +49,8 @@ const whySuperseded = "this member has founded a group alone, and has stopped se
 	"directory. If it had lost its volume: stop it, move the directory away, and start it empty " +
 	"with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
-// whyDoubting explains why a member refuses a peer that wants to lead.
-func (r *Replica) whyDoubting() string {
+// whyUnknownPeerIsRefused explains why a member refuses a peer that wants to lead.
+func (r *Replica) whyUnknownPeerIsRefused() string {
 	const what = "it refuses a peer that none of the voters it knows vouches for"
 	if !r.opts.StrictMembership {
 		return what + ", and will believe it unless they answer soon"

@@ -13,4 +13,4 @@ func (r *Replica) Settled() bool {
 }
 
 // SeemsDown reports whether the beat misses the Host of a peer, or knows that it is stalled.
-func (h *Host) SeemsDown(peer raft.PeerID) bool { return h.beater.table.Down(peer) }
+func (h *Host) SeemsDown(peer raft.PeerID) bool { return h.liveness.table.Down(peer) }

@@ -28,7 +28,7 @@ const (
 func NewSole(o Options, t Tuned) *Replica {
 	h := newHost(HostOptions{Transport: o.Transport, SnapshotBytesPerSecond: -1})
 	r := h.NewReplica(o, t)
-	h.tenancy, h.log, h.groups[o.Group] = sole{h}, r.log, &hosted{}
+	h.mode, h.log, h.groups[o.Group] = sole{h}, r.log, &hosted{}
 	return r
 }
 
@@ -63,7 +63,7 @@ func (r *Replica) dataDir() datadir.Dir {
 
 // start opens the stores and runs the member.
 func (r *Replica) start(dir datadir.Dir) error {
-	r.links = r.host.tenancy.links(r.opts.Group)
+	r.links = r.host.mode.links(r.opts.Group)
 	err := r.openStores(dir)
 	if err == nil {
 		err = r.boot()
@@ -146,7 +146,7 @@ func (r *Replica) boot() error {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
 	l.initial = initial
-	r.reportStrangers(l.member.Status().Configuration)
+	r.reportUnlistedPeers(l.member.Status().Configuration)
 	r.applied, r.readables = &l.member.Applied, &l.member.Readable
 	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
 		Member: r.opts.member(), Store: r.snapshots, Transport: r.opts.Transport,
@@ -177,7 +177,7 @@ func (r *Replica) newLoop(
 	l := &r.loop
 	m, err := member.New[*waiter](r.now(), member.Options{
 		Core: r.coreOptions(), Log: stored, State: state, Applier: a,
-		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.tenancy.terms().sharedLog,
+		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.mode.settings().sharedLog,
 		MinApplyBytes: minApplyBytes,
 	})
 	if err != nil {
@@ -210,7 +210,7 @@ func (r *Replica) coreOptions() core.Options {
 		CatchUpBytes:    t.Snapshot.CatchUpBytes,
 		CatchUpScales:   t.catchUpScales(),
 		MaxEntryBytes:   r.opts.MaxEntryBytes,
-		BoundsBacklog:   r.host.tenancy.terms().sharedLog,
+		BoundsBacklog:   r.host.mode.settings().sharedLog,
 		KeepSnapshots:   t.Snapshot.Keep,
 		DurableState:    r.durable(),
 	}
@@ -239,7 +239,7 @@ func (r *Replica) checkStateExists(s core.Status) error {
 func (r *Replica) run(l *loop, a *apply.Applier) {
 	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
-	r.applier = r.host.tenancy.moveIn(r, a, func() {
+	r.applier = r.host.mode.attach(r, a, func() {
 		r.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
 		r.appliedTime.Store(raft.EncodeTime(a.Time()))
 		r.snapshotter.Applied(a.Applied(), a.AppliedBytes())

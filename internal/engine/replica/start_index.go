@@ -36,7 +36,7 @@ func (r *Replica) beginAtFirstIndex(
 	entry, _ := raft.MakeEntry(nil, hard.Term, r.opts.FirstIndex, raft.EntryConfiguration,
 		raft.EncodeConfiguration(start.Configuration))
 	stored.Base = start.Last
-	return r.host.tenancy.beginLog(r, stored, &logmanager.Write{
+	return r.host.mode.beginLog(r, stored, &logmanager.Write{
 		Seq: 1, Group: r.opts.Group, HardState: &hard, Reset: start.Last, Entries: []raft.Entry{entry},
 	})
 }

@@ -42,11 +42,11 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 			return stored, nil, err
 		}
 	}
-	return r.host.tenancy.beginLog(r, stored, &w)
+	return r.host.mode.beginLog(r, stored, &w)
 }
 
 func (r *Replica) lostLog(snapshot raft.LogID) error {
-	remedy := r.host.tenancy.terms().emptying
+	remedy := r.host.mode.settings().emptying
 	return fmt.Errorf("raft: %w: there is a snapshot up to %v, but no log. Mount or restore the "+
 		"missing directory. If it is gone, %s and start this member again: the others bring it up to "+
 		"date, and until then its vote does not count", raft.ErrLostLog, snapshot, remedy)

@@ -16,7 +16,7 @@ func (r *Replica) Stop(ctx context.Context) error {
 	r.handOver(ctx)
 	r.End(nil)
 	select {
-	case <-r.host.tenancy.vacated(r):
+	case <-r.host.mode.done(r):
 		return nil
 	case <-ctx.Done():
 		return r.Wrap("stop", raft.NotAppended, ctx.Err())
@@ -117,7 +117,7 @@ const closeFailed = "raft: closing the log or the snapshots failed; check the di
 
 // finish waits until nothing works for the member any longer. Then its group may get another one.
 func (r *Replica) finish() {
-	r.host.tenancy.moveOut(r)
+	r.host.mode.detach(r)
 	_ = r.host.engine.AfterWrites(func() error { return nil }) // or there will be no more writes
 	<-r.applier.Ended()
 	r.snapshotter.Wait()

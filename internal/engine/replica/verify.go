@@ -122,8 +122,8 @@ func (r *Replica) endDigest(d message.Digest, err error) {
 	})
 }
 
-// reportNotes logs a new version of the group, and a change in whose state differs.
-func (r *Replica) reportNotes(before *View, now *raft.Configuration) {
+// reportMetadata logs a new version of the group, and a change in whose state differs.
+func (r *Replica) reportMetadata(before *View, now *raft.Configuration) {
 	var old raft.Configuration
 	if before != nil {
 		old = before.Configuration

@@ -111,7 +111,7 @@ func (r *Replica) updateContacts(now time.Duration, s *Status) {
 		return
 	}
 	v := s.View
-	if link := r.links.To(v.Leader.ID); v.Vouched && link.Up {
+	if link := r.links.To(v.Leader.ID); v.LeaderLive && link.Up {
 		s.LeaderContact = r.epoch.Add(max(link.HeardAt, v.LeaderHeardAt))
 	}
 	if !v.Asleep || len(v.Peers) == 0 {

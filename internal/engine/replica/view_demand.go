@@ -9,7 +9,7 @@ import (
 )
 
 // A view costs more than a command. So a member among thousands publishes one only when its
-// [core.Outline] changes, or is not calm: that is when there may be an event, or something to log.
+// [core.Summary] changes, or is not calm: that is when there may be an event, or something to log.
 // After any other turn it marks the view as outdated, and the next reader builds a new one.
 
 // memberLock lets a reader look at the member between two turns. A reader waits for a turn, which
@@ -58,7 +58,7 @@ func (r *Replica) renewView() {
 		defer k.outdated.Store(false) // last, or another reader would take the old view
 		if l.work == nil {            // else a turn has failed halfway
 			r.view.Store(l.newView(l.turnAt))
-			r.host.stir()
+			r.host.markDirty()
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	}
 	if r.onDemand() {
 		outdated := r.lock.outdated.Load()
-		if !l.notable && l.outline.Calm && l.member.Outline() == l.outline {
+		if !l.notable && l.summary.Stable && l.member.Summary() == l.summary {
 			if l.stale = false; !outdated {
 				r.lock.outdated.Store(true)
 			}

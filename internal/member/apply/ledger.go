@@ -15,9 +15,9 @@ import (
 // command of a session may have been a repeat, and the last chunk of a backup may have been
 // rejected. It lists only the rare outcomes. It may be read concurrently with its applier.
 type Ledger struct {
-	mu    sync.RWMutex
-	after raft.Index   // nothing is known up to here
-	noted []raft.Index // skipped commands and completed restores, ascending
+	mu     sync.RWMutex
+	after  raft.Index   // nothing is known up to here
+	listed []raft.Index // skipped commands and completed restores, ascending
 
 	blank atomic.Bool
 }
@@ -26,8 +26,8 @@ type Ledger struct {
 // a backup, and this member has not applied that yet.
 func (l *Ledger) Blank() bool { return l.blank.Load() }
 
-// maxNoted bounds a ledger to 1 MiB.
-const maxNoted = 1 << 17
+// maxListed bounds a ledger to 1 MiB.
+const maxListed = 1 << 17
 
 // Ledger returns the applier's ledger.
 func (a *Applier) Ledger() *Ledger { return &a.ledger }
@@ -36,18 +36,18 @@ func (a *Applier) Ledger() *Ledger { return &a.ledger }
 func (l *Ledger) note(i raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.noted) == maxNoted {
-		l.after = l.noted[maxNoted/2-1]
-		l.noted = slices.Delete(l.noted, 0, maxNoted/2)
+	if len(l.listed) == maxListed {
+		l.after = l.listed[maxListed/2-1]
+		l.listed = slices.Delete(l.listed, 0, maxListed/2)
 	}
-	l.noted = append(l.noted, i)
+	l.listed = append(l.listed, i)
 }
 
 // restart notes that the entries up to an index came as a snapshot.
 func (l *Ledger) restart(after raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.after, l.noted = after, nil
+	l.after, l.listed = after, nil
 }
 
 func (l *Ledger) lookup(i raft.Index) (noted bool, err error) {
@@ -57,7 +57,7 @@ func (l *Ledger) lookup(i raft.Index) (noted bool, err error) {
 		return false, fmt.Errorf("%w: entry %d belongs to a session or a restore, and this member "+
 			"knows only after entry %d which of those took effect", raft.ErrCompacted, i, l.after)
 	}
-	_, noted = slices.BinarySearch(l.noted, i)
+	_, noted = slices.BinarySearch(l.listed, i)
 	return noted, nil
 }
 

@@ -52,10 +52,10 @@ func silence(addresses int) string {
 // would be on a majority of that one's voters.
 func (g *group) current() bool {
 	voters := g.Voters()
-	witnesses := filter(voters, func(m Member) bool {
+	answered := filter(voters, func(m Member) bool {
 		return g.views[m.ID] != nil && len(g.views[m.ID].Members) > 0
 	})
-	return g.led || 2*len(witnesses) > len(voters)
+	return g.led || 2*len(answered) > len(voters)
 }
 
 func (p *planner) fewestVoters() (fewest int) {

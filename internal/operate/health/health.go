@@ -99,7 +99,7 @@ type judge struct {
 // Judge returns the verdict: of a leader on its whole group, of any other member on itself.
 func Judge(f *Facts) Verdict {
 	j := judge{Facts: f, patience: Patience * f.ElectionTimeout}
-	if f.Status != nil && (f.Status.Asleep || f.Status.Vouched) {
+	if f.Status != nil && (f.Status.Asleep || f.Status.LeaderLive) {
 		j.slept = f.Age
 	} else {
 		j.overdue = f.Age

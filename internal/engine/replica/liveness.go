@@ -12,19 +12,19 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// beater runs the beat between a Host and its peers. It has a goroutine of its own: a process whose
-// shards are busy must not seem dead.
-type beater struct {
+// livenessLoop runs the beat between a Host and its peers. It has a goroutine of its own: a process
+// whose shards are busy must not seem dead.
+type livenessLoop struct {
 	host           *Host
 	table          *liveness.Table
 	changed        chan struct{} // the table's deadline may have
 	stopping, done chan struct{}
 }
 
-// newBeater registers the handler of beats and stream events. It sends nothing before run.
-func (h *Host) newBeater() (*beater, error) {
+// newLivenessLoop registers the handler of beats and stream events. It sends nothing before run.
+func (h *Host) newLivenessLoop() (*livenessLoop, error) {
 	o := &h.opts
-	b := &beater{
+	b := &livenessLoop{
 		host: h, changed: make(chan struct{}, 1),
 		stopping: make(chan struct{}), done: make(chan struct{}),
 	}
@@ -40,9 +40,9 @@ func (h *Host) newBeater() (*beater, error) {
 	return b, nil
 }
 
-func (b *beater) now() time.Duration { return time.Since(b.host.epoch) }
+func (b *livenessLoop) now() time.Duration { return time.Since(b.host.epoch) }
 
-func (b *beater) run() {
+func (b *livenessLoop) run() {
 	defer close(b.done)
 	fault := engine.ErrGoexit
 	defer func() {
@@ -67,12 +67,12 @@ func (b *beater) run() {
 	}
 }
 
-func (b *beater) tick(out *liveness.Output) {
+func (b *livenessLoop) tick(out *liveness.Output) {
 	h, wall := b.host, time.Now()
 	levels := liveness.Levels{Lag: h.engine.Lag(), DiskFull: core.Full(h.engine.Room())}
 	b.table.Tick(wall.Sub(h.epoch), wall, levels, out)
-	for i := range out.Beats {
-		h.opts.Transport.Send(out.Beats[i].Addr, []raft.Message{out.Beats[i].Message})
+	for i := range out.Messages {
+		h.opts.Transport.Send(out.Messages[i].Addr, []raft.Message{out.Messages[i].Message})
 	}
 	for _, id := range out.Wake {
 		if r, ok := h.Group(id); ok {
@@ -81,13 +81,13 @@ func (b *beater) tick(out *liveness.Output) {
 	}
 }
 
-func (b *beater) stop() {
+func (b *livenessLoop) stop() {
 	close(b.stopping)
 	<-b.done
 	b.host.opts.Transport.Unregister(liveness.Group)
 }
 
-func (b *beater) rearm() {
+func (b *livenessLoop) rearm() {
 	select {
 	case b.changed <- struct{}{}:
 	default:
@@ -95,7 +95,7 @@ func (b *beater) rearm() {
 }
 
 // Receive implements transport.Handler.
-func (b *beater) Receive(msgs []raft.Message) {
+func (b *livenessLoop) Receive(msgs []raft.Message) {
 	for i := range msgs {
 		b.table.Receive(b.now(), msgs[i])
 	}
@@ -103,19 +103,19 @@ func (b *beater) Receive(msgs []raft.Message) {
 }
 
 // StreamBroken implements transport.BreakWatcher.
-func (b *beater) StreamBroken(from raft.PeerID) {
+func (b *livenessLoop) StreamBroken(from raft.PeerID) {
 	b.table.StreamBroken(b.now(), from)
 	b.rearm()
 }
 
 // StreamReset implements transport.ResetWatcher.
-func (b *beater) StreamReset(from raft.PeerID) {
+func (b *livenessLoop) StreamReset(from raft.PeerID) {
 	b.table.StreamReset(b.now(), from)
 	b.rearm()
 }
 
 // Delivering implements transport.ProgressWatcher.
-func (b *beater) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
+func (b *livenessLoop) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
 
 // closeLinks lets the peers notice that this member has ended.
 func (r *Replica) closeLinks() {

@@ -10,31 +10,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// tenancy is all that differs between a Host of many groups and that of one replica. It is chosen
+// hostMode is all that differs between a Host of many groups and that of one replica. It is chosen
 // when the Host is made.
-type tenancy interface {
-	terms() *terms
+type hostMode interface {
+	settings() *modeSettings
 	// links returns a replica's view of the beat; nil: there is no beat.
 	links(g raft.GroupID) *liveness.Links
 	// beginLog takes the first write of a log. It returns what the log holds after it, and the write
 	// if that is left to the replica's first turn.
 	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 		logmanager.Stored, *logmanager.Write, error)
-	// moveIn starts what a replica needs for its turns, and returns its running applier.
-	moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner
-	// tendCache ends each turn.
-	tendCache(l *loop)
-	// moveOut is told that a replica has ended, and completed its calls.
-	moveOut(r *Replica)
-	// vacated returns a channel that is closed when nothing works for the replica any longer.
-	vacated(r *Replica) <-chan struct{}
-	// silence and close are the first and the last step of the Host's end, after its replicas.
-	silence()
+	// attach starts what a replica needs for its turns, and returns its running applier.
+	attach(r *Replica, a *apply.Applier, report func()) *apply.Runner
+	// trimCache ends each turn.
+	trimCache(l *loop)
+	// detach is told that a replica has ended, and completed its calls.
+	detach(r *Replica)
+	// done returns a channel that is closed when nothing works for the replica any longer.
+	done(r *Replica) <-chan struct{}
+	// stopHeartbeats and close are the first and the last step of the Host's end, after its replicas.
+	stopHeartbeats()
 	close()
 }
 
-// terms are the constants of a tenancy.
-type terms struct {
+// modeSettings are the constants of a tenancy.
+type modeSettings struct {
 	sharedLog bool // other groups write to the log, and need its room
 	// onDemand: a calm replica leaves it to readers to build its view (see view_demand.go), and gets
 	// no turn for news that changes only that view (see [member.Awaits]).
@@ -47,19 +47,21 @@ type terms struct {
 	emptying       string // tells an operator how to delete a replica's data
 }
 
-func (r *Replica) onDemand() bool { return r.host.tenancy.terms().onDemand }
+func (r *Replica) onDemand() bool { return r.host.mode.settings().onDemand }
 
 // sole is the tenancy of a replica that has a Host to itself. The Host starts and ends with it.
 type sole struct{ *Host }
 
-var soleTerms = terms{shrinkAfter: time.Minute, emptying: "empty the whole data directory"}
+var soleSettings = modeSettings{
+	shrinkAfter: time.Minute, emptying: "empty the whole data directory",
+}
 
-func (sole) terms() *terms                      { return &soleTerms }
+func (sole) settings() *modeSettings            { return &soleSettings }
 func (sole) links(raft.GroupID) *liveness.Links { return nil }
-func (sole) tendCache(*loop)                    {}
-func (s sole) moveOut(r *Replica)               { s.End(r.fault) }
-func (s sole) vacated(*Replica) <-chan struct{} { return s.Closed() }
-func (sole) silence()                           {}
+func (sole) trimCache(*loop)                    {}
+func (s sole) detach(r *Replica)                { s.End(r.fault) }
+func (s sole) done(*Replica) <-chan struct{}    { return s.Closed() }
+func (sole) stopHeartbeats()                    {}
 func (sole) close()                             {}
 
 func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
@@ -75,7 +77,7 @@ func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 	return s, nil, nil
 }
 
-func (s sole) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner {
+func (s sole) attach(r *Replica, a *apply.Applier, report func()) *apply.Runner {
 	s.run(r.store, 1, 1, r.inbox.poke)
 	return apply.Start(a, report, r.End) // the state machine is promised one goroutine
 }
@@ -83,17 +85,17 @@ func (s sole) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner 
 // shared is the tenancy of a Host of many groups.
 type shared struct{ *Host }
 
-var sharedTerms = terms{
+var sharedSettings = modeSettings{
 	sharedLog: true, onDemand: true, shrinkAfter: 5 * time.Second, expectsJoiners: true,
 	emptying: "call Host.Remove for the group",
 }
 
-func (shared) terms() *terms                          { return &sharedTerms }
-func (s shared) links(g raft.GroupID) *liveness.Links { return s.beater.table.Join(g) }
-func (shared) tendCache(l *loop)                      { l.member.TrimCache(l.affordCache) }
-func (shared) moveOut(*Replica)                       {}
-func (shared) vacated(r *Replica) <-chan struct{}     { return r.closed }
-func (s shared) silence()                             { s.beater.stop() }
+func (shared) settings() *modeSettings                { return &sharedSettings }
+func (s shared) links(g raft.GroupID) *liveness.Links { return s.liveness.table.Join(g) }
+func (shared) trimCache(l *loop)                      { l.member.TrimCache(l.affordCache) }
+func (shared) detach(*Replica)                        {}
+func (shared) done(r *Replica) <-chan struct{}        { return r.closed }
+func (s shared) stopHeartbeats()                      { s.liveness.stop() }
 
 // beginLog lets many groups share the sync.
 func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (
@@ -102,7 +104,7 @@ func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (
 	return afterInitial(s, w), w, nil
 }
 
-func (s shared) moveIn(r *Replica, a *apply.Applier, report func()) *apply.Runner {
+func (s shared) attach(r *Replica, a *apply.Applier, report func()) *apply.Runner {
 	return s.appliers.Start(a, report, r.End)
 }
 

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	bucketsBytes = 4 * message.BeatBuckets
-	maxBeatBytes = 4 << 10 // it has buckets, and room for fields of later releases
+	bucketsBytes          = 4 * message.DigestBuckets
+	maxHostHeartbeatBytes = 4 << 10 // it has buckets, and room for fields of later releases
 )
 
-type wireBeat struct {
+type wireHostHeartbeat struct {
 	Run      uint32 `codec:"run,omitempty"`
 	Seq      uint64 `codec:"seq,omitempty"`
 	Hears    uint32 `codec:"hears,omitempty"`
@@ -29,8 +29,9 @@ type wireBeat struct {
 	Buckets  []byte `codec:"buckets,omitempty"`
 }
 
-func beatToWire(b *message.Beat) *wireBeat {
-	w := &wireBeat{b.Run, b.Seq, b.Hears, b.Addr, uint64(b.Interval), uint64(b.Lag), b.Stalled,
+func hostHeartbeatToWire(b *message.HostHeartbeat) *wireHostHeartbeat {
+	w := &wireHostHeartbeat{b.Run, b.Seq, b.Hears, b.Addr, uint64(b.Interval), uint64(b.Lag),
+		b.Stalled,
 		b.DiskFull, b.Wall, b.Pings, b.Joins, b.Digest, nil}
 	if b.Buckets != nil {
 		w.Buckets = make([]byte, 0, bucketsBytes)
@@ -41,8 +42,8 @@ func beatToWire(b *message.Beat) *wireBeat {
 	return w
 }
 
-// beatBytes bounds the body of a beat.
-func beatBytes(b *message.Beat) int {
+// hostHeartbeatBytes bounds the body of a beat.
+func hostHeartbeatBytes(b *message.HostHeartbeat) int {
 	n := 2*smallBodyBytes + len(b.Addr)
 	if b.Buckets != nil {
 		n += bucketsBytes
@@ -50,21 +51,21 @@ func beatBytes(b *message.Beat) int {
 	return n
 }
 
-func decodeBeat(body []byte) (raft.Body, error) {
-	var w wireBeat
-	if err := decodeMapUpTo(maxBeatBytes, body, &w, &w.Interval, &w.Lag); err != nil {
+func decodeHostHeartbeat(body []byte) (raft.Body, error) {
+	var w wireHostHeartbeat
+	if err := decodeMapUpTo(maxHostHeartbeatBytes, body, &w, &w.Interval, &w.Lag); err != nil {
 		return nil, err
 	}
 	if w.Run == 0 || len(w.Buckets) != 0 && len(w.Buckets) != bucketsBytes {
 		return nil, corrupt("beat of run %d with %d bytes of buckets", w.Run, len(w.Buckets))
 	}
-	b := &message.Beat{
+	b := &message.HostHeartbeat{
 		Run: w.Run, Seq: w.Seq, Hears: w.Hears, Addr: w.Addr, Interval: time.Duration(w.Interval),
 		Lag: time.Duration(w.Lag), Stalled: w.Stalled, DiskFull: w.DiskFull, Wall: w.Wall,
 		Pings: w.Pings, Joins: w.Joins, Digest: w.Digest,
 	}
 	if len(w.Buckets) > 0 {
-		b.Buckets = new([message.BeatBuckets]uint32)
+		b.Buckets = new([message.DigestBuckets]uint32)
 		for i := range b.Buckets {
 			b.Buckets[i] = binary.LittleEndian.Uint32(w.Buckets[4*i:])
 		}
@@ -72,16 +73,16 @@ func decodeBeat(body []byte) (raft.Body, error) {
 	return b, nil
 }
 
-// bondFields ends the list of a heartbeat or its reply. Members outside Hosts leave it out, which a
-// field that is added after it must undo.
-func bondFields(f *fields, b *message.Bond) {
+// supportFields ends the list of a heartbeat or its reply. Members outside Hosts leave it out,
+// which a field that is added after it must undo.
+func supportFields(f *fields, b *message.Support) {
 	if b.Run == 0 && !f.reading {
 		return
 	}
 	field(f, &b.Run)
 	f.flag(&b.Sleep)
-	f.flag(&b.Vouched)
+	f.flag(&b.LeaderLive)
 	if b.Run == 0 {
-		*b = message.Bond{}
+		*b = message.Support{}
 	}
 }

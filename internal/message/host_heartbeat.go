@@ -2,12 +2,12 @@ package message
 
 import "time"
 
-// BeatBuckets is into how many parts a [Beat] divides the groups. It is part of the wire format.
-const BeatBuckets = 256
+// DigestBuckets is into how many parts a [Beat] divides the groups. It is part of the wire format.
+const DigestBuckets = 256
 
-// Beat is the heartbeat between two Hosts, whatever the number of their groups. See package
-// liveness.
-type Beat struct {
+// HostHeartbeat is the heartbeat between two Hosts, whatever the number of their groups. See
+// package liveness.
+type HostHeartbeat struct {
 	Run   uint32 // drawn at each start of the sender; never 0
 	Seq   uint64 // rises with each beat of a run
 	Hears uint32 // the run of the receiver, while its beats arrive; else 0
@@ -24,18 +24,19 @@ type Beat struct {
 	// Digest is the XOR of the hashes of all bonds between the two. While the receiver's is another,
 	// Buckets has the same for each part of the groups; else it is nil.
 	Digest  uint32
-	Buckets *[BeatBuckets]uint32
+	Buckets *[DigestBuckets]uint32
 }
 
 // Bulk implements [raft.Body].
-func (*Beat) Bulk() bool { return false }
+func (*HostHeartbeat) Bulk() bool { return false }
 
-// Bond is what members of Hosts add to heartbeats and their replies; zero: the sender is none.
-type Bond struct {
+// Support is what members of Hosts add to heartbeats and their replies; zero: the sender is none.
+type Support struct {
 	Run uint32 // of the sender's Host, as in its beats
 	// Sleep: the leader has nothing to do, and offers to stop its heartbeats. In a reply: nor has the
 	// follower, which agrees.
 	Sleep bool
-	// Vouched, in a reply: the follower goes by the beat, and needs no heartbeats to trust its leader.
-	Vouched bool
+	// LeaderLive, in a reply: the follower goes by the beat, and needs no heartbeats to trust its
+	// leader.
+	LeaderLive bool
 }
