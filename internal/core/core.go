@@ -8,11 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
-	"github.com/jraft-go/jraft/internal/core/addresses"
-	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/internal/core/liveness"
-	"github.com/jraft-go/jraft/internal/core/metadata"
-	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
@@ -107,16 +103,6 @@ type Core struct {
 	now  time.Duration
 	rand *rand.Rand
 
-	// Themes with packages of their own, which can't reach into this one.
-	wall      clock.Wall
-	clocks    clock.Group
-	observer  observe.Self
-	metadata  metadata.Own
-	addresses addresses.Book
-
-	divergence divergenceCache
-	hosted     hosted
-
 	roleState
 
 	tail *logmanager.Tail // the log, the term and the vote
@@ -125,75 +111,35 @@ type Core struct {
 	// term's leader. A commit index from the leader is believed only up to here (§5.3).
 	verified raft.Index
 
-	times          times
-	detector       detector // of the leader's failure, while another member leads
-	candidacy      candidacy
-	applyTarget    applyTarget
-	ballot         ballotbox.Ballot // of the current round of votes or pre-votes
-	previousBallot ballotbox.Ballot // of the round of pre-votes before it
-	founding       founding
-	waiting        waitingProposals
-	leaderless     leaderless
-
-	promised   leasePromise // to a leader
-	leaseHeld  bool         // see HoldLease
-	leaseInUse bool         // likewise
-	leaseSeq   uint64       // the write that makes the promised lease durable
-	fresh      Fresh
+	candidacy      candidacy        // the election timer, and why it runs
+	ballot         ballotbox.Ballot // the answers in the current round of votes or pre-votes
+	previousBallot ballotbox.Ballot // the answers in the round of pre-votes before that one
 
 	termSeq      uint64          // the write that makes the term durable
-	renewedSeq   uint64          // the write that makes a new incarnation durable
-	heldMessages []heldMessage   // messages that rest on a write, in the order of their writes
-	writes       []inflightWrite // writes in flight, oldest first
+	heldMessages []heldMessage   // messages that wait for a write, in the order of their writes
+	writes       []inflightWrite // oldest first
+	fetching     []raft.PeerID   // peers for which a [Fetch] is not answered yet
 
 	dispatched    raft.Index // the last index handed out for applying
 	applied       raft.Index
-	applying      []span // handed out and not yet applied, oldest first
-	applyingBytes int    // of entries in them
+	applying      []span // entries that are handed out and not yet applied, oldest first
+	applyingBytes int    // the size of those entries
 	// appliedAt is when the applied index last rose, or when the idle state machine last got work.
 	appliedAt time.Duration
 
-	room           room              // on this member's disk
 	snapshot       raft.SnapshotMeta // the newest one on this member; zero: none
 	olderSnapshots []raft.Index      // last indexes of the snapshots kept before it, oldest first
-	saveAgainAt    time.Duration     // when a follower may cause another snapshot, see offerSnapshot
 	installing     Install           // the install in progress; zero: none
-	installedBytes int64             // of its snapshot, received so far
+	installedBytes int64             // how much of that snapshot has been received
 	installWorked  bool              // the host has worked on it since the leader was last told
-	saving         bool              // see Saving
-	baseLost       bool              // see knowsConfiguration
-	unsavedFrom    raft.Index        // what was applied when [Core.Unsaved] began; 0: it has not
 
-	fetching     []raft.PeerID // peers for which a [Fetch] is not answered yet
-	lastForward  uint64        // number of the last batch forwarded to a leader
-	lastQuestion uint64        // id of the last ReadIndex; the first one is drawn anew at each start
+	lastQuestion uint64     // id of the last ReadIndex; the first one is drawn anew at each start
+	handovers    []handover // transfers whose callers wait to learn who leads next
 
-	told            toldConfiguration // see identity_doubt.go
-	askedAt         time.Duration     // when the voters were last asked for it; 0: never
-	peerCheck       peerCheck
-	acceptedUnknown raft.PeerID   // the last stranger that was believed
-	wasMember       bool          // some configuration, now or earlier, contained this member
-	wasCurrent      bool          // since its start, it has once caught up with a leader
-	arrivedAt       raft.Index    // the commit index then, if it has a schema; 0: not yet
-	rolledBack      bool          // since its start, the log has lacked what it had acknowledged
-	outsiderTermAt  time.Duration // when a peer without a vote may end a term of this leader again
+	out           Output    // gathers what the next Take returns
+	lastSituation Situation // what the last Take returned
 
-	handovers []handover
-	yielding  yielding
-	blockage  blockage
-
-	revisions    []peerRevision
-	searchAt     time.Duration // when to look for silent peers next, see locate.go
-	mismatches   []mismatch
-	coveredLives []lifeAt  // see recallLives
-	refused      []Refused // the first ones
-	refusals     uint64    // how many messages were refused in all
-
-	out           Output
-	lastSituation Situation // as of the last Take
-	diskWasFull   bool      // likewise, the disk
-
-	lastReadable Readable // likewise
+	extensions
 }
 
 // inflightWrite is a write in flight.
@@ -233,38 +179,18 @@ func New(
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
 	c := &Core{
-		o: o, times: newTimes(&o), now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
-		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index,
-		snapshot: snapshot, baseLost: o.losesConfiguration(&s, snapshot),
-		room: newRoom(), lastQuestion: o.Sender,
-		promised: rememberedPromise(now, s.HardState),
+		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
+		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
+		lastQuestion: o.Sender,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
 		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // there may be older ones
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
-	c.recallLives(s.Configurations)
-	c.box.Learn(c.earlierLifeEnd()) // see identity_history.go
+	if err := c.startExtensions(&s); err != nil {
+		return nil, err
+	}
 	c.verified = c.box.Commit()
-	c.wasMember = o.wasMember(&s, snapshot)
-	c.founding = c.newFounding()
-	if o.Foreign && c.lacksState() {
-		return nil, errForeignLost(snapshot.Last.Index, tail.First())
-	}
-	if c.alone() && c.lacksState() {
-		return nil, errStateLost(snapshot.Last.Index, tail.First(), o.Damaged)
-	}
-	c.applyTarget = applyTarget{next: tail.Last().Index}
-	c.wall = clock.NewWall(o.ElectionTimeout, o.ClockDrift)
-	c.detector = newDetector(&o, &c.times)
-	c.electAfter(c.firstElectionDelay())
-	c.searchAt = now + c.times.search
-	verifyFrom := now
-	if o.Links != nil { // groups that start together must not all be verified together
-		verifyFrom += c.jitter(o.VerifyInterval / 2)
-	}
-	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
-	c.metadata = metadata.NewOwn(self, verifyFrom)
 	c.lastSituation = c.situation()
 	return c, nil
 }
@@ -303,10 +229,7 @@ func (c *Core) Tick(now time.Duration) {
 	} else {
 		c.tickElection()
 	}
-	c.observeLeadership()
-	c.repeatForwards()
-	c.settleHandovers()
-	c.shortenLease()
+	c.afterTick()
 }
 
 // NextDeadline returns when the next Tick is needed.
@@ -314,17 +237,8 @@ func (c *Core) NextDeadline() time.Duration {
 	at := c.electionDeadline()
 	if l := c.leading; l != nil {
 		at = min(l.heartbeatAt, l.checkAt)
-		if l.announce.commit != 0 {
-			at = min(at, l.announce.at)
-		}
-		if l.transfer.until != 0 {
-			at = min(at, l.transfer.until)
-		}
 	}
-	if len(c.handovers) > 0 {
-		at = min(at, c.handovers[0].until)
-	}
-	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
+	return min(at, c.otherDeadline())
 }
 
 // Written reports that every write up to number seq is durable.

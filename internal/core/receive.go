@@ -14,21 +14,9 @@ import (
 // refused.
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
-	if !c.openEnvelope(&m) {
+	if !c.screenMessage(&m) {
 		return
 	}
-	c.tellRecovery(&m)
-	c.detector.hearAny(now, m.From)
-	if c.receiveInAnyTerm(&m) {
-		return
-	}
-	if _, reply := m.Body.(*message.RequestVoteReply); m.Term == 0 && !reply {
-		return // in term 0 a member can only answer requests for votes
-	}
-	if !c.authorize(&m) {
-		return
-	}
-	c.learnWallClock(&m)
 	if vote, ok := m.Body.(*message.RequestVote); ok {
 		c.onRequestVote(&m, vote)
 		return
@@ -45,12 +33,11 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.answerOldTerm(&m)
 		return
 	}
-	c.dropTentativeLife(&m)
+	c.beforeMessage(&m)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
 		c.onAppendEntries(m.From, b)
 	case *message.Heartbeat:
-		c.noteLeaderAddr(m.From, b.Addr)
 		c.onHeartbeat(m.From, b)
 	case *message.InstallSnapshot:
 		c.onInstallSnapshot(m.From, b)
@@ -60,63 +47,16 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.onTimeoutNow(m.From, b)
 	case *message.ReadIndex:
 		c.onReadIndex(m.From, b)
-	case *message.Propose:
-		if !isPing(b) {
-			c.onPropose(m.From, b)
-		}
 	case *message.RequestVoteReply:
 		c.onRequestVoteReply(m.From, b)
 	case *message.AppendEntriesReply:
 		c.onAppendEntriesReply(m.From, b)
 	case *message.HeartbeatReply:
 		c.onHeartbeatReply(m.From, b)
-	case *message.Report:
-		c.onReport(m.From, b)
 	case *message.ReadIndexReply:
 		c.onReadIndexReply(m.From, b)
-	case *message.ProposeReply:
-		c.onProposeReply(m.From, b)
 	}
-	c.observeMessage(&m)
-}
-
-// openEnvelope reports whether a message is for this member, from a group that it takes part in.
-func (c *Core) openEnvelope(m *raft.Message) bool {
-	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
-		m.From == c.o.ID || m.From == "" {
-		return false
-	}
-	if c.givenUp() {
-		c.receiveGivenUp(m)
-		return false
-	}
-	c.noteRevision(m)
-	return c.checkIdentity(m)
-}
-
-// receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.
-func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
-	switch b := m.Body.(type) {
-	case *message.AskMembers:
-		c.onAskMembers(m.From, b)
-		c.answerPrompt(m.From)
-	case *message.Members:
-		c.confirmOldMove(m.From)
-		c.onMembers(m, b)
-	case *message.Hello:
-		if b.Recovery.Index != 0 {
-			c.onRecovery(m, b.Recovery)
-		} else {
-			c.onHello(m.From)
-		}
-	case *message.Locate:
-		c.onLocate(m.From, b)
-	case *message.Located:
-		c.onLocated(m, b)
-	default:
-		return false
-	}
-	return true
+	c.afterMessage(&m)
 }
 
 // answerOldTerm tells a leader of an earlier term that there is a later one (§5.1). All other

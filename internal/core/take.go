@@ -19,12 +19,7 @@ func (c *Core) Take(o *Output) bool {
 	}
 	c.dispatchCommitted()
 	c.out.Committed = c.box.Commit()
-	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.Steady()}
-	readableChanged := c.out.Readable != c.lastReadable
-	c.lastReadable = c.out.Readable
-	c.wasMember = c.wasMember || c.isMember()
-	full := c.room.full()
-	c.out.MakeRoom, c.diskWasFull = full && !c.diskWasFull, full
+	readableChanged := c.extendOutput()
 	c.out.Situation = c.situation()
 	c.out.SituationChanged = c.out.Situation != c.lastSituation
 	c.lastSituation = c.out.Situation
@@ -51,26 +46,12 @@ func reuse(o Output) Output {
 // flush sends what has gathered since the last Take, each peer's entries in as few messages as
 // possible.
 func (c *Core) flush() {
-	if c.leading != nil {
-		c.releaseLeavers() // this member may have been paused
+	c.beforeEntriesLeave()
+	for _, p := range c.peers() {
+		c.answerHello(p)
+		c.replicate(p)
 	}
-	c.checkBacklog()
-	c.advanceSchemas()
-	c.releaseProposals()
-	c.search()
-	c.startReads()
-	c.trackCatchUp()
-	c.advanceChange()
-	c.advanceTransfer()
-	if l := c.leading; l != nil {
-		for _, p := range l.peers {
-			c.answerHello(p)
-			c.replicate(p)
-		}
-		c.announceCommit()
-	}
-	c.flushLinks()
-	c.sendBatches()
+	c.afterEntriesLeave()
 	c.tail.Release(c.dispatched)
 	c.checkInvariants()
 }

@@ -8,7 +8,7 @@ var electionMutants = []mutant{
 
 // electionScripted are found by a scenario: they cost time or elections, which faults excuse.
 var electionScripted = []mutant{
-	{"silence raises no suspicion", "internal/core/heartbeat.go", [][2]string{
+	{"silence raises no suspicion", "internal/core/hooks.go", [][2]string{
 		{"heartbeat.Pace = c.pace(p)", ""}}},
 	{"a suspicion ends the promise of a lease", "internal/core/lease.go", [][2]string{
 		{"if c.now >= p.until {", "if c.now >= p.until || c.detector.state == suspected {"}}},

@@ -16,7 +16,7 @@ var identityScripted = []mutant{
 		{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
 	{"a leader sends a snapshot of an earlier life", "internal/core/snapshot.go", [][2]string{
 		{"c.snapshot.Last.Index < end {", "c.snapshot.Last.Index < min(end, p.Next) {"}}},
-	{"a restart hides the lives that a snapshot covers", "internal/core/core.go", [][2]string{
+	{"a restart hides the lives that a snapshot covers", "internal/core/hooks.go", [][2]string{
 		{"c.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
@@ -38,18 +38,18 @@ var identityScripted = []mutant{
 		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
 	{"a portable group replaces a voter in one step", "internal/core/portable.go", [][2]string{
 		{" + addedVoters(to, from)", ""}}},
-	{"a moved member keeps its number", "internal/core/heartbeat.go", [][2]string{
+	{"a moved member keeps its number", "internal/core/hooks.go", [][2]string{
 		{"c.renewAfterMove()", ""}}},
 	{"a move is forgotten with the next configuration", "internal/core/moved.go", [][2]string{
 		{"p.Addr || pending {", "p.Addr || pending && false {"}}},
-	{"a majority that was given up is not told", "internal/core/receive.go", [][2]string{
-		{"c.tellRecovery(&m)", ""}}},
+	{"a majority that was given up is not told", "internal/core/hooks.go", [][2]string{
+		{"c.tellRecovery(m)", ""}}},
 	{"a member that was given up follows again", "internal/core/given_up.go", [][2]string{
 		{"return c.incarnation() == message.GivenUpIncarnation", "return false"}}},
 	{"a recovered group believes the old side", "internal/core/identity_doubt.go", [][2]string{
 		{" || c.predatesRecovery(id) {", " {"}}},
 	{"new addresses are taken on trust", "internal/core/change_addresses.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
-	{"members are looked for at their old addresses only", "internal/core/take.go", [][2]string{
+	{"members are looked for at their old addresses only", "internal/core/hooks.go", [][2]string{
 		{"c.search()", ""}}},
 }

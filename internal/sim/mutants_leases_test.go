@@ -2,7 +2,7 @@ package sim
 
 // leaseMutants are defects of leases, and of work that rests on them.
 var leaseMutants = []mutant{
-	{"a lease counts from the answer of the followers", "internal/core/heartbeat.go", [][2]string{
+	{"a lease counts from the answer of the followers", "internal/core/hooks.go", [][2]string{
 		{"p.LeasedRound = b.Round", "p.LeasedRound = uint64(c.now)"}}},
 	{"a lease outlives a transfer", "internal/core/lease.go", [][2]string{
 		{"if began <= l.released {", "if false {"},
@@ -28,7 +28,7 @@ var leaseScripted = []mutant{
 	{"a shorter timeout shortens a voter's promise", "internal/core/tune.go", [][2]string{
 		{"c.times = newTimes(&c.o)",
 			"c.times, c.promised.until = newTimes(&c.o), min(c.promised.until, now+t.Election)"}}},
-	{"a voter forgets its promise when it restarts", "internal/core/core.go", [][2]string{
+	{"a voter forgets its promise when it restarts", "internal/core/hooks.go", [][2]string{
 		{"promised: rememberedPromise(now, s.HardState),", ""}}},
 	{"a promise counts before it is durable", "internal/core/lease.go", [][2]string{
 		{"return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()", "return true"}}},

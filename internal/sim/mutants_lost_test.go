@@ -27,11 +27,15 @@ var lostMutants = []mutant{
 var lostScripted = []mutant{
 	{"a voter without a vote objects to the founding forever", "internal/core/standin.go",
 		[][2]string{{" && !c.blocksFounding()", ""}}},
-	{"a member with an older copy of its log keeps its vote", "internal/core/heartbeat.go",
+	{"a member with an older copy of its log keeps its vote", "internal/core/hooks.go",
 		[][2]string{{"if b.Renew && same", "if false && same"}}},
 	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",
-		[][2]string{{"c.voteStatus(from) == mustRenew {", "false {"},
-			{"c.voteStatus(id) == counts {", "c.voteStatus(id) != unlisted {"}}},
+		[][2]string{
+			{"if !c.afterHeartbeatReply(p, b) {\n\t\treturn\n\t}",
+				"if b.Lacks { p.Forgetful = p.Incarnation }; c.waiveRenewal(p); c.measureReply(p, b)\n" +
+					"if b.Leased { p.LeasedRound = b.Round }"},
+			{"c.voteStatus(id) == counts {\n\t\t\treturn of(p)",
+				"c.voteStatus(id) != unlisted {\n\t\t\treturn of(p)"}}},
 	{"a reply from a lost log confirms reads", "internal/core/heartbeat.go", [][2]string{
 		{"p != nil && c.voteStatus(id) == counts {", "p != nil {"}}},
 	{"a second group is founded while the voter with data restarts",

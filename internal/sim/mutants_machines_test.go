@@ -14,7 +14,7 @@ var machineMutants = []mutant{
 			{"if e.Term == a.leads && ", "if a.leads != 0 && "}}},
 	{"a leader that is busy says that its disk is full", "internal/core/propose.go", [][2]string{
 		{"return raft.ErrBusy", "return raft.ErrDiskFull"}}},
-	{"an emptied member reports that it was rolled back", "internal/core/heartbeat.go", [][2]string{
+	{"an emptied member reports that it was rolled back", "internal/core/hooks.go", [][2]string{
 		{"c.rolledBack || lacks",
 			"c.rolledBack || lacks || b.Acked.Last.Index > c.tail.Last().Index"}}},
 }

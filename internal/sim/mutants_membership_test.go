@@ -103,8 +103,8 @@ var memberScripted = []mutant{
 		"internal/core/candidacy.go", [][2]string{
 			{"c.plan(leaderSuspected, c.now+c.electionDelay())",
 				""}}},
-	{"a blocked leader does not report it", "internal/core/heartbeat.go", [][2]string{
-		{"Blocked: c.blocked(),", ""}}},
+	{"a blocked leader does not report it", "internal/core/hooks.go", [][2]string{
+		{"= c.blocked(), c.leaseWanted()", "= false, c.leaseWanted()"}}},
 	{"followers of a blocked leader elect nobody else", "internal/core/election.go", [][2]string{
 		{"trusted && c.candidacy.reason != leaderBlocked", "trusted"},
 		{"transfer: b.Transfer}", "transfer: b.Transfer && (!b.Pre || c.role == Leader)}"}}},

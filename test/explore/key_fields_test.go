@@ -15,13 +15,13 @@ type omission struct {
 
 var omissions = []omission{
 	{why: "it does not change during a search", fields: []string{
-		"explore.machine.options", "core.Core.o", "core.Core.times", "core.Core.rand",
+		"explore.machine.options", "core.Core.o", "core.extensions.times", "core.Core.rand",
 		"replicator.Progress.limits",
 	}},
 	{why: "it is an output, or is only reported", fields: []string{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
-		"core.Core.lastReadable", "core.Core.observer", "core.Core.refused", "core.Core.refusals",
-		"core.roleState.appendCommit", "core.follower.seen",
+		"core.extensions.lastReadable", "core.extensions.observer", "core.extensions.refused",
+		"core.extensions.refusals", "core.roleState.appendCommit", "core.follower.seen",
 	}},
 	{why: "instants and the numbers of writes count from it", fields: []string{
 		"explore.machine.now", "core.Core.now", "explore.machine.written",
@@ -31,16 +31,16 @@ var omissions = []omission{
 		"logmanager.Tail.sizes",
 	}},
 	{why: "it is about the time of entries, which no check looks at", fields: []string{
-		"raft.Entry.Time", "raft.Entry.sum", "core.Core.clocks", "clock.Wall.driftedAt",
+		"raft.Entry.Time", "raft.Entry.sum", "core.extensions.clocks", "clock.Wall.driftedAt",
 	}},
 	{why: "it is about reads of a bounded age, which no step asks for", fields: []string{
-		"core.Core.fresh", "core.leadership.freshness", "replicator.Progress.Clock",
+		"core.extensions.fresh", "core.leadership.freshness", "replicator.Progress.Clock",
 		"replicator.Progress.Inquiry", "replicator.Progress.FreshClock",
 		"replicator.Progress.FreshIndex",
 	}},
 	{why: "no member changes its revision, address or description, or diverges", fields: []string{
-		"core.Core.revisions", "core.Core.addresses", "core.Core.searchAt", "core.Core.metadata",
-		"core.Core.divergence",
+		"core.extensions.revisions", "core.extensions.addresses", "core.extensions.searchAt",
+		"core.extensions.metadata", "core.extensions.divergence",
 		"core.leadership.reviewAt", "core.follower.report", "replicator.Progress.HasReplied",
 	}},
 	{why: "it counts probes, without end", fields: []string{
@@ -58,27 +58,28 @@ var omissions = []omission{
 			"core.leadership.announce", "core.leadership.committedAt",
 		}},
 	{why: "it measures how fast a link, a peer or a state machine is", fields: []string{
-		"core.follower.replies", "core.Core.applyTarget", "core.Core.appliedAt", "core.detector.lateness",
+		"core.follower.replies", "core.extensions.applyTarget", "core.Core.appliedAt",
+		"core.detector.lateness",
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.gainedAt",
 		"core.catchUp.lapEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
 		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.outdone", "core.rivals.gaveWay",
-		"core.leaderless.wasBlocked", "core.Core.blockage",
+		"core.leaderless.wasBlocked", "core.extensions.blockage",
 		"core.candidacy.since", "core.detector.leader",
 	}},
 	{why: "it only shortens a list in the status",
 		fields: []string{"core.founding.goFirst", "core.founding.wentFirst"}},
 	{why: "it is a timer that is overdue whenever the clock has leapt",
 		unless: func(m *machine) bool { return m.options.leases },
-		fields: []string{"core.Core.detector", "core.candidacy.at"}},
+		fields: []string{"core.extensions.detector", "core.candidacy.at"}},
 	{why: "it is left over from an election that has ended",
 		unless: func(m *machine) bool { return len(m.requests) > 0 },
 		fields: []string{"core.Core.ballot"}},
 	{why: "it is left over from pre-votes, and only the first election goes by those",
 		unless: func(m *machine) bool { return len(m.requests) > 0 && m.disk.stored().Last.Term == 0 },
-		fields: []string{"core.Core.previousBallot", "core.Core.founding"}},
+		fields: []string{"core.Core.previousBallot", "core.extensions.founding"}},
 	{why: "every read waits for a round of its own, and no change or lease goes by earlier ones",
 		unless: func(m *machine) bool { return m.options.leases || m.changing },
 		fields: []string{"replicator.Progress.AnsweredRound"}},
@@ -86,7 +87,8 @@ var omissions = []omission{
 
 // writeNumbers count from the last write that is finished. It does not matter how many came before.
 var writeNumbers = []string{
-	"core.Core.termSeq", "core.Core.leaseSeq", "core.Core.renewedSeq", "core.heldMessage.seq",
+	"core.Core.termSeq", "core.extensions.leaseSeq", "core.extensions.renewedSeq",
+	"core.heldMessage.seq",
 	"core.roleState.selfVote", "core.inflightWrite.seq", "logmanager.Tail.seq", "logmanager.mark.seq",
 	"logmanager.Write.Seq",
 }

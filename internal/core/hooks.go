@@ -1,0 +1,356 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/core/metadata"
+	"github.com/jraft-go/jraft/internal/core/observe"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file is where the extensions attach to Figure 2: their state, and the hooks that run at the
+// start, around each message, with each heartbeat, and at the end of each turn. The order of the
+// calls within a hook matters.
+//
+// Elections and the log have no hooks. There an extension changes a condition on which safety
+// depends, such as whose vote counts, so the call stands in the decision itself.
+
+// extensions is the state that the extensions keep whatever the role. What they keep for one role
+// is in roleState, leadership and follower.
+type extensions struct {
+	times times // options.go
+
+	// fast_failover.go, election_timer.go
+	detector   detector // watches the leader, while another member leads
+	leaderless leaderless
+
+	// priorities.go, blocked_leader.go
+	applyTarget applyTarget
+	yielding    yielding
+	blockage    blockage
+
+	// lease_reads.go
+	promised     leasePromise // to a leader
+	leaseSeq     uint64       // the write that makes the promise durable
+	leaseHeld    bool         // work that only the leader may do wants a lease, see [Core.HoldLease]
+	leaseInUse   bool         // such work is running
+	fresh        Fresh
+	lastReadable Readable // what the last Take returned
+
+	// wall_clock.go
+	wall   clock.Wall
+	clocks clock.Group
+
+	// quiescence.go
+	hosted hosted
+
+	// forwarding.go
+	waiting     waitingProposals
+	lastForward uint64 // number of the last batch forwarded to a leader
+
+	// full_disk.go
+	room        room
+	diskWasFull bool       // at the last Take
+	unsavedFrom raft.Index // what was applied when [Core.Unsaved] began; 0: it has not
+
+	// catch_up.go, damaged_snapshot.go
+	saving      bool          // a snapshot of this member's state is being written
+	saveAgainAt time.Duration // when a follower may cause another snapshot, see saveAgain
+	baseLost    bool          // no snapshot has the configuration at the base of the log
+
+	// group_identity.go, founding.go
+	mismatches   []mismatch
+	coveredLives []lifeAt // see recallLives
+	founding     founding
+
+	// disk_identity.go
+	renewedSeq uint64 // the write that makes a new incarnation durable
+	rolledBack bool   // since the start, the log has lacked entries that it had acknowledged
+
+	// unknown_peers.go
+	peerCheck       peerCheck
+	told            toldConfiguration
+	askedAt         time.Duration // when the voters were last asked for their configurations; 0: never
+	acceptedUnknown raft.PeerID   // the last unknown peer that was accepted without confirmation
+	wasMember       bool          // some configuration, now or earlier, contained this member
+	wasCurrent      bool          // since the start, this member has once caught up with a leader
+	outsiderTermAt  time.Duration // when a peer without a vote may end a term of this leader again
+	refused         []Refused     // the first peers that asked for more than they may
+	refusals        uint64        // how many messages were refused in all
+
+	// compatibility.go
+	revisions []peerRevision
+
+	// addresses.go
+	addresses addresses.Book
+	searchAt  time.Duration // when to look for silent peers next
+
+	// member_metadata.go
+	metadata   metadata.Own
+	divergence divergenceCache
+	arrivedAt  raft.Index // the commit index when wasCurrent became true, see arriving; 0: not yet
+
+	// status.go
+	observer observe.Self
+}
+
+// The start and the turn.
+
+// startExtensions completes [New], and sets the first election timer. It fails if this member has
+// lost state that nobody can give back.
+func (c *Core) startExtensions(s *logmanager.Stored) error {
+	o, now, tail := &c.o, c.now, c.tail
+	c.extensions = extensions{
+		times: newTimes(o), baseLost: o.losesConfiguration(s, c.snapshot), room: newRoom(),
+		promised: rememberedPromise(now, s.HardState),
+	}
+	c.recallLives(s.Configurations)
+	c.box.Learn(c.earlierLifeEnd()) // the end of an earlier life is always committed
+	c.wasMember = o.wasMember(s, c.snapshot)
+	c.founding = c.newFounding()
+	if o.Foreign && c.lacksState() {
+		return errForeignLost(c.snapshot.Last.Index, tail.First())
+	}
+	if c.alone() && c.lacksState() {
+		return errStateLost(c.snapshot.Last.Index, tail.First(), o.Damaged)
+	}
+	c.applyTarget = applyTarget{next: tail.Last().Index}
+	c.wall = clock.NewWall(o.ElectionTimeout, o.ClockDrift)
+	c.detector = newDetector(o, &c.times)
+	c.electAfter(c.firstElectionDelay())
+	c.searchAt = now + c.times.search
+	verifyFrom := now
+	if o.Links != nil { // groups that start together must not all be verified together
+		verifyFrom += c.jitter(o.VerifyInterval / 2)
+	}
+	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
+	c.metadata = metadata.NewOwn(self, verifyFrom)
+	return nil
+}
+
+// afterTick runs the timers other than those for elections and heartbeats.
+func (c *Core) afterTick() {
+	c.observeLeadership()
+	c.repeatForwards()
+	c.settleHandovers()
+	c.shortenLease()
+}
+
+// otherDeadline returns when the next timer is due, other than those for elections and heartbeats.
+func (c *Core) otherDeadline() time.Duration {
+	at := never
+	if l := c.leading; l != nil {
+		if l.announce.commit != 0 {
+			at = min(at, l.announce.at)
+		}
+		if l.transfer.until != 0 {
+			at = min(at, l.transfer.until)
+		}
+	}
+	if len(c.handovers) > 0 {
+		at = min(at, c.handovers[0].until)
+	}
+	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
+}
+
+// beforeEntriesLeave runs in each Take before a leader sends entries, so that what is appended here
+// leaves with them.
+func (c *Core) beforeEntriesLeave() {
+	if c.leading != nil {
+		c.releaseLeavers() // this member may have been paused
+	}
+	c.checkBacklog()
+	c.advanceSchemas()
+	c.releaseProposals()
+	c.search()
+	c.startReads()
+	c.trackCatchUp()
+	c.advanceChange()
+	c.advanceTransfer()
+}
+
+// afterEntriesLeave runs in each Take once the entries are sent. It sends what they have not made
+// unnecessary, and decides whether the group may sleep.
+func (c *Core) afterEntriesLeave() {
+	if c.leading != nil {
+		c.announceCommit()
+	}
+	c.flushLinks()
+	c.sendBatches()
+}
+
+// extendOutput adds the lease and the state of the disk to the output. It reports whether
+// Output.Readable has changed since the last Take.
+func (c *Core) extendOutput() bool {
+	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.Steady()}
+	readableChanged := c.out.Readable != c.lastReadable
+	c.lastReadable = c.out.Readable
+	c.wasMember = c.wasMember || c.isMember()
+	full := c.room.full()
+	c.out.MakeRoom, c.diskWasFull = full && !c.diskWasFull, full
+	return readableChanged
+}
+
+// Messages.
+
+// screenMessage reports whether the rules of Figure 2 get to see a message: it is from this group,
+// it belongs to a term, and its sender may send it.
+func (c *Core) screenMessage(m *raft.Message) bool {
+	if !c.openEnvelope(m) {
+		return false
+	}
+	c.tellRecovery(m)
+	c.detector.hearAny(c.now, m.From)
+	if c.receiveInAnyTerm(m) {
+		return false
+	}
+	if _, reply := m.Body.(*message.RequestVoteReply); m.Term == 0 && !reply {
+		return false // in term 0 a member can only answer requests for votes
+	}
+	if !c.authorize(m) {
+		return false
+	}
+	c.learnWallClock(m)
+	return true
+}
+
+// openEnvelope reports whether a message is for this member, from a group that it takes part in.
+func (c *Core) openEnvelope(m *raft.Message) bool {
+	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
+		m.From == c.o.ID || m.From == "" {
+		return false
+	}
+	if c.givenUp() {
+		c.receiveGivenUp(m)
+		return false
+	}
+	c.noteRevision(m)
+	return c.checkIdentity(m)
+}
+
+// receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.
+func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
+	switch b := m.Body.(type) {
+	case *message.AskMembers:
+		c.onAskMembers(m.From, b)
+		c.answerPrompt(m.From)
+	case *message.Members:
+		c.confirmOldMove(m.From)
+		c.onMembers(m, b)
+	case *message.Hello:
+		if b.Recovery.Index != 0 {
+			c.onRecovery(m, b.Recovery)
+		} else {
+			c.onHello(m.From)
+		}
+	case *message.Locate:
+		c.onLocate(m.From, b)
+	case *message.Located:
+		c.onLocated(m, b)
+	default:
+		return false
+	}
+	return true
+}
+
+// beforeMessage runs before a message of the current term is handled.
+func (c *Core) beforeMessage(m *raft.Message) {
+	c.dropTentativeLife(m)
+	if b, ok := m.Body.(*message.Heartbeat); ok {
+		c.noteLeaderAddr(m.From, b.Addr)
+	}
+}
+
+// afterMessage runs after a message of the current term was handled. It also handles the kinds of
+// messages that only extensions send.
+func (c *Core) afterMessage(m *raft.Message) {
+	switch b := m.Body.(type) {
+	case *message.Propose:
+		if !isPing(b) {
+			c.onPropose(m.From, b)
+		}
+	case *message.ProposeReply:
+		c.onProposeReply(m.From, b)
+	case *message.Report:
+		c.onReport(m.From, b)
+	}
+	c.observeMessage(m)
+}
+
+// Heartbeats, in the order in which one travels.
+
+// extendHeartbeat adds the fields of the extensions to a heartbeat that a leader is about to send.
+func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
+	heartbeat.Blocked, heartbeat.Lease = c.blocked(), c.leaseWanted()
+	heartbeat.Fresh = message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex}
+	heartbeat.Pace = c.pace(p)
+	heartbeat.Support = c.offerSupport(p)
+	if heartbeat.Blocked {
+		c.releaseLease()
+	}
+	term, _ := c.tail.TermAt(p.Match)
+	heartbeat.Acked = message.Acked{
+		Incarnation: p.Incarnation, Last: raft.LogID{Term: term, Index: p.Match},
+	}
+	c.waiveRenewal(p)
+	heartbeat.Renew = c.voteStatus(p.ID) == mustRenew
+	if !p.HasReplied || c.now-p.LastReply >= c.times.repeat {
+		heartbeat.Addr, _ = c.Address(c.o.ID) // it may not know where to send its answer
+	}
+}
+
+// onHeartbeatExtensions handles the fields that extendHeartbeat has added. It returns a reply with
+// the follower's answers to them, for the caller to complete and send.
+func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatReply {
+	// This member's votes may be lost even if its log has caught up since.
+	if b.Renew && sameDataDir(c.incarnation(), b.Acked.Incarnation) && !c.o.Foreign {
+		c.renewIncarnation()
+		c.rolledBack = true
+	}
+	c.renewAfterMove()
+	lacks := c.lostAcknowledged(b.Acked)
+	c.rolledBack = c.rolledBack || lacks
+	c.detector.expect(b.Pace)
+	c.noteLeaderBlocked(b.Blocked, b.Round)
+	c.learnFreshness(b.Fresh)
+	c.askForState()
+	return &message.HeartbeatReply{
+		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
+		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
+		Applied: max(c.applied, 1), Replaying: c.needsReplay(),
+		Support: c.answerSupport(b),
+	}
+}
+
+// beforeHeartbeatReply records what a reply says about the follower itself. It runs before the
+// reply's match index is counted, because the follower may have lost its disk.
+func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
+	c.noteReply(p, b.Incarnation)
+	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
+	p.Applied = b.Applied
+	c.noteSupport(p, b)
+}
+
+// afterHeartbeatReply handles the rest of a reply, and reports whether it counts for its round. The
+// reply of a rolled-back follower does not: it confirms no read, and promises no lease.
+func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool {
+	news := b.Lacks && c.voteStatus(p.ID) != mustRenew
+	if b.Lacks {
+		p.Forgetful = p.Incarnation
+	}
+	if c.waiveRenewal(p); c.voteStatus(p.ID) == mustRenew {
+		if news {
+			c.sendHeartbeat(p) // tells it at once: this leader may not lead much longer
+		}
+		return false
+	}
+	c.measureReply(p, b)
+	if b.Leased {
+		p.LeasedRound = b.Round
+	}
+	return true
+}
