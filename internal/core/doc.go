@@ -2,52 +2,95 @@
 // happened, and one output says what to do. It has no clock, no goroutine and no randomness of its
 // own, and it does no I/O: so the simulator runs exactly what production runs.
 //
+// The files named figure2_* are Figure 2 of the paper (Ongaro and Ousterhout, 2014), and those
+// named paper_* are the rest of the paper and of the thesis. Most other files are one extension
+// each, and begin with what it is for, what fails without it, and which of the paper's decisions it
+// changes. docs/internals/ARCHITECTURE.md explains the few words that are our own.
+//
 // # Figure 2
 //
-// Start here. These few functions are the paper (Ongaro and Ousterhout, 2014), and safety rests on
-// them:
+// Start here. Safety depends on these few functions:
 //
 //	State
-//	  currentTerm, votedFor, log     core.go:Core.tail
-//	  durable before any response    promise.go:Core.promise
-//	  commitIndex, lastApplied       core.go:Core.box, core.go:Core.applied
-//	  nextIndex, matchIndex          follower.go:follower
-//	RequestVote RPC                  vote.go:voter.byThePaper
-//	AppendEntries RPC                append.go:Core.onAppendEntries
+//	  currentTerm, votedFor, log     figure2_state.go:Core.tail
+//	  commitIndex, lastApplied       figure2_state.go:Core.box, figure2_state.go:Core.applied
+//	  nextIndex, matchIndex          figure2_state.go:follower
+//	  durable before any response    figure2_servers.go:Core.sendWhenDurable
+//	RequestVote RPC                  figure2_vote.go:voter.byThePaper
+//	AppendEntries RPC                figure2_replication.go:Core.onAppendEntries
 //	All servers
-//	  apply what is committed        take.go:Core.dispatchCommitted
-//	  follow a higher term           receive.go:Core.Receive
+//	  apply what is committed        figure2_servers.go:Core.dispatchCommitted
+//	  follow a higher term           figure2_servers.go:Core.Receive
 //	Followers
-//	  time out                       candidacy.go:Core.candidacyDue
+//	  time out                       election_timer.go:Core.candidacyDue
 //	Candidates
-//	  begin a term, ask for votes    election.go:Core.campaign
-//	  win with a majority            election.go:Core.recordVote
+//	  begin a term, ask for votes    figure2_election.go:Core.campaign
+//	  win with a majority            figure2_election.go:Core.recordVote
 //	Leaders
-//	  send heartbeats                role.go:Core.tickLeader
-//	  append commands                propose.go:Core.decide
-//	  send what a follower lacks     replicate.go:Core.replicate
-//	  commit with a majority         replicate.go:Core.countCommit
+//	  send heartbeats                figure2_replication.go:Core.tickLeader
+//	  append commands                figure2_replication.go:Core.takeProposals
+//	  send what a follower lacks     figure2_replication.go:Core.replicate
+//	  commit with a majority         figure2_replication.go:Core.countCommit
 //
-// The rest of the paper and the thesis: joint consensus in change.go, snapshots in snapshot.go,
-// ReadIndex in read.go, leases in lease.go, leadership transfer in transfer.go.
+// Three files frame all of it: options.go has the settings and durations, output.go everything that
+// a member can ask its owner for, and hooks.go the places where the extensions attach.
 //
-// # What we add
+// # The rest of the paper
 //
-//   - When to campaign, and who goes first: election.go has the overview.
-//   - Who belongs to the group: identity.go. Whose disk can be trusted: incarnation.go.
-//   - A leader that makes no progress gives way: blocked.go. A full disk: room.go.
-//   - Groups in a Host rest and sleep: links.go.
-//   - Members of other releases and libraries: revision.go, foreign.go.
+//	paper_membership.go   joint consensus (§6)
+//	paper_snapshots.go    log compaction and InstallSnapshot (§7)
+//	paper_reads.go        linearizable reads with a read index (§8)
+//	paper_transfer.go     leadership transfer (thesis §3.10)
 //
-// Five themes have packages of their own below this one, which can't import it: addresses, clock,
-// forward, notes and observe.
+// # Extensions
+//
+// Who leads, and how soon:
+//
+//	election_timer.go     when a member campaigns, and why
+//	fast_failover.go      a failure detector, and an order among candidates
+//	priorities.go         the best voter leads
+//	stand_in.go           a member that may not lead does so until another can
+//	blocked_leader.go     a leader that makes no progress is replaced
+//
+// Who belongs to the group:
+//
+//	group_identity.go     groups of the same name stay apart
+//	founding.go           a group is bootstrapped only once
+//	disk_identity.go      a voter that has lost its disk does not count
+//	unknown_peers.go      what a peer outside the configuration may ask for
+//	addresses.go          members that have moved are found
+//	forced_recovery.go    an operator recovers from a lost quorum
+//	compatibility.go      members of earlier releases and of other libraries
+//
+// Serving callers:
+//
+//	forwarding.go         followers take commands
+//	lease_reads.go        reads without a message: leases, and bounded staleness
+//	wall_clock.go         the time of entries, and clocks that jump
+//	member_metadata.go    versions, labels, schemas, and comparisons of the states
+//
+// Surviving trouble:
+//
+//	full_disk.go          a full disk stops commands, not members
+//	damaged_snapshot.go   a member starts without its state
+//	catch_up.go           whether a lagging peer catches up, and why not
+//	status.go             what operators see
+//
+// Cost:
+//
+//	quiescence.go         idle groups in a Host sleep
+//	fast_paths.go         fewer messages, fewer turns, less memory
+//
+// Six extensions keep their rules in a package below this one, which can't import it: addresses,
+// clock, forward, liveness, metadata and observe.
 //
 // # Contract
 //
-// Any number of inputs may be given before the output is taken. The parts of an [Output] may be
-// carried out in any order and concurrently: whatever depends on a write stays inside the core
-// until [Core.Written] reports that write. A Core is owned by one goroutine, and only package
-// member calls it. Time is a monotonic duration that the owner supplies; it must never go back.
+// The owner runs a member in turns. In a turn it gives any number of inputs, and then takes outputs
+// until there is none. The parts of an [Output] may be carried out in any order and concurrently:
+// whatever depends on a write stays inside the core until [Core.Written] reports that write. A Core
+// is owned by one goroutine, and only package member calls it. Time is a monotonic duration that
+// the owner supplies; it must never go back.
 //
 // A broken invariant is a panic with an *invariant.Violation. The owner recovers it and stops this
 // member alone.

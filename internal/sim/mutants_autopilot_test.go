@@ -17,9 +17,9 @@ var autopilotScripted = []mutant{
 		{"a.ordered = given", "a.ordered = true"}}},
 	{"an empty machine believes any caller", "internal/operate/discovery/agent.go", [][2]string{
 		{"c.settled() && a.isSeedOf(&c)", "c.settled()"}}},
-	{"an empty member follows any leader", "internal/core/identity.go", [][2]string{
+	{"an empty member follows any leader", "internal/core/group_identity.go", [][2]string{
 		{"cmp.Or(c.configuration().Origin, c.o.Origin)", "cmp.Or(c.configuration().Origin)"}}},
-	{"a founder drops its first peers for any leader", "internal/core/identity_founding.go",
+	{"a founder drops its first peers for any leader", "internal/core/founding.go",
 		[][2]string{{"c.o.Origin != 0 && c.o.Origin != originOf(m.Body)", "false"}}},
 	{"groups of different origins exchange cards", "internal/operate/discovery/card.go", [][2]string{
 		{"r.Origin != than.Origin", "false"}}},
@@ -31,7 +31,7 @@ var autopilotScripted = []mutant{
 	{"a member that was taken for dead stays out",
 		"internal/operate/discovery/removal.go", [][2]string{
 			{"list = append(list, Departure{p.ID, index})", "_ = p"}}},
-	{"the addresses from which members call are not tried", "internal/core/locate.go", [][2]string{
+	{"the addresses from which members call are not tried", "internal/core/addresses.go", [][2]string{
 		{"c.addresses.SetHints(hints)", ""}}},
 	{"seeds don't introduce members that have moved",
 		"internal/operate/discovery/agent.go", [][2]string{

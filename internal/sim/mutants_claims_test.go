@@ -6,59 +6,65 @@ package sim
 var claimMutants = []mutant{
 	{"the log keeps every entry in memory", "logmanager/tail_write.go", [][2]string{
 		{"for n < len(t.entries) && bytes > t.cacheBytes {", "for n < 0 {"}}},
-	{"election timeouts are six times too long", "internal/core/turns.go", [][2]string{
+	{"election timeouts are six times too long", "internal/core/fast_failover.go", [][2]string{
 		{"timeout := c.o.ElectionTimeout", "timeout := 6 * c.o.ElectionTimeout"}}},
 	{"a command that was never forwarded is reported as unknown",
 		"internal/core/forward/sender.go", [][2]string{
 			{"Err: raft.ErrNoLeader}", "Err: raft.ErrNoLeader, Unknown: true}"}}},
-	{"entries are acknowledged before the term is durable", "internal/core/promise.go", [][2]string{
-		{"if !c.termDurable() {", "if false {"}}},
-	{"a follower does not record its leader as its vote", "internal/core/heartbeat.go", [][2]string{
-		{"if c.tail.HardState().Vote == \"\" {", "if false {"}}},
-	{"a leader is busy when its buffer is half full", "internal/core/propose.go", [][2]string{
-		{"case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:",
-			"case 2*c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:"}}},
-	{"a blocked leader does not step down", "internal/core/blocked.go", [][2]string{
+	{"entries are acknowledged before the term is durable", "internal/core/figure2_servers.go",
+		[][2]string{
+			{"if !c.termDurable() {", "if false {"}}},
+	{"a follower does not record its leader as its vote", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"if c.tail.HardState().Vote == \"\" {", "if false {"}}},
+	{"a leader is busy when its buffer is half full", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:",
+				"case 2*c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:"}}},
+	{"a blocked leader does not step down", "internal/core/blocked_leader.go", [][2]string{
 		{"blocked() bool { return c.blockedBy() != nil }", "blocked() bool { return false }"}}},
 	{"a late rejection is mistaken for a lost log", "replicator/progress.go", [][2]string{
 		{"if probe == 0 || probe < p.firstProbe || probe > p.lastProbe {", "if false {"}}},
-	{"repeated promises pile up", "internal/core/promise.go", [][2]string{
+	{"repeated promises pile up", "internal/core/figure2_servers.go", [][2]string{
 		{"case old.msg.To != to:", "case true:"}}},
-	{"members of the group are reported as members of another", "internal/core/identity.go",
+	{"members of the group are reported as members of another", "internal/core/group_identity.go",
 		[][2]string{
 			{"own != 0 && theirs != own", "own != 0"}}},
-	{"a member whose log has no configuration reports that it was removed", "internal/core/removed.go",
+	{"a member whose log has no configuration reports that it was removed",
+		"internal/core/paper_membership.go",
 		[][2]string{{"&& i > 0 && i <=", "&& i <="}}},
-	{"a non-member is followed as leader", "internal/core/identity_authority.go", [][2]string{
+	{"a non-member is followed as leader", "internal/core/unknown_peers.go", [][2]string{
 		{"c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {", "c.checkUnknownPeer(m); false {"}}},
-	{"a non-member can raise the term", "internal/core/identity_authority.go", [][2]string{
+	{"a non-member can raise the term", "internal/core/unknown_peers.go", [][2]string{
 		{"if !c.mayRaiseTerm(m.From) {", "if false {"}}},
-	{"a non-member gets votes", "internal/core/vote.go", [][2]string{
+	{"a non-member gets votes", "internal/core/figure2_vote.go", [][2]string{
 		{"if v.unknownPeer {", "if false {"}}},
 }
 
 // claimScripted are found by a scenario.
 var claimScripted = []mutant{
-	{"a second leader in a term is followed", "internal/core/identity_authority.go", [][2]string{
+	{"a second leader in a term is followed", "internal/core/unknown_peers.go", [][2]string{
 		{"case m.Term == c.term() && c.leader != \"\" && !leads:", "case false:"}}},
-	{"an unreadable chunk of a backup is appended", "internal/core/propose.go", [][2]string{
-		{"message.DecodeRestoreChunk(data); err != nil {",
-			"message.DecodeRestoreChunk(data); err != nil && false {"}}},
+	{"an unreadable chunk of a backup is appended", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"message.DecodeRestoreChunk(data); err != nil {",
+				"message.DecodeRestoreChunk(data); err != nil && false {"}}},
 	{"a member that receives the first configuration founds the group again",
-		"internal/core/fitness.go", [][2]string{
+		"internal/core/figure2_election.go", [][2]string{
 			{"case c.foundedElsewhere():", "case false:"}}},
-	{"an absurdly high term is adopted", "internal/core/identity_authority.go", [][2]string{
+	{"an absurdly high term is adopted", "internal/core/unknown_peers.go", [][2]string{
 		{"if m.Term > reach {", "if false {"}}},
-	{"a repeated change is made again although it was undone", "internal/core/change.go", [][2]string{
-		{"for now.Index > i && now.SameMembers(conf) {", "for now.Index > i {"}}},
-	{"a voter with a far higher term can never rejoin", "internal/core/identity_authority.go",
+	{"a repeated change is made again although it was undone", "internal/core/paper_membership.go",
+		[][2]string{
+			{"for now.Index > i && now.SameMembers(conf) {", "for now.Index > i {"}}},
+	{"a voter with a far higher term can never rejoin", "internal/core/unknown_peers.go",
 		[][2]string{
 			{"reach := max(c.term(), enoughTerms) + maxTermStep", "reach := c.term() + maxTermStep"},
 			{"c.becomeFollower(reach, \"\", errHigherTerm)", ""}}},
 	{"the log is kept forever for a follower without progress", "replicator/progress.go", [][2]string{
 		{"return now-p.gainedAt >= d", "return false"}}},
 	{"a peer that is added again gets the probe numbers that it had before",
-		"internal/core/follower.go", [][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
-	{"the trailing log has no limit in bytes", "internal/core/snapshot.go", [][2]string{
+		"internal/core/figure2_state.go", [][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
+	{"the trailing log has no limit in bytes", "internal/core/paper_snapshots.go", [][2]string{
 		{"tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))", ""}}},
 }

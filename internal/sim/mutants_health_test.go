@@ -5,11 +5,11 @@ var healthMutants = []mutant{
 	{"a member that stores entries is healthy, whatever it applies",
 		"internal/core/observe/observe.go", [][2]string{
 			{"f.apply.note(now, p.Applied,", "f.apply.note(now, log.Commit,"}}},
-	{"the streams of an idle group look broken", "internal/core/observe.go", [][2]string{
+	{"the streams of an idle group look broken", "internal/core/status.go", [][2]string{
 		{"c.send(c.leader, &message.Propose{})", ""}}},
 	{"a leader trusts its own clock", "internal/core/clock/group.go", [][2]string{
 		{"at = a.agreed\n", "_ = a.agreed\n"}}},
-	{"votes don't tell the time", "internal/core/clock.go", [][2]string{
+	{"votes don't tell the time", "internal/core/wall_clock.go", [][2]string{
 		{"if c.leading == nil && c.configuration().IsVoter(m.From) {", "if false {"}}},
 	{"time stands still until the clocks have caught up",
 		"internal/core/clock/group.go", [][2]string{

@@ -3,69 +3,77 @@ package sim
 // hostScripted are defects of sleep, the beat, the shard and the shared log. The seeds of
 // TestScenarioHosts find them, or the scenarios on hosts.
 var hostScripted = []mutant{
-	{"on a host, a hung state machine keeps every entry", "internal/core/backlog.go", [][2]string{
+	{"on a host, a hung state machine keeps every entry", "internal/core/full_disk.go", [][2]string{
 		{"over := limit > 0 &&", "over := false && limit > 0 &&"}}},
 	{"on a host, a version rises although a member withholds it", "internal/message/report.go",
 		[][2]string{{" - min(r.Withheld, r.Version)", ""}}},
-	{"on a host, a withheld version keeps a group awake", "internal/core/version.go", [][2]string{
-		{"f.report.Allows() <= conf.Version", "false"}}},
+	{"on a host, a withheld version keeps a group awake", "internal/core/member_metadata.go",
+		[][2]string{
+			{"f.report.Allows() <= conf.Version", "false"}}},
 	{"on a host, a sleeping group misses that its version may rise",
 		"internal/core/metadata/own.go", [][2]string{
 			{"return now < o.tellUntil &&", "return false &&"}}},
-	{"on a host, a member compares states out of turn", "internal/core/verify.go", [][2]string{
-		{"c.metadata.Defer(waits)", ""}}},
-	{"on a host, the beat confirms a read", "internal/core/sleep.go", [][2]string{
+	{"on a host, a member compares states out of turn", "internal/core/member_metadata.go",
+		[][2]string{
+			{"c.metadata.Defer(waits)", ""}}},
+	{"on a host, the beat confirms a read", "internal/core/quiescence.go", [][2]string{
 		{"\tslept, rested :=",
 			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
-	{"on a host, each write puts off the next round", "internal/core/rest.go", [][2]string{
+	{"on a host, each write puts off the next round", "internal/core/quiescence.go", [][2]string{
 		{"\tif pause < c.times.rest {", "\tif c.planRest(); pause < c.times.rest {"}}},
-	{"on a host, a leader never rests", "internal/core/rest.go", [][2]string{
+	{"on a host, a leader never rests", "internal/core/quiescence.go", [][2]string{
 		{"return !c.o.LeaseReads &&", "return false &&"}}},
-	{"on a host, a leader rests on a lost append", "internal/core/rest.go", [][2]string{
+	{"on a host, a leader rests on a lost append", "internal/core/quiescence.go", [][2]string{
 		{" || p.Match < last ||", " ||"}}},
-	{"on a host, a leader rests beside a hung state machine", "internal/core/rest.go", [][2]string{
-		{" || p.Applied < l.rest.owed ||", " ||"}}},
-	{"on a host, a leader rests while a follower asks", "internal/core/rest.go", [][2]string{
+	{"on a host, a leader rests beside a hung state machine", "internal/core/quiescence.go",
+		[][2]string{
+			{" || p.Applied < l.rest.owed ||", " ||"}}},
+	{"on a host, a leader rests while a follower asks", "internal/core/quiescence.go", [][2]string{
 		{" || !b.settled ||", " ||"}}},
-	{"on a host, a resting leader misses that a host is back", "internal/core/rest.go", [][2]string{
-		{"return !c.o.Links.To(p.ID).Down()", "return false"}}},
-	{"on a host, a rest counts as a silence of the quorum", "internal/core/sleep.go", [][2]string{
+	{"on a host, a resting leader misses that a host is back", "internal/core/quiescence.go",
+		[][2]string{
+			{"return !c.o.Links.To(p.ID).Down()", "return false"}}},
+	{"on a host, a rest counts as a silence of the quorum", "internal/core/quiescence.go", [][2]string{
 		{"replied, l.since, l.sleep.sleptAt)", "replied, l.since)"}}},
-	{"on a host, a rest makes followers seem to lag", "internal/core/rest.go", [][2]string{
+	{"on a host, a rest makes followers seem to lag", "internal/core/quiescence.go", [][2]string{
 		{"return c.o.Links != nil && c.leading.sleep", "return false && c.leading.sleep"}}},
-	{"on a host, the commit index is announced twice", "internal/core/announce.go", [][2]string{
+	{"on a host, the commit index is announced twice", "internal/core/fast_paths.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
-	{"on a host, the beat acknowledges entries", "internal/core/sleep.go", [][2]string{
+	{"on a host, the beat acknowledges entries", "internal/core/quiescence.go", [][2]string{
 		{"\tc.keepRevision(p.ID)\n",
 			"\tc.keepRevision(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
-	{"on a host, a leader sleeps without a quorum", "internal/core/sleep.go", [][2]string{
+	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
 		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
-	{"on a host, a leader sleeps while a follower lags", "internal/core/sleep.go", [][2]string{
+	{"on a host, a leader sleeps while a follower lags", "internal/core/quiescence.go", [][2]string{
 		{"p.Match < last || p.Applied < last || p.State != replicator.Replicate ||", "last == 0 ||"}}},
-	{"on a host, a leader sleeps on a lost probe", "internal/core/sleep.go", [][2]string{
+	{"on a host, a leader sleeps on a lost probe", "internal/core/quiescence.go", [][2]string{
 		{" || p.State != replicator.Replicate ||", " ||"}}},
-	{"on a host, former members keep a group busy", "internal/core/identity_doubt.go", [][2]string{
+	{"on a host, former members keep a group busy", "internal/core/unknown_peers.go", [][2]string{
 		{"pause = c.times.removedPause", "_ = pause"}}},
-	{"on a host, a follower waits for heartbeats for ever", "internal/core/bond.go", [][2]string{
+	{"on a host, a follower waits for heartbeats for ever", "internal/core/quiescence.go", [][2]string{
 		{"case !b.agreed:", "case false:"}}},
-	{"on a host, an empty member agrees to an old offer of sleep", "internal/core/bond.go",
+	{"on a host, an empty member agrees to an old offer of sleep", "internal/core/quiescence.go",
 		[][2]string{{"h.Support.Sleep && known &&", "h.Support.Sleep && (known || true) &&"}}},
-	{"on a host, a member trusts a leader that it can't answer", "internal/core/bond.go",
+	{"on a host, a member trusts a leader that it can't answer", "internal/core/quiescence.go",
 		[][2]string{{" && reaches {", " && (reaches || true) {"}}},
-	{"on a host, a dead peer keeps its groups awake", "internal/core/sleep.go", [][2]string{
+	{"on a host, a dead peer keeps its groups awake", "internal/core/quiescence.go", [][2]string{
 		{"return !b.absent && (!b.live ||", "return (!b.live ||"}}},
-	{"on a host, a sleeping leader forgets absent followers", "internal/core/sleep.go", [][2]string{
-		{"min(c.probeAbsent(), ", "min("}}},
-	{"on a host, a leader misses the pings before it sleeps", "internal/core/sleep.go", [][2]string{
-		{"\tc.observeLink(p) //", "\t//"}}},
-	{"on a host, an overtaken heartbeat starts a campaign", "internal/core/candidacy.go", [][2]string{
-		{"case round < c.support.round:", "case false:"}}},
-	{"on a host, a former learner keeps asking", "internal/core/links.go", [][2]string{
+	{"on a host, a sleeping leader forgets absent followers", "internal/core/quiescence.go",
+		[][2]string{
+			{"min(c.probeAbsent(), ", "min("}}},
+	{"on a host, a leader misses the pings before it sleeps", "internal/core/quiescence.go",
+		[][2]string{
+			{"\tc.observeLink(p) //", "\t//"}}},
+	{"on a host, an overtaken heartbeat starts a campaign", "internal/core/election_timer.go",
+		[][2]string{
+			{"case round < c.support.round:", "case false:"}}},
+	{"on a host, a former learner keeps asking", "internal/core/quiescence.go", [][2]string{
 		{"return !member && !c.electable()", "return !member && false"}}},
 	{"on a host, a beat counts that can't be answered", "internal/core/liveness/peer.go", [][2]string{
 		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
-	{"on a host, a leader sleeps on a report of a full disk", "internal/core/sleep.go", [][2]string{
-		{"if p.DiskFull != link.DiskFull {", "if false {"}}},
+	{"on a host, a leader sleeps on a report of a full disk", "internal/core/quiescence.go",
+		[][2]string{
+			{"if p.DiskFull != link.DiskFull {", "if false {"}}},
 	{"on a host, a hung disk puts off every doubt", "internal/core/liveness/digest.go", [][2]string{
 		{"if !t.Self().Stalled {", "if true {"}}},
 	{"on a host, a member that ends keeps its bonds", "internal/core/liveness/links.go", [][2]string{
@@ -91,6 +99,6 @@ var hostScripted = []mutant{
 		{"s.buf = appendRemove(s.buf, id, string(note))\n\t\ts.open.records++", ""}}},
 	{"on a host, quiet groups are never moved", "logmanager/shared_reclaim.go", [][2]string{
 		{"if p.held || cost > p.room {", "if true || cost > p.room {"}}},
-	{"on a host, an emptied member helps to found again", "internal/core/identity_founding.go",
+	{"on a host, an emptied member helps to found again", "internal/core/founding.go",
 		[][2]string{{"return granted && !blank", "return granted || false && blank"}}},
 }

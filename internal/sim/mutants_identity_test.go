@@ -2,53 +2,54 @@ package sim
 
 // identityScripted are defects that matter when the operator makes mistakes.
 var identityScripted = []mutant{
-	{"every founding draws the same life", "internal/core/identity_founding.go", [][2]string{
+	{"every founding draws the same life", "internal/core/founding.go", [][2]string{
 		{"c.rand.Uint64()&^lifeBits |", "4 |"}}},
 	{"an import keeps the origin", "internal/message/configuration.go", [][2]string{
 		{"max(1, raft.Checksum(sum))", "backup.Configuration.Origin + 0*raft.Checksum(sum)"}}},
-	{"a life gives way although it has commands", "internal/core/identity.go", [][2]string{
+	{"a life gives way although it has commands", "internal/core/group_identity.go", [][2]string{
 		{"case k.Index != i || i <= c.box.Commit():", "case i <= c.box.Commit():"}}},
-	{"commands are appended to a tentative life", "internal/core/identity_founding.go", [][2]string{
+	{"commands are appended to a tentative life", "internal/core/founding.go", [][2]string{
 		{"c.role == Leader && c.tentativeFrom() != 0", "false"}}},
-	{"an upgraded group gets no life", "internal/core/identity.go", [][2]string{
+	{"an upgraded group gets no life", "internal/core/group_identity.go", [][2]string{
 		{"if conf.Life != 0 ||", "if true ||"}}},
-	{"a leader sends the entries of an earlier life", "internal/core/replicate.go", [][2]string{
-		{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
-	{"a leader sends a snapshot of an earlier life", "internal/core/snapshot.go", [][2]string{
+	{"a leader sends the entries of an earlier life", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
+	{"a leader sends a snapshot of an earlier life", "internal/core/paper_snapshots.go", [][2]string{
 		{"c.snapshot.Last.Index < end {", "c.snapshot.Last.Index < min(end, p.Next) {"}}},
 	{"a restart hides the lives that a snapshot covers", "internal/core/hooks.go", [][2]string{
 		{"c.recallLives(s.Configurations)", ""}}},
-	{"a lone founder serves beside its old group", "internal/core/identity.go", [][2]string{
+	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
-	{"a member in old history waits for voters that are gone", "internal/core/identity_authority.go",
+	{"a member in old history waits for voters that are gone", "internal/core/unknown_peers.go",
 		[][2]string{{" || c.acceptsUnknownPeer(id)", ""}}},
-	{"a majority waits for voters that are gone", "internal/core/identity_doubt.go", [][2]string{
+	{"a majority waits for voters that are gone", "internal/core/unknown_peers.go", [][2]string{
 		{"return !c.o.StrictMembership || ", "return "}}},
-	{"a strict member believes a stranger", "internal/core/identity_doubt.go", [][2]string{
+	{"a strict member believes a stranger", "internal/core/unknown_peers.go", [][2]string{
 		{"return !c.o.StrictMembership || ", "return true || "}}},
-	{"a minority that has missed a change disproves it", "internal/core/identity_doubt.go",
+	{"a minority that has missed a change disproves it", "internal/core/unknown_peers.go",
 		[][2]string{{"if led || ballotbox.Agreed(", "if true || ballotbox.Agreed("}}},
 	{"a stranger is believed although a voter with a leader answers",
-		"internal/core/identity_doubt.go", [][2]string{{"if led || ballotbox", "if ballotbox"}}},
-	{"a stranger is believed although a quorum answers", "internal/core/identity_doubt.go",
+		"internal/core/unknown_peers.go", [][2]string{{"if led || ballotbox", "if ballotbox"}}},
+	{"a stranger is believed although a quorum answers", "internal/core/unknown_peers.go",
 		[][2]string{{"if led || ballotbox", "if led || false && ballotbox"}}},
-	{"configurations are ordered by index alone", "internal/core/identity_doubt.go", [][2]string{
+	{"configurations are ordered by index alone", "internal/core/unknown_peers.go", [][2]string{
 		{"if known.Less(sent) {", "if known.Index < sent.Index {"}}},
-	{"a needless reset wins against longer logs", "internal/core/reset_doubt.go", [][2]string{
+	{"a needless reset wins against longer logs", "internal/core/forced_recovery.go", [][2]string{
 		{"if !ok || imported ||", "if true || !ok || imported ||"}}},
-	{"a portable group replaces a voter in one step", "internal/core/portable.go", [][2]string{
+	{"a portable group replaces a voter in one step", "internal/core/compatibility.go", [][2]string{
 		{" + addedVoters(to, from)", ""}}},
 	{"a moved member keeps its number", "internal/core/hooks.go", [][2]string{
 		{"c.renewAfterMove()", ""}}},
-	{"a move is forgotten with the next configuration", "internal/core/moved.go", [][2]string{
+	{"a move is forgotten with the next configuration", "internal/core/disk_identity.go", [][2]string{
 		{"p.Addr || pending {", "p.Addr || pending && false {"}}},
 	{"a majority that was given up is not told", "internal/core/hooks.go", [][2]string{
 		{"c.tellRecovery(m)", ""}}},
-	{"a member that was given up follows again", "internal/core/given_up.go", [][2]string{
+	{"a member that was given up follows again", "internal/core/forced_recovery.go", [][2]string{
 		{"return c.incarnation() == message.GivenUpIncarnation", "return false"}}},
-	{"a recovered group believes the old side", "internal/core/identity_doubt.go", [][2]string{
+	{"a recovered group believes the old side", "internal/core/unknown_peers.go", [][2]string{
 		{" || c.predatesRecovery(id) {", " {"}}},
-	{"new addresses are taken on trust", "internal/core/change_addresses.go", [][2]string{
+	{"new addresses are taken on trust", "internal/core/addresses.go", [][2]string{
 		{"return slices.Contains(mv.found, id)", "return true"}}},
 	{"members are looked for at their old addresses only", "internal/core/hooks.go", [][2]string{
 		{"c.search()", ""}}},

@@ -4,7 +4,7 @@ package sim
 var leaseMutants = []mutant{
 	{"a lease counts from the answer of the followers", "internal/core/hooks.go", [][2]string{
 		{"p.LeasedRound = b.Round", "p.LeasedRound = uint64(c.now)"}}},
-	{"a lease outlives a transfer", "internal/core/lease.go", [][2]string{
+	{"a lease outlives a transfer", "internal/core/lease_reads.go", [][2]string{
 		{"if began <= l.released {", "if false {"},
 		{"t.releasedAt != 0 || t.askedAt != 0 ||", "t == nil ||"}}},
 	{"a suspended machine does not notice it", "internal/core/clock/wall.go", [][2]string{
@@ -17,25 +17,26 @@ var leaseMutants = []mutant{
 // leaseScripted are found by a scenario. They do harm only if the clocks are as wrong as they may
 // be, or if something happens at just the wrong moment.
 var leaseScripted = []mutant{
-	{"a long lease stays on the disk", "internal/core/lease.go", [][2]string{
+	{"a long lease stays on the disk", "internal/core/lease_reads.go", [][2]string{
 		{"if c.tail.HardState().Lease <= c.o.ElectionTimeout {", "if true {"}}},
-	{"a lease takes no account of wrong clocks", "internal/core/lease.go", [][2]string{
+	{"a lease takes no account of wrong clocks", "internal/core/lease_reads.go", [][2]string{
 		{"* (1 - c.o.ClockDrift))", "* 1)"}}},
-	{"a longer timeout extends what was promised before", "internal/core/lease.go", [][2]string{
+	{"a longer timeout extends what was promised before", "internal/core/lease_reads.go", [][2]string{
 		{"if began <= l.former.round {", "if false {"}}},
-	{"a second change of the timeout forgets the first", "internal/core/lease.go", [][2]string{
+	{"a second change of the timeout forgets the first", "internal/core/lease_reads.go", [][2]string{
 		{"length = min(length, l.former.length)", ""}}},
-	{"a shorter timeout shortens a voter's promise", "internal/core/tune.go", [][2]string{
+	{"a shorter timeout shortens a voter's promise", "internal/core/options.go", [][2]string{
 		{"c.times = newTimes(&c.o)",
 			"c.times, c.promised.until = newTimes(&c.o), min(c.promised.until, now+t.Election)"}}},
 	{"a voter forgets its promise when it restarts", "internal/core/hooks.go", [][2]string{
 		{"promised: rememberedPromise(now, s.HardState),", ""}}},
-	{"a promise counts before it is durable", "internal/core/lease.go", [][2]string{
+	{"a promise counts before it is durable", "internal/core/lease_reads.go", [][2]string{
 		{"return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()", "return true"}}},
-	{"a lease goes by an earlier configuration", "internal/core/heartbeat.go", [][2]string{
+	{"a lease goes by an earlier configuration", "internal/core/figure2_replication.go", [][2]string{
 		{"conf := c.configuration()\n\treturn", "conf := c.tail.ConfigurationAt(1)\n\treturn"}}},
-	{"a state is as fresh as the reply about it", "internal/core/read.go", [][2]string{
+	{"a state is as fresh as the reply about it", "internal/core/paper_reads.go", [][2]string{
 		{"c.learnFresh(Fresh{r.askedAt, i})", "c.learnFresh(Fresh{c.now, i})"}}},
-	{"a state is as fresh as the last reply of the follower", "internal/core/fresh.go", [][2]string{
-		{"p.FreshClock, p.FreshIndex = p.Inquiry,", "p.FreshClock, p.FreshIndex = p.Clock,"}}},
+	{"a state is as fresh as the last reply of the follower", "internal/core/lease_reads.go",
+		[][2]string{
+			{"p.FreshClock, p.FreshIndex = p.Inquiry,", "p.FreshClock, p.FreshIndex = p.Clock,"}}},
 }

@@ -2,48 +2,49 @@ package sim
 
 // lostMutants are defects that matter when a member restarts with an empty directory.
 var lostMutants = []mutant{
-	{"an acknowledgement from a lost log counts", "internal/core/replicate.go", [][2]string{
-		{"c.voteStatus(id) == counts {", "c.voteStatus(id) != mustRenew {"}}},
+	{"an acknowledgement from a lost log counts", "internal/core/figure2_replication.go", [][2]string{
+		{"== counts {\n\t\t\treturn p.Match", "!= mustRenew {\n\t\t\treturn p.Match"}}},
 	{"a vote from a lost log counts", "ballotbox/ballot.go", [][2]string{
 		{"return granted && c.Counts(id, n)", "return granted && n != 0"}}},
-	{"a voter's directory is replaced in a single step", "internal/core/incarnation.go",
+	{"a voter's directory is replaced in a single step", "internal/core/disk_identity.go",
 		[][2]string{
 			{"case listed == 0 && c.caughtUp(p):", "case c.caughtUp(p):"},
 			{"invariant.Check(was == 0 || sameDataDir(n.Number, was),", "invariant.Check(true,"}}},
-	{"a voter that lost its log never gets its vote back", "internal/core/incarnation.go", [][2]string{
-		{"case listed == 0 && c.caughtUp(p):", "case false:"}}},
-	{"a member that lost its log campaigns", "internal/core/fitness.go", [][2]string{
+	{"a voter that lost its log never gets its vote back", "internal/core/disk_identity.go",
+		[][2]string{
+			{"case listed == 0 && c.caughtUp(p):", "case false:"}}},
+	{"a member that lost its log campaigns", "internal/core/figure2_election.go", [][2]string{
 		{"conf.Counts(c.o.ID, c.incarnation()) &&", "c.incarnation() != 0 &&"}}},
 	{"a change begins although too many of its voters lost their logs",
-		"internal/core/change.go", [][2]string{
+		"internal/core/paper_membership.go", [][2]string{
 			{"c.awaitNewVoters(ch); !ready", "true, error(nil); !ready"},
 			{"if c.voteStatus(p.ID).suspended() && !slices", "if false && !slices"}}},
 	{"a member with a new disk is rejected for its first peers",
-		"internal/core/identity.go", [][2]string{
+		"internal/core/group_identity.go", [][2]string{
 			{" && !c.dropFirstPeers(m),", ","}}},
 }
 
 // lostScripted are found by a scenario.
 var lostScripted = []mutant{
-	{"a voter without a vote objects to the founding forever", "internal/core/standin.go",
+	{"a voter without a vote objects to the founding forever", "internal/core/stand_in.go",
 		[][2]string{{" && !c.blocksFounding()", ""}}},
 	{"a member with an older copy of its log keeps its vote", "internal/core/hooks.go",
 		[][2]string{{"if b.Renew && same", "if false && same"}}},
-	{"a member with an older copy of its log confirms reads", "internal/core/heartbeat.go",
+	{"a member with an older copy of its log confirms reads", "internal/core/figure2_replication.go",
 		[][2]string{
 			{"if !c.afterHeartbeatReply(p, b) {\n\t\treturn\n\t}",
 				"if b.Lacks { p.Forgetful = p.Incarnation }; c.waiveRenewal(p); c.measureReply(p, b)\n" +
 					"if b.Leased { p.LeasedRound = b.Round }"},
 			{"c.voteStatus(id) == counts {\n\t\t\treturn of(p)",
 				"c.voteStatus(id) != unlisted {\n\t\t\treturn of(p)"}}},
-	{"a reply from a lost log confirms reads", "internal/core/heartbeat.go", [][2]string{
-		{"p != nil && c.voteStatus(id) == counts {", "p != nil {"}}},
+	{"a reply from a lost log confirms reads", "internal/core/figure2_replication.go", [][2]string{
+		{" && c.voteStatus(id) == counts {\n\t\t\treturn of(p)", " {\n\t\t\treturn of(p)"}}},
 	{"a second group is founded while the voter with data restarts",
-		"internal/core/identity_founding.go", [][2]string{
+		"internal/core/founding.go", [][2]string{
 			{"if !b.Granted { // it has", "if false { // it has"},
 			{"c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())", ""}}},
 	{"a second group is founded although a voter has data",
-		"internal/core/election.go", [][2]string{
+		"internal/core/figure2_election.go", [][2]string{
 			{"c.noteFoundingAnswer(from, b)",
 				""},
 			{"c.ballot.Record(voter, granted)",

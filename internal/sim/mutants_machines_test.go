@@ -12,8 +12,9 @@ var machineMutants = []mutant{
 	{"a state machine is told too early that it leads",
 		"internal/member/apply/applier.go", [][2]string{
 			{"if e.Term == a.leads && ", "if a.leads != 0 && "}}},
-	{"a leader that is busy says that its disk is full", "internal/core/propose.go", [][2]string{
-		{"return raft.ErrBusy", "return raft.ErrDiskFull"}}},
+	{"a leader that is busy says that its disk is full", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"return raft.ErrBusy", "return raft.ErrDiskFull"}}},
 	{"an emptied member reports that it was rolled back", "internal/core/hooks.go", [][2]string{
 		{"c.rolledBack || lacks",
 			"c.rolledBack || lacks || b.Acked.Last.Index > c.tail.Last().Index"}}},
@@ -23,7 +24,7 @@ var machineMutants = []mutant{
 var roomScripted = []mutant{
 	{"on a host, all members take a snapshot when the disk is full", "internal/member/room.go",
 		[][2]string{{"if !m.sharedLog {", "if true {"}}},
-	{"on a host, a group sheds entries that no snapshot covers", "internal/core/shed.go",
+	{"on a host, a group sheds entries that no snapshot covers", "internal/core/full_disk.go",
 		[][2]string{{"min(c.Covered(), c.tail.Durable()", "min(c.tail.Durable()"}}},
 	{"on a host, a group takes a snapshot and sheds nothing", "internal/member/room.go",
 		[][2]string{{"m.shedding = true", "_ = m"}}},

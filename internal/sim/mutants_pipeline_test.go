@@ -10,17 +10,17 @@ var pipelineScripted = []mutant{
 	{"a leader remembers only its last reply to a follower",
 		"internal/core/forward/receiver.go", [][2]string{
 			{"return r.Seq < b.Oldest() })", "return true })"}}},
-	{"a read index also serves reads that came after the question", "internal/core/read.go",
+	{"a read index also serves reads that came after the question", "internal/core/paper_reads.go",
 		[][2]string{{"c.settleQuestions(q, at, b.Index)",
 			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
-	{"a lease that has run out serves a follower's read", "internal/core/read.go", [][2]string{
+	{"a lease that has run out serves a follower's read", "internal/core/paper_reads.go", [][2]string{
 		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
-	{"a voter that a read has spared is never asked", "internal/core/pipeline.go", [][2]string{
+	{"a voter that a read has spared is never asked", "internal/core/forwarding.go", [][2]string{
 		{", c.sparedUntil())", ")"}}},
 	{"a batch forwarded before a restart is appended twice",
 		"internal/core/forward/receiver.go", [][2]string{
 			{"const MaxStarts = 64", "const MaxStarts = 1"},
 			{"past.add(m.id, m.starts[:1])", ""}}},
-	{"an entry above the message limit is not bypassed", "internal/core/catchup.go", [][2]string{
+	{"an entry above the message limit is not bypassed", "internal/core/catch_up.go", [][2]string{
 		{"case c.lacksState():", "case true:"}}},
 }

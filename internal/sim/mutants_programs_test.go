@@ -7,26 +7,29 @@ var programScripted = []mutant{
 	{"the version rises without a member that is down",
 		"internal/core/metadata/version.go", [][2]string{
 			{"if r == nil {\n\t\t\treturn false", "if r == nil {\n\t\t\tcontinue"}}},
-	{"a follower forwards a command of any version", "internal/core/forward.go", [][2]string{
+	{"a follower forwards a command of any version", "internal/core/forwarding.go", [][2]string{
 		{"c.admitVersion(p.Version)", "c.admitVersion(0)"}}},
-	{"a voter of any version is added", "internal/core/version.go", [][2]string{
+	{"a voter of any version is added", "internal/core/member_metadata.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
-	{"the leader takes forwarded commands of any schema", "internal/core/forward.go", [][2]string{
+	{"the leader takes forwarded commands of any schema", "internal/core/forwarding.go", [][2]string{
 		{"err = c.admitSchemas(cmd.Kind, cmd.Data);", "err = nil;"}}},
-	{"a new group takes commands before it knows the schemas", "internal/core/role.go", [][2]string{
-		{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
-	{"the schema of a member that is down does not count", "internal/core/schema.go", [][2]string{
-		{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.peerRevision(id) == nil)"}}},
+	{"a new group takes commands before it knows the schemas", "internal/core/figure2_state.go",
+		[][2]string{
+			{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
+	{"the schema of a member that is down does not count", "internal/core/member_metadata.go",
+		[][2]string{
+			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.peerRevision(id) == nil)"}}},
 	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, confirms)", "confirms(p.ID)"}}},
 	{"a diverged member is a witness", "internal/core/metadata/compare.go", [][2]string{
 		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
-	{"a diverged member offers its snapshot", "internal/core/diverged.go", [][2]string{
+	{"a diverged member offers its snapshot", "internal/core/member_metadata.go", [][2]string{
 		{"max(c.leading.earlierLifeEnd, c.divergenceEnd())", "c.leading.earlierLifeEnd"}}},
-	{"a member that was cleared offers its old snapshot", "internal/core/diverged.go", [][2]string{
-		{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
+	{"a member that was cleared offers its old snapshot", "internal/core/member_metadata.go",
+		[][2]string{
+			{"if c.diverged(conf) {", "if c.diverged(c.configuration()) {"}}},
 	{"a diverged member is cleared while it is down", "internal/core/metadata/compare.go", [][2]string{
 		{"outvoted || slices.Contains(before.Diverged, p.ID)", "outvoted"}}},
-	{"a diverged member goes on leading", "internal/core/merit.go", [][2]string{
+	{"a diverged member goes on leading", "internal/core/priorities.go", [][2]string{
 		{"return raft.NeverLeader", "return p.Priority"}}},
 }

@@ -34,9 +34,9 @@ var searched = map[string]string{
 var searchMutants = []mutant{
 	{"a new incarnation is not stored", "logmanager/tail.go", [][2]string{
 		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
-	{"what a lost log has acknowledged counts for the next one", "internal/core/incarnation.go",
+	{"what a lost log has acknowledged counts for the next one", "internal/core/disk_identity.go",
 		[][2]string{{"c.startOver(p)", ""}}},
-	{"a leader sleeps through the write that commits", "internal/core/outlook.go",
+	{"a leader sleeps through the write that commits", "internal/core/fast_paths.go",
 		[][2]string{{"if p.Match > commit {", "if p.Match > commit && false {"}}},
 }
 

@@ -12,15 +12,16 @@ var snapshotMutants = []mutant{
 		[][2]string{{"case e.Kind == raft.EntryCommand && e.Index <= a.kept:", "case false:"}}},
 	{"a database is given the commands of its sessions again", "internal/member/apply/series.go",
 		[][2]string{{"if e.Index <= a.kept {", "if false {"}}},
-	{"a database is given entries that a power loss can take", "internal/core/take.go", [][2]string{
-		{"commit = min(commit, c.tail.Durable())", ""}}},
+	{"a database is given entries that a power loss can take", "internal/core/figure2_servers.go",
+		[][2]string{
+			{"commit = min(commit, c.tail.Durable())", ""}}},
 	{"a mark is taken before the database is durable", "internal/member/apply/durable.go", [][2]string{
 		{"got, err := a.durable.Applied()", "got, err := a.kept, error(nil)"}}},
 	{"a member starts from a damaged mark", "internal/member/restart.go", [][2]string{
 		{"if _, err := r.Sessions(); err != nil {", "if false {"}}},
 	{"a state is replaced by that of a damaged snapshot", "internal/member/restart.go", [][2]string{
 		{"if a.NeedsState(meta) {", "if false {"}}},
-	{"the state is never written for a follower", "internal/core/snapshot.go", [][2]string{
+	{"the state is never written for a follower", "internal/core/paper_snapshots.go", [][2]string{
 		{"if b.Failed && b.Last == c.snapshot.Last {", "if false {"}}},
 	{"a snapshot does not bring the time of its last entry", "internal/member/apply/snapshot.go",
 		[][2]string{{"a.applied, a.time = meta.Last, meta.Time", "a.applied = meta.Last"}}},
@@ -46,11 +47,11 @@ var snapshotMutants = []mutant{
 
 // snapshotScripted are found by a scenario.
 var snapshotScripted = []mutant{
-	{"a lost configuration is replaced by an older one", "internal/core/lacking_configuration.go",
+	{"a lost configuration is replaced by an older one", "internal/core/damaged_snapshot.go",
 		[][2]string{{"return s.Base.Index > max(", "return false && s.Base.Index > max("}}},
-	{"a member campaigns with a lost configuration", "internal/core/fitness.go", [][2]string{
+	{"a member campaigns with a lost configuration", "internal/core/figure2_election.go", [][2]string{
 		{"case !c.knowsConfiguration():", "case false:"}}},
-	{"a lost configuration is not learned again", "internal/core/election.go", [][2]string{
+	{"a lost configuration is not learned again", "internal/core/figure2_election.go", [][2]string{
 		{"c.askForConfiguration(r.from)", ""}}},
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",
 		[][2]string{{"case verdict.Err != nil:", "case false:"}}},

@@ -10,36 +10,38 @@ type mutant struct {
 
 // mutants are defects of the protocol core and the stores that random seeds must find.
 var mutants = []mutant{
-	{"a promise is sent before its write is durable", "internal/core/promise.go", [][2]string{
+	{"a promise is sent before its write is durable", "internal/core/figure2_servers.go", [][2]string{
 		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
 	{"a truncation does not lower the durable index", "logmanager/tail.go", [][2]string{
 		{"t.marks[m].agrees = min(t.marks[m].agrees, i)", "_ = m"}}},
-	{"a vote is granted without comparing logs", "internal/core/vote.go", [][2]string{
+	{"a vote is granted without comparing logs", "internal/core/figure2_vote.go", [][2]string{
 		{"return logBehind", "return 0"}}},
 	{"an entry of an earlier term is committed by counting replicas", "ballotbox/box.go", [][2]string{
 		{"if held < b.termStart || held <= b.commit {", "if held <= b.commit {"}}},
 	{"term and vote are not written to disk", "logmanager/tail_write.go", [][2]string{
 		{"if t.hardChanged {", "if false {"}}},
-	{"a read is served without a heartbeat round", "internal/core/heartbeat.go", [][2]string{
+	{"a read is served without a heartbeat round", "internal/core/figure2_replication.go", [][2]string{
 		{"c.confirmReads(answered)", "c.confirmReads(c.leading.round)"}}},
-	{"the leader counts its own entry before it is durable", "internal/core/replicate.go", [][2]string{
-		{"return c.tail.Durable()", "return c.tail.Last().Index"}}},
+	{"the leader counts its own entry before it is durable", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"return c.tail.Durable()", "return c.tail.Last().Index"}}},
 
 	{"a follower acknowledges its last entry instead of the last verified one",
-		"internal/core/append.go", [][2]string{
+		"internal/core/figure2_replication.go", [][2]string{
 			{"&message.AppendEntriesReply{Match: proven,",
 				"&message.AppendEntriesReply{Match: c.tail.Last().Index,"}}},
-	{"replies from an earlier term are accepted", "internal/core/receive.go", [][2]string{
+	{"replies from an earlier term are accepted", "internal/core/figure2_servers.go", [][2]string{
 		{"if m.Term < c.term() {", "if false {"}}},
-	{"entries that match are truncated", "internal/core/append.go", [][2]string{
+	{"entries that match are truncated", "internal/core/figure2_replication.go", [][2]string{
 		{"if term != e.Term {", "if term != e.Term || e.Index > c.box.Commit() {"}}},
-	{"the term of the previous entry is not compared", "internal/core/append.go", [][2]string{
-		{"!ok || term != b.Prev.Term {", "!ok && term != b.Prev.Term {"}}},
+	{"the term of the previous entry is not compared", "internal/core/figure2_replication.go",
+		[][2]string{
+			{"!ok || term != b.Prev.Term {", "!ok && term != b.Prev.Term {"}}},
 	{"a quorum is one member too small", "ballotbox/quorum.go", [][2]string{
 		{"return sorted[len(voters)/2]", "return sorted[max(len(voters)/2, 1)-1]"}}},
 	{"a new leader serves reads before it has committed an entry", "ballotbox/box.go", [][2]string{
 		{"return b.termStart != 0 && b.commit >= b.termStart", "return b.termStart != 0"}}},
-	{"a leader does not step down for a higher term", "internal/core/receive.go", [][2]string{
+	{"a leader does not step down for a higher term", "internal/core/figure2_servers.go", [][2]string{
 		{"if m.Term > c.term() {", "if m.Term > c.term() && c.role != Leader {"}}},
 	{"a repeated batch of forwarded commands is appended twice",
 		"internal/core/forward/receiver.go", [][2]string{
@@ -50,7 +52,7 @@ var mutants = []mutant{
 	{"a forwarded command without a reply is reported as not appended",
 		"internal/core/forward/sender.go", [][2]string{
 			{"Err: raft.ErrLeadershipLost, Unknown: true}", "Err: raft.ErrLeadershipLost}"}}},
-	{"a member votes twice in a term", "internal/core/vote.go", [][2]string{
+	{"a member votes twice in a term", "internal/core/figure2_vote.go", [][2]string{
 		{"(v.votedFor != \"\" || v.leader != \"\")", "v.leader != \"\""}}},
 	{"the log is written without a sync", "logmanager/segment_write.go", [][2]string{
 		{"if err := seg.file.SyncData(); err != nil {", "if err := error(nil); err != nil {"}}},
@@ -68,20 +70,21 @@ var mutants = []mutant{
 	{"the last index of a snapshot is off by one", "internal/member/apply/snapshot.go", [][2]string{
 		{"return Cut{a.applied,",
 			"return Cut{raft.LogID{Term: a.applied.Term, Index: a.applied.Index - 1},"}}},
-	{"the log is reset before the snapshot is published", "internal/core/snapshot.go", [][2]string{
-		{"\t\tc.out.Install = &install\n\t}\n",
-			"\t\tc.out.Install = &install\n\t\tc.tail.Reset(b.Meta)\n\t}\n"}}},
+	{"the log is reset before the snapshot is published", "internal/core/paper_snapshots.go",
+		[][2]string{
+			{"\t\tc.out.Install = &install\n\t}\n",
+				"\t\tc.out.Install = &install\n\t\tc.tail.Reset(b.Meta)\n\t}\n"}}},
 	{"the directory is not synced when a snapshot is published", "snapshot/publish.go", [][2]string{
 		{"failed(\"publish \"+target, err)\n\t}\n\tif err := f.files.SyncDir(f.dir); err != nil {",
 			"failed(\"publish \"+target, err)\n\t}\n\tif err := error(nil); err != nil {"}}},
-	{"the log is compacted beyond the snapshot", "internal/core/snapshot.go", [][2]string{
+	{"the log is compacted beyond the snapshot", "internal/core/paper_snapshots.go", [][2]string{
 		{"to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)",
 			"to := min(c.tail.Durable(), c.applied)"}}},
 	{"the checksums of a snapshot are not verified", "snapshot/manifest.go", [][2]string{
 		{" && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])", ""}}},
-	{"an installed snapshot is not restored", "internal/core/snapshot.go", [][2]string{
+	{"an installed snapshot is not restored", "internal/core/paper_snapshots.go", [][2]string{
 		{"\tc.out.Restore = &restore\n", "\t_ = restore\n"}}},
-	{"a snapshot is acknowledged before the log is reset on disk", "internal/core/snapshot.go",
+	{"a snapshot is acknowledged before the log is reset on disk", "internal/core/paper_snapshots.go",
 		[][2]string{
 			{"if match <= c.durableInTerm() {\n\t\tc.send(to, reply)", "if true {\n\t\tc.send(to, reply)"}}},
 	{"resets are not written to the log", "logmanager/shared_write.go", [][2]string{
@@ -90,8 +93,9 @@ var mutants = []mutant{
 		{"case a.staging.backup != nil:", "case false:"}}},
 	{"a repeated chunk of a backup is staged twice", "internal/member/apply/restore.go", [][2]string{
 		{"case c.Number < s.next:", "case false:"}}},
-	{"a group of one waits for replies before it serves reads", "internal/core/read.go", [][2]string{
-		{"c.onRoundAnswered() // it has its quorum", "// it has its quorum"}}},
+	{"a group of one waits for replies before it serves reads", "internal/core/paper_reads.go",
+		[][2]string{
+			{"c.onRoundAnswered() // it has its quorum", "// it has its quorum"}}},
 }
 
 // scripted are defects that random seeds would need too long to find, because the rest of the
@@ -101,18 +105,19 @@ var scripted = []mutant{
 		{"if at < 0 {", "if true {"},
 		{"return Agreed(c, func", "return len(b.answers) > len(c.Voters)/2 || Agreed(c, func"}}},
 	{"a follower commits entries that the leader has not verified",
-		"internal/core/append.go", [][2]string{
+		"internal/core/figure2_replication.go", [][2]string{
 			{"c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))",
 				"c.box.Learn(min(b.Commit, c.tail.Last().Index))"}}},
-	{"an installed snapshot replaces committed entries", "internal/core/snapshot.go", [][2]string{
-		{"if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {", "if false {"}}},
-	{"entries are compacted before they are applied", "internal/core/snapshot.go", [][2]string{
+	{"an installed snapshot replaces committed entries", "internal/core/paper_snapshots.go",
+		[][2]string{
+			{"if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {", "if false {"}}},
+	{"entries are compacted before they are applied", "internal/core/paper_snapshots.go", [][2]string{
 		{"to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)",
 			"to := min(c.snapshot.Last.Index, c.tail.Durable())"}}},
 	{"a probe overtakes the entries that it asks about", "internal/message/message.go",
 		[][2]string{{"func (*AppendEntries) Bulk() bool { return true }",
 			"func (a *AppendEntries) Bulk() bool { return len(a.Entries) > 0 }"}}},
-	{"a heartbeat reply ends probing", "internal/core/heartbeat.go", [][2]string{
+	{"a heartbeat reply ends probing", "internal/core/figure2_replication.go", [][2]string{
 		{"if b.Match > p.Match && b.Match <=", "if b.Match <="}}},
 	{"the congestion window never shrinks", "replicator/progress.go", [][2]string{
 		{"p.congestionWindow = min(p.congestionWindow, p.limits.BatchBytes)", ""}}},
@@ -121,6 +126,6 @@ var scripted = []mutant{
 	{"a backup is not verified before it is restored", "snapshot/staged.go", [][2]string{
 		{"if err := s.store.contents(snap, func([]byte) error { return nil }); err != nil {",
 			"if err := error(nil); err != nil {"}}},
-	{"a leader without a quorum never steps down", "internal/core/role.go", [][2]string{
+	{"a leader without a quorum never steps down", "internal/core/figure2_replication.go", [][2]string{
 		{"c.now-quorumAt > c.o.ElectionTimeout {", "c.now < quorumAt {"}}},
 }

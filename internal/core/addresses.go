@@ -1,0 +1,306 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file finds the address of a peer, also one that has moved. Package addresses has the rules.
+//
+// Addresses are in the log, and the log can't be changed without a quorum. So without this, a
+// majority that has moved could never elect a leader, and a mistyped address could cost the quorum
+// for good.
+//
+// It changes one decision of the paper: a membership change waits until a quorum has answered at
+// the new addresses.
+
+// Address returns where a peer is reached.
+func (c *Core) Address(id raft.PeerID) (string, bool) {
+	if addr, known := c.knownAddress(id); known {
+		addr, _ = c.addresses.Relocated(id, addr)
+		return addr, true
+	}
+	given, ok := c.o.Peers.Peer(id)
+	return given.Addr, ok
+}
+
+// sendAt sends a message to an address that need not be the one that is known for the peer.
+func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
+	at := len(c.out.Messages)
+	if c.send(to, body); at < len(c.out.Messages) {
+		c.out.Messages[at].Envelope.Via = addr
+	}
+}
+
+// answerAt answers a peer that is not trusted, at its known address and at the one that it names.
+// That is not remembered: a member of this group may have the same id.
+func (c *Core) answerAt(m *raft.Message, body raft.Body) {
+	named := ""
+	switch b := m.Body.(type) {
+	case *message.Heartbeat:
+		named = b.Addr
+	case *message.RequestVote:
+		named = b.Addr
+	}
+	c.send(m.From, body)
+	if known, _ := c.Address(m.From); named != "" && named != known {
+		c.sendAt(m.From, named, body)
+	}
+}
+
+// knownAddress returns the address of a peer in the configuration in force, unless the
+// peer has given a newer one. A leader's own log is the newest, so it goes by the configuration.
+// Peers outside the configuration must be answered, too: joining and removed members, and a leader
+// that leads until its own removal is committed.
+func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
+	conf := c.configuration()
+	learned, newer := c.addresses.Learned(id, conf.Index)
+	if newer && c.role != Leader {
+		return learned, true
+	}
+	if p, ok := conf.Peer(id); ok {
+		return p.Addr, true
+	}
+	newest, _ := c.newestKnown()
+	if p, ok := newest.Peer(id); ok {
+		return p.Addr, true
+	}
+	if l := c.leading; l != nil {
+		if l.change != nil {
+			for i := range l.change.joiners {
+				if p := l.change.joiners[i].peer; p.ID == id {
+					return p.Addr, true
+				}
+			}
+		}
+		for i := range l.leavers {
+			if p := l.leavers[i].peer; p.ID == id {
+				return p.Addr, true
+			}
+		}
+	}
+	if learned != "" {
+		return learned, true
+	}
+	for was := conf; was.Index > 0; was = c.tail.ConfigurationAt(was.Index - 1) {
+		if p, ok := was.Peer(id); ok {
+			return p.Addr, true
+		}
+	}
+	return "", false
+}
+
+// rememberAddr remembers where the sender of a message is reached. Unless its log is current, the
+// address that it knows of itself may be out of date.
+func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
+	var index raft.Index
+	if current {
+		index = c.configuration().Index
+	}
+	c.addresses.Learn(id, addr, index)
+}
+
+// Looking for peers that don't answer.
+
+func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
+	c.sendAt(to, r.There, &message.Locate{ID: r.ID(salt), Addr: r.Back})
+}
+
+// onLocate answers any peer of the group: this member may not know the present ones.
+func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
+	if c.revision() == envelope.Revision0 {
+		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr}) // that is what it reads
+		return
+	}
+	c.sendAt(from, b.Addr, &message.Located{ID: b.ID})
+}
+
+func (c *Core) onLocated(m *raft.Message, b *message.Located) {
+	// Only a leader has a use for a directory without a vote. It may be a copy at a former address.
+	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
+	for _, r := range c.searchRoutes(m.From) {
+		if wanted && r.ID(0) == b.ID {
+			c.relocate(m.From, r.There)
+			c.relocate(c.o.ID, r.Back)
+			c.planHeartbeat(m.From)
+		}
+	}
+	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
+		!sameDataDir(m.Envelope.Incarnation, p.Incarnation) {
+		return // another process with the member's id, and without its data
+	}
+	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
+}
+
+// SetHints replaces the addresses at which members, this one included, have said that they are.
+func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
+	c.advance(now)
+	c.addresses.SetHints(hints)
+}
+
+// relocate notes where a member has answered.
+func (c *Core) relocate(id raft.PeerID, addr string) {
+	known, _ := c.knownAddress(id)
+	listed, _ := c.configuration().Peer(id)
+	c.addresses.Relocate(id, addr, known, listed.Addr)
+}
+
+// searchRoutes returns the routes on which a peer may answer, if there is a choice.
+func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
+	choices := func(id raft.PeerID) []string {
+		given, _ := c.o.Peers.Peer(id)
+		inUse, _ := c.Address(id)
+		known, _ := c.knownAddress(id)
+		return c.addresses.Choices(id, given.Addr, inUse, known) // the last answer wins
+	}
+	return addresses.Routes(choices(id), choices(c.o.ID))
+}
+
+// search looks for the peers that this member needs and does not reach: a leader for its silent
+// followers, a member without a leader for the voters.
+func (c *Core) search() {
+	if c.now < c.searchAt || c.revision() == envelope.Revision0 {
+		return
+	}
+	c.searchAt = c.now + c.times.search
+	if c.leader == "" && !c.removed() {
+		c.eachVoter(c.lookFor)
+	}
+	for _, p := range c.peers() {
+		if c.now-p.LastReply >= c.times.search {
+			c.lookFor(p.ID)
+		}
+	}
+}
+
+func (c *Core) lookFor(id raft.PeerID) {
+	for _, r := range c.searchRoutes(id) {
+		c.tryRoute(id, r, 0)
+	}
+}
+
+// noteLeaderAddr takes the address that a leader names when it gets no answers. If they go to
+// another one, a copy of the leader may have answered there, so it is looked for again.
+func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
+	c.rememberAddr(id, addr, true)
+	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
+		c.lookFor(id)
+	}
+}
+
+// Checking the new addresses of a membership change.
+
+// addressCheck is the trial of the addresses that a change gives to voters.
+type addressCheck struct {
+	round   uint64 // of heartbeats, with which it began; 0: it has not
+	triedAt time.Duration
+	found   []raft.PeerID // at their new addresses
+}
+
+// newAddress returns the address that a change gives a peer, and whether it is reached at another
+// one now.
+func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) {
+	addr, _ = c.Address(id)
+	listed, _ := c.configuration().Peer(id)
+	if p, stays := ch.target.Peer(id); stays && p.Addr != listed.Addr {
+		return p.Addr, p.Addr != addr
+	}
+	return addr, false
+}
+
+// moveRoutes returns the routes to a peer's new address: back to this leader's present one, and to
+// its new one.
+func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
+	there, _ := c.newAddress(ch, id)
+	now, _ := c.Address(c.o.ID)
+	next, _ := c.newAddress(ch, c.o.ID)
+	return slices.Compact([]addresses.Route{{There: there, Back: now}, {There: there, Back: next}})
+}
+
+// confirmMove notes who was found by the routes on which a peer has answered.
+func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
+	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
+		return
+	}
+	ch := c.leading.change
+	for i, r := range c.moveRoutes(ch, from) {
+		found := [...]raft.PeerID{from, c.o.ID}[i]
+		if answered(r.ID(ch.addresses.round), r) && !slices.Contains(ch.addresses.found, found) {
+			ch.addresses.found = append(ch.addresses.found, found)
+		}
+	}
+}
+
+// confirmOldMove takes the answer of a peer of revision 0 to a Locate. It goes to the address that
+// the peer knows, so it can't prove a new one of this leader: the transport must name that.
+func (c *Core) confirmOldMove(from raft.PeerID) {
+	if !c.understands(from, envelope.Revision1) {
+		own, _ := c.Address(c.o.ID)
+		c.confirmMove(from, func(_ uint64, r addresses.Route) bool {
+			return r.Back == own || r.Back == c.o.Addr
+		})
+	}
+}
+
+// awaitAddresses reports whether a quorum answers at the addresses that would count after a change.
+// They count at once, for the old voters too. An error means that it has not for too long.
+func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
+	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
+	voters, mv := both.Members(), &ch.addresses
+	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
+	unanswerable := c.revision() == envelope.Revision0 // it can't read where a member was found
+	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
+		return true, nil
+	}
+	if mv.round == 0 {
+		c.broadcast()
+		mv.round = c.leading.round
+	}
+	lately := max(mv.round, uint64(max(c.now-c.o.ElectionTimeout, 0)))
+	answers := func(id raft.PeerID) bool {
+		switch p := c.peer(id); {
+		case c.voteStatus(id).suspended():
+			return false
+		case moves(raft.Peer{ID: id}):
+			return slices.Contains(mv.found, id)
+		default:
+			return id == c.o.ID || p != nil && p.AnsweredRound >= lately
+		}
+	}
+	if ballotbox.Agreed(&both, answers) {
+		return true, nil
+	}
+	if c.now-time.Duration(mv.round) > c.times.move {
+		return false, c.errUnreachable(ch, slices.DeleteFunc(voters, func(v raft.Peer) bool {
+			return answers(v.ID)
+		}))
+	}
+	if mv.triedAt == 0 || c.now-mv.triedAt >= c.o.HeartbeatInterval {
+		mv.triedAt = c.now
+		for _, v := range slices.DeleteFunc(voters, func(v raft.Peer) bool { return v.ID == c.o.ID }) {
+			for _, r := range c.moveRoutes(ch, v.ID) {
+				c.tryRoute(v.ID, r, mv.round)
+			}
+		}
+	}
+	return false, nil
+}
+
+func (c *Core) errUnreachable(ch *change, silent []raft.Peer) error {
+	var list []string
+	for _, v := range silent {
+		addr, _ := c.newAddress(ch, v.ID)
+		list = append(list, fmt.Sprintf("%s at %s", v.ID, addr))
+	}
+	return fmt.Errorf("%w: with these addresses there would be no quorum: no answer that counts from "+
+		"%s; nothing was changed. Check the addresses, and start the members there first",
+		raft.ErrBadConfiguration, strings.Join(list, ", "))
+}

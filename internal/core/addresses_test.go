@@ -1,0 +1,82 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/core/addresses"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestMemberChangesItsAddress(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	b := c.member("b")
+	c.member("c").crash()
+	b.crash()
+	b.addr = "new:1"
+	b.start()
+	c.pass(2 * testHeartbeat)
+	a.propose("x")
+	c.settle()
+	require.Empty(t, a.commands(), "the leader does not find it")
+	a.change(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "b", Addr: "new:1"}}})
+	c.pass(5 * testHeartbeat)
+	require.Equal(t, []string{"x"}, a.commands())
+	a.crash()
+	c.member("c").start() // it looks for b at the old address
+	b = c.elect("b")
+	b.propose("y")
+	c.pass(5 * testHeartbeat)
+	require.Equal(t, []string{"x", "y"}, c.member("c").commands())
+	require.Equal(t, "new:1", c.member("c").configuration().Voters[1].Addr)
+}
+
+func TestLaggingMemberWithANewAddressIsFound(t *testing.T) {
+	// It gives an old address: the others' configuration is newer than its own.
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	b := c.member("b")
+	b.crash()
+	a.must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "b", Addr: "new:1"}}})
+	b.addr = "new:1"
+	b.start()
+	asked := 0
+	c.lose = func(m *raft.Message) bool {
+		if only[*message.RequestVote](m) {
+			require.Equal(t, "b:1", m.Body.(*message.RequestVote).Addr)
+			asked++
+		}
+		return m.To == "b"
+	}
+	c.pass(3 * testElection)
+	require.NotZero(t, asked)
+	c.lose = nil
+	a.propose("x")
+	c.pass(5 * testHeartbeat)
+	require.Equal(t, []string{"x"}, b.commands())
+}
+
+func TestLearnedAddressesAreBounded(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	a := c.elect("a")
+	for n := range 100 {
+		id := raft.PeerID([]byte{'x', byte('0' + n/10), byte('0' + n%10)})
+		a.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: id, To: "a", Term: 2,
+			Body: &message.RequestVote{Pre: true, Addr: "h:1"}})
+	}
+	a.pump()
+	require.Equal(t, addresses.MaxLearned, a.addresses.Len())
+	_, ok := a.Address("x99")
+	require.True(t, ok)
+	_, ok = a.Address("x00")
+	require.False(t, ok)
+	require.Len(t, c.inFlight, 101)
+	require.IsType(t, &message.AskMembers{}, c.inFlight[0].Body, "b may know them")
+	for _, m := range c.inFlight[1:] {
+		require.True(t, m.Body.(*message.RequestVoteReply).Removed)
+	}
+	c.inFlight = nil
+}

@@ -1,0 +1,116 @@
+package core
+
+import (
+	"errors"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// A blocked leader is one that a quorum hears, but that makes no progress. Heartbeats need no disk,
+// and have a connection of their own; but the leader's entries may not get through, or its own disk
+// or state machine may hang, or the disks of the followers that it reaches.
+//
+// Without this extension such a leader would stay in office forever, because followers that hear a
+// leader elect nobody else.
+//
+// So a blocked leader says in its heartbeats that it is blocked. That changes two decisions: its
+// followers ask each other for pre-votes, and they grant them although they hear the leader (thesis
+// §4.2.3). If a quorum would elect one of them, it takes over. If not, the old leader continues to
+// lead, and still serves reads. Docs: docs/internals/decisions/0009-a-blocked-leader-makes-way.md.
+
+// unobservedLink is the speed in bytes a second that entries in flight are credited with while
+// nothing reports how they move: a user's transport need not.
+const unobservedLink = 1 << 20
+
+// blockage is what a member remembers of a leadership that it lost because it was blocked.
+type blockage struct {
+	lost     bool       // it was blocked when its last leadership ended
+	commit   raft.Index // the commit index at that time
+	patience backoff    // of the time until it is blocked
+}
+
+// Why a leader is blocked.
+var (
+	errDiskStalled   = errors.New("local disk stalled: a write does not finish; check the disk")
+	errApplyStalled  = errors.New("state machine stalled: one of its methods does not return")
+	errCommitStalled = errors.New("a quorum answers heartbeats but acknowledges no entries; check " +
+		"the disks of the followers, and whether large packets reach them")
+)
+
+// blockedBy returns why this leader makes no progress; nil: it does, or does not lead.
+func (c *Core) blockedBy() error {
+	l := c.leading
+	if l == nil {
+		return nil
+	}
+	patience := c.times.blocked
+	if c.invited && l.committedAt == 0 {
+		patience = c.times.blockedInvited
+	}
+	patience = c.blockage.patience.scale(patience)
+	patience += c.slack()
+	switch {
+	case c.stalled(patience):
+		return errDiskStalled
+	case c.applyStalled(patience):
+		return errApplyStalled
+	case c.box.Commit() == c.tail.Last().Index || c.now-l.waitingSince < patience:
+		return nil
+	}
+	for _, p := range l.peers {
+		if c.commitAwaits(p) && c.advances(p, patience) {
+			return nil
+		}
+	}
+	return errCommitStalled
+}
+
+// commitAwaits reports whether a peer is a voter that lacks the next entry to commit.
+func (c *Core) commitAwaits(p *follower) bool {
+	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
+}
+
+// advances reports whether a peer is catching up, or may be receiving entries unobserved.
+func (c *Core) advances(p *follower, patience time.Duration) bool {
+	_, bytes := p.Inflight()
+	credit := time.Duration(bytes) * time.Second / unobservedLink
+	return p.State == replicator.Replicate && !p.Stuck(c.now, patience) ||
+		!c.leading.seesDelivery && c.now-c.leading.waitingSince < patience+credit
+}
+
+// Delivering reports that a peer has received more of a large message. Bytes that move are
+// progress, however thin the link: another leader would have to send them all over again.
+func (c *Core) Delivering(now time.Duration, to raft.PeerID) {
+	c.advance(now)
+	if p := c.peer(to); p != nil && c.commitAwaits(p) {
+		c.leading.waitingSince, c.leading.seesDelivery = now, true
+	}
+}
+
+func (c *Core) blocked() bool { return c.blockedBy() != nil }
+
+// rememberBlockage notes, when this member's leadership ends, whether it was blocked.
+func (c *Core) rememberBlockage(blocked bool) {
+	c.blockage.lost, c.blockage.commit = blocked, c.box.Commit()
+	c.leaderless.wasBlocked = blocked
+}
+
+// adjustPatience is called when this member leads again. If its last leadership ended because it
+// was blocked, and no leader since has committed anything either, it takes twice as long until it
+// is blocked again: members that are all in the same trouble must not depose each other forever.
+func (c *Core) adjustPatience() {
+	b := &c.blockage
+	if c.likelyBlocked() {
+		b.patience.fail()
+		return
+	}
+	b.patience = backoff{}
+}
+
+// likelyBlocked reports whether this member was blocked when its last leadership ended, and has
+// seen no progress since.
+func (c *Core) likelyBlocked() bool {
+	return c.blockage.lost && c.blockage.commit == c.box.Commit()
+}

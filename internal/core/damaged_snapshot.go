@@ -1,0 +1,132 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A member whose newest snapshot is damaged starts without part of its state, if the log no longer
+// has the entries that only that snapshot covers. It then asks the leader for a snapshot.
+//
+// Without this the member could not start, and one bad file would cost the group a voter, with its
+// votes and its log.
+//
+// It changes two decisions of the paper: until the member has installed a snapshot it applies
+// nothing, and it does not lead. It could neither answer reads nor offer a snapshot to a follower.
+// But its log may be the longest, and its vote needed. Then it leads until another voter is up to
+// date, takes no commands, and hands over (stand_in.go).
+//
+// It still votes and acknowledges entries, because neither depends on the state machine. Term and
+// vote are in the hard state, which is intact. The entries that it acknowledged are in its log, or
+// were compacted, and then they are committed. So it refuses the same candidates as before
+// (§5.4.1), and a quorum with it holds the same entries as before. If the log had still to be
+// reset to the damaged snapshot, nothing after that snapshot was acknowledged.
+
+// lacksState reports whether the log no longer has the next entry that the state machine needs.
+func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
+
+// suppliesState reports whether a snapshot up to i has the state that this member lacks.
+func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
+
+// start returns the snapshot that the log follows: the usable one or, if the log begins later, the
+// damaged one, of which the last entry and the configuration are still known.
+func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
+	if s.Base.Index <= usable.Last.Index {
+		return usable
+	}
+	if o.Damaged.Last.Index >= s.Base.Index {
+		return o.Damaged
+	}
+	newest := usable.Configuration
+	if o.Damaged.Configuration.Index > newest.Index {
+		newest = o.Damaged.Configuration
+	}
+	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
+}
+
+// errStateLost is for a member that no other member can help.
+func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
+	what, repair := "the newest snapshot", "the snapshot back from a copy of the directory"
+	if damaged.Mark {
+		what, repair = "the state of the state machine", "the data of the state machine back"
+	}
+	return fmt.Errorf("%w: %s is damaged or missing, and this is the group's only voter: its state "+
+		"is lost after entry %d, and the log begins with entry %d; put %s, or create a new group from "+
+		"a backup", raft.ErrCorrupt, what, usable, first, repair)
+}
+
+// askForState asks the leader for a snapshot that has the state which this member lacks. It asks
+// with each heartbeat until it installs one of this leader: an earlier one may be gone for good.
+func (c *Core) askForState() {
+	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
+		term, _ := c.tail.TermAt(c.tail.First() - 1)
+		c.send(c.leader, &message.InstallSnapshotReply{
+			Failed: true, Last: raft.LogID{Term: term, Index: c.tail.First() - 1},
+		})
+	}
+}
+
+// offerSnapshot answers a follower that has the log but lacks state up to i. If the newest snapshot
+// does not cover that, this member takes another one, and the follower asks again. It takes one
+// only now and then: a peer that lies must not keep it busy with snapshots.
+func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
+	switch i = max(i, c.firstToOffer()); {
+	case c.snapshot.Last.Index >= i:
+		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})
+	case c.box.Commit() >= i:
+		c.saveAgain()
+	}
+}
+
+// saveAgain asks for a snapshot that followers can install.
+func (c *Core) saveAgain() {
+	if c.now >= c.saveAgainAt && !c.lacksState() {
+		c.out.Save, c.saveAgainAt = true, c.now+c.times.saveAgain
+	}
+}
+
+// The configuration at the base of the log is stored only in snapshots. If not even the manifest of
+// one that reaches the base can be read, the member is left with an older configuration, or none.
+// That still tells it which group it is of, and whom to ask. But it must not count votes by it: a
+// majority of former voters may be a minority of the present ones (§6).
+//
+// So it does not campaign until it knows its configuration again: from a later entry, from the
+// leader's snapshot, or from a voter whose log ends within its own. The last is enough for every
+// case in which it has to stand in, because a voter with a still shorter log needs the state that
+// this member lacks.
+
+// losesConfiguration reports whether no snapshot says which one was in force at the log's base.
+func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
+	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
+}
+
+// knowsConfiguration reports whether the configuration in force is the newest one of the log,
+// compacted entries included.
+func (c *Core) knowsConfiguration() bool {
+	return !c.baseLost || !c.lacksState() || c.configuration().Index >= c.tail.First()
+}
+
+// askForConfiguration asks a candidate whose log is shorter for the configuration that this member
+// has lost.
+func (c *Core) askForConfiguration(candidate raft.PeerID) {
+	if !c.knowsConfiguration() {
+		c.send(candidate, &message.AskMembers{Addr: c.o.Addr})
+	}
+}
+
+// learnConfiguration takes the lost configuration from a peer whose last entry is in this log, or
+// is its base. Up to there the two logs are the same (§5.3), and this one has no later
+// configuration. It reports whether it did.
+func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
+	term, ok := c.tail.TermAt(b.Last.Index)
+	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||
+		b.Configuration.Index >= c.tail.First() || b.Configuration.Index < c.configuration().Index {
+		return false
+	}
+	c.tail.SetConfiguration(b.Configuration)
+	c.baseLost = false
+	return true
+}

@@ -1,0 +1,283 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// lacking returns a cluster with leader a in which member c was started again, and its only
+// snapshot is damaged: its log begins after what that covered. Nobody else has taken a snapshot.
+func lacking(t *testing.T) (c *cluster, a, f *member) {
+	c = newCluster(t, "a", "b", "c")
+	a, f = c.elect("a"), c.member("c")
+	for range 100 {
+		a.propose("a command of some length")
+		c.settle()
+	}
+	c.pass(3 * testHeartbeat)
+	f.save()
+	a.propose("after the snapshot")
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, f.snap.Last, f.base)
+	f.crash()
+	f.loseSnapshot()
+	return c, a, f
+}
+
+// loseSnapshot starts a member whose newest snapshot is damaged, with what its manifest says.
+func (m *member) loseSnapshot() {
+	damaged := m.snap
+	m.snap, m.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = damaged }
+	m.start()
+}
+
+func TestDamagedSnapshotIsReplacedByTheLeaders(t *testing.T) {
+	c, a, f := lacking(t)
+	require.Zero(t, a.snap)
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.Status().Last, a.snap.Last, "the leader has taken a snapshot")
+	require.Equal(t, a.snap, f.install.Meta, "and offers it")
+
+	a.propose("meanwhile")
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.Status().Last.Index, f.Status().Durable, "it acknowledges entries")
+	require.Empty(t, f.applied, "but can't apply them")
+
+	f.snap = f.install.Meta
+	f.Installed(c.now, f.snap, true)
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, []string{"meanwhile"}, f.commands())
+	f.adjust = nil
+	f.restart()
+	a.crash()
+	c.now += 2 * testElection
+	c.elect("c")
+}
+
+// The group has a leader with its help; it never leads itself.
+func TestMemberWithDamagedSnapshotVotesAsBefore(t *testing.T) {
+	c, a, f := lacking(t)
+	b := c.member("b")
+	last := f.Status().Last
+	vote := func(from raft.PeerID, last raft.LogID) bool {
+		term := f.term() + 1
+		f.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: from, To: "c", Term: term,
+			Body: &message.RequestVote{Last: last}})
+		f.pump()
+		return f.hard.Term == term && f.hard.Vote == from
+	}
+	require.False(t, vote("b", raft.LogID{Term: last.Term, Index: last.Index - 1}),
+		"a log without an entry that this member acknowledged")
+	require.True(t, vote("b", last))
+	f.restart()
+	f.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "a", To: "c", Term: f.term(),
+		Body: &message.RequestVote{Last: last}})
+	f.pump()
+	require.EqualValues(t, "b", f.hard.Vote, "a vote that was given stands")
+
+	a.crash()
+	b.crash()
+	c.inFlight = nil
+	for range 20 {
+		c.pass(testElection)
+		require.Equal(t, Follower, f.Status().Role, "it does not campaign")
+	}
+	b.start()
+	c.pass(10 * testElection)
+	require.Equal(t, Leader, b.Status().Role)
+	require.ErrorIs(t, f.ResetPeers(c.now+10*testElection, peersOf("c")), raft.ErrBadConfiguration)
+}
+
+// No other member has what is lost, and the error says what that is.
+func TestOnlyVoterWithDamagedSnapshot(t *testing.T) {
+	conf := raft.Configuration{Index: 1, Voters: peersOf("a")}
+	at := func(i raft.Index) raft.LogID { return raft.LogID{Term: 1, Index: i} }
+	o := Options{ID: "a", ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
+		Damaged: raft.SnapshotMeta{Last: at(90), Configuration: conf}}
+	_, err := New(o, 0, logmanager.Stored{HardState: raft.HardState{Term: 1, Incarnation: 1},
+		Base: at(80), Last: at(100), Runs: []logmanager.Run{{First: 81, Term: 1}}},
+		raft.SnapshotMeta{Last: at(50), Configuration: conf})
+	require.ErrorIs(t, err, raft.ErrCorrupt)
+	require.ErrorContains(t, err, "state is lost after entry 50, and the log begins with entry 81")
+}
+
+// Every snapshot that is kept can be used, unless the log that it needs is too large.
+func TestLogReachesTheOldestSnapshot(t *testing.T) {
+	for _, keep := range []int{1, 2, 3} {
+		c := newClusterOf(t, func(o *Options) { o.KeepSnapshots = keep }, "a")
+		a := c.elect("a")
+		kept := []raft.LogID{{}}
+		for range 6 {
+			a.propose("x")
+			c.settle()
+			a.save()
+			kept = append(kept, a.snap.Last)
+			if len(kept) > keep {
+				require.Equal(t, kept[len(kept)-keep], a.base, "%d are kept", keep)
+			}
+		}
+		a.restart()
+		c.pass(testElection)
+		a.propose("x")
+		c.settle()
+		a.save()
+		kept = append(kept, a.snap.Last)
+		require.LessOrEqual(t, a.base.Index, kept[len(kept)-keep].Index, "also after a restart")
+	}
+	for _, size := range []int64{0, 1_000_000} {
+		c := newClusterOf(t, func(o *Options) { o.KeepSnapshots, o.TrailingBytes = 2, 100_000 }, "a")
+		a := c.elect("a")
+		a.propose("x")
+		c.settle()
+		a.save()
+		first := a.snap.Last
+		for range 200 {
+			a.propose(string(make([]byte, 10_000)))
+			c.settle()
+		}
+		a.snapBytes = size
+		a.save()
+		if size > 0 {
+			require.LessOrEqual(t, a.base.Index, first.Index, "2 MB are less than four snapshots")
+			continue
+		}
+		require.Greater(t, a.base.Index, first.Index, "2 MB are more than four times the bound")
+		require.Less(t, a.base.Index, a.snap.Last.Index)
+	}
+}
+
+func TestStateComesFromTheNextLeaderIfTheSourceDies(t *testing.T) {
+	c, a, f := lacking(t)
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.id, f.install.From)
+	a.crash()
+	b := c.elect("b")
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, b.id, f.install.From)
+}
+
+// grownWithLostManifest returns a group that has grown from three voters to five, and whose leader
+// is down. Member c has the longest log, and of its snapshots at most one with three voters. The
+// others lack its last entry.
+func grownWithLostManifest(t *testing.T, keepsOlder bool) (*cluster, *member) {
+	c := newCluster(t, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	c.pass(2 * testHeartbeat)
+	f.save()
+	older := f.snap
+	c.add("d", "e")
+	a.must(edit(message.EditAdd, "d", "e"))
+	a.propose("x")
+	c.pass(2 * testHeartbeat)
+	f.save()
+	c.lose = func(m *raft.Message) bool { return m.From == "a" && m.To != "c" }
+	a.propose("only on a and c")
+	c.settle()
+	a.crash()
+	f.crash()
+	if f.snap = (raft.SnapshotMeta{}); keepsOlder {
+		f.snap = older
+	}
+	f.start()
+	require.True(t, f.Status().ConfigurationLost)
+	return c, f
+}
+
+func TestMemberWithALostManifestDoesNotCountFormerVoters(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		c, f := grownWithLostManifest(t, true)
+		c.member("d").crash()
+		c.member("e").crash()
+		c.lose = func(m *raft.Message) bool { return !answers && only[*message.Members](m) }
+		c.pass(30 * testElection)
+		require.Equal(t, raft.Term(1), f.term(), "two of five elect nobody")
+		require.Equal(t, !answers, f.Status().ConfigurationLost)
+	}
+}
+
+// The others can't win without its vote, and it can't give that.
+func TestMemberWithALostManifestLearnsTheVotersAndStandsIn(t *testing.T) {
+	for _, keepsOlder := range []bool{true, false} {
+		c, f := grownWithLostManifest(t, keepsOlder)
+		c.member("e").crash()
+		c.pass(30 * testElection)
+		require.Len(t, f.configuration().Voters, 5)
+		require.NotEqual(t, f, c.leader())
+		require.Equal(t, []string{"x", "only on a and c"}, c.leader().commands())
+	}
+}
+
+func TestLostConfigurationIsNotTakenFromAnotherLog(t *testing.T) {
+	c, f := grownWithLostManifest(t, true)
+	former, base := f.configuration().Clone(), f.base
+	for _, last := range []raft.LogID{
+		{}, {Term: base.Term, Index: base.Index - 1}, {Term: base.Term + 1, Index: base.Index},
+	} {
+		f.from("b", 1, &message.Members{Configuration: former, Last: last})
+		require.True(t, f.Status().ConfigurationLost, last)
+	}
+	f.from("z", 1, &message.Members{Configuration: former, Last: base})
+	require.True(t, f.Status().ConfigurationLost, "nor from a stranger")
+
+	c.inFlight = nil
+	f.from("b", 1, &message.AskMembers{})
+	require.Empty(t, c.inFlight, "and the former one is not passed on")
+}
+
+// The member with the damaged snapshot has one entry more than the other voter, which needs its
+// vote.
+func TestDamagedSnapshotDoesNotPreventElections(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	b := c.elect("b")
+	a := c.member("a")
+	b.propose("one")
+	c.pass(3 * testHeartbeat)
+	b.save()
+	c.member("c").crash()
+	c.lose = func(m *raft.Message) bool { return true }
+	b.propose("two")
+	c.settle()
+	b.crash()
+	b.loseSnapshot()
+	c.lose = nil
+	c.pass(60 * testElection)
+	require.Equal(t, Leader, a.role)
+	a.propose("three")
+	c.pass(testElection)
+	require.Equal(t, []string{"one", "two", "three"}, a.commands())
+}
+
+// It can't offer a snapshot to a follower that needs what its log lacks. It leads all the same,
+// takes no commands, and hands over to the member that has everything.
+func TestLeaderWithDamagedSnapshotHandsOver(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	b := c.elect("b")
+	c.settle()
+	a, full := c.member("a"), c.member("c")
+	a.crash()
+	for range 100 {
+		b.propose("x")
+		c.settle()
+	}
+	c.pass(3 * testHeartbeat)
+	b.save()
+	full.crash()
+	b.crash()
+	b.loseSnapshot()
+	a.start()
+	c.pass(20 * testElection)
+	require.Equal(t, Leader, b.role)
+	b.refused(t, raft.ErrTransferring)
+	require.Empty(t, a.commands())
+	full.start()
+	c.pass(20 * testElection)
+	require.Equal(t, Leader, full.role)
+	full.propose("y")
+	c.pass(testElection)
+	require.Len(t, full.commands(), 101)
+}

@@ -1,0 +1,279 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Disk identity notices a voter that comes back without its log, or with an older copy of it: its
+// disk was replaced, a volume was not mounted, or a backup was put back.
+//
+// Such a voter has forgotten for whom it voted and what it acknowledged. If its vote still counted,
+// entries that a quorum acknowledged could be lost.
+//
+// It changes who counts toward a quorum, for elections, commits and reads alike
+// ([Core.voteStatus]). Each data directory has a random number, its incarnation
+// ([raft.Incarnation]). A configuration lists the incarnation that counts for each voter, and the
+// leader keeps that list up to date:
+//
+//   - A voter that answers with another incarnation than the listed one is taken off the list.
+//   - A voter that is not listed, and has caught up, is listed with its present incarnation.
+//
+// This is safe. Two consecutive configurations have majorities over the same voters, which share
+// one. No voter is listed with another incarnation in the very next configuration: first it is not
+// listed at all. So the shared voter has the same data directory in both, and remembers. Docs:
+// docs/internals/decisions/0010-incarnations.md.
+
+// voteStatus says whether a quorum may rest on a peer. disk_identity.go says why one may not, and
+// how a voter gets its vote back:
+//
+//	counts -> mustRenew -> unlisted -> counts    after a rollback
+//	counts ->              unlisted -> counts    after the loss of its directory
+type voteStatus uint8
+
+const (
+	nonVoter  voteStatus = iota
+	counts               // a voter with the directory that the configuration lists
+	unlisted             // a voter with another directory, or with none listed
+	mustRenew            // its directory was rolled back, and still has its old incarnation
+)
+
+// suspended reports whether the peer has lost its log, or a part of it, and is not trusted yet.
+func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
+
+// voteStatus returns the standing of a peer, or of this member, by the configuration in force here.
+// A voter that has not been heard is taken to have the directory that is listed.
+func (c *Core) voteStatus(id raft.PeerID) voteStatus {
+	conf, p := c.configuration(), c.peer(id)
+	directory := conf.Incarnation(id)
+	switch {
+	case p != nil && p.LostLog():
+		return mustRenew
+	case !conf.IsVoter(id):
+		return nonVoter
+	case id == c.o.ID:
+		directory = c.incarnation()
+	case p != nil && p.Incarnation != 0:
+		directory = p.Incarnation
+	case c.role == PreCandidate:
+		for _, b := range [...]*ballotbox.Ballot{&c.previousBallot, &c.ballot} {
+			if n, _ := b.Answer(id); n != 0 {
+				directory = n
+			}
+		}
+	}
+	if conf.Counts(id, directory) {
+		return counts
+	}
+	return unlisted
+}
+
+// votes reports whether this member has a vote by its own configuration. Others go by theirs.
+func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
+
+// A member's own incarnation.
+
+// incarnation returns the number of the directory that holds this member's log.
+func (c *Core) incarnation() uint64 { return c.tail.HardState().Incarnation }
+
+// self returns this member as a voter.
+func (c *Core) self() raft.Incarnation {
+	return raft.Incarnation{ID: c.o.ID, Number: c.incarnation()}
+}
+
+// lostAcknowledged reports whether what this member had acknowledged is not in its log.
+func (c *Core) lostAcknowledged(acked message.Acked) bool {
+	last := acked.Last
+	term, known := c.tail.TermAt(last.Index)
+	return sameDataDir(c.incarnation(), acked.Incarnation) &&
+		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
+}
+
+// renewIncarnation makes this member's directory another one, whose vote does not count yet. A
+// rolled-back member must do that: somebody has put back an older copy of its directory, or the
+// disk has lost writes that it had confirmed. Votes may be lost as well as entries.
+func (c *Core) renewIncarnation() {
+	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
+	c.renewedSeq = c.tail.Seq()
+	c.dropHeldMessages()
+}
+
+// addIncarnation adds to an answer the directory on which it rests, and reports whether it is such
+// an answer.
+func (c *Core) addIncarnation(body raft.Body) (answer bool) {
+	switch b := body.(type) {
+	case *message.RequestVoteReply:
+		b.Incarnation = c.incarnation()
+	case *message.AppendEntriesReply:
+		b.Incarnation = c.incarnation()
+	case *message.HeartbeatReply:
+		b.Incarnation = c.incarnation()
+	case *message.InstallSnapshotReply:
+		b.Incarnation = c.incarnation()
+	default:
+		return false
+	}
+	return true
+}
+
+// incarnationDurable reports whether answers may leave that rest on this member's directory. If it
+// was renewed, that must be durable first: after a crash the old number would count again.
+func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
+
+// The leader's list.
+
+// noteReply notes that a follower has answered a heartbeat. If it answers from another directory
+// than before, nothing that was known of it holds any longer, except that the other one was
+// rolled back: somebody may put that back once more.
+func (c *Core) noteReply(p *follower, incarnation uint64) {
+	if message.Succeeds(incarnation, p.Forgetful) {
+		p.Forgetful = incarnation
+	}
+	if p.Incarnation != incarnation {
+		if p.Incarnation != 0 && !message.Succeeds(incarnation, p.Incarnation) {
+			c.startOver(p)
+		}
+		p.Incarnation, p.IncarnationSince = incarnation, c.now
+	}
+	p.MarkActive(c.now)
+}
+
+// answering returns the progress of a follower that has answered something else than a heartbeat;
+// nil: the answer does not count. It may come late, from a directory that the follower had before.
+// Only the newest heartbeat that it has answered tells which one it has.
+func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
+	p := c.peer(from)
+	switch {
+	case p == nil:
+		return nil
+	case p.Incarnation == 0 || message.Succeeds(incarnation, p.Incarnation):
+		c.noteReply(p, incarnation)
+	case p.Incarnation != incarnation:
+		return nil
+	}
+	p.MarkActive(c.now)
+	return p
+}
+
+// nextIncarnation returns the directory with which the next configuration lists a voter; 0: it does
+// not.
+func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
+	conf := c.configuration()
+	listed := conf.Incarnation(id)
+	if id == c.o.ID {
+		switch {
+		case listed != 0 && !sameDataDir(c.incarnation(), listed):
+			return 0 // it leads by the configuration before, see electable
+		case !c.incarnationDurable():
+			return listed
+		}
+		return c.incarnation() // a leader has everything
+	}
+	p := c.peer(id)
+	switch {
+	case p == nil || p.Incarnation == 0 || p.Incarnation == listed:
+		return listed
+	case !conf.IsVoter(id):
+		return p.Incarnation // it joins, and has caught up
+	case message.Succeeds(p.Incarnation, listed):
+		return p.Incarnation
+	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
+		return listed // it may be a late message, or two processes with the same id
+	case listed == 0 && c.caughtUp(p):
+		return p.Incarnation
+	}
+	return 0
+}
+
+// relistVoters appends a configuration that only changes which directories are listed, if there is
+// such a change, and reports whether it did.
+func (c *Core) relistVoters() bool {
+	c.renewAfterMove()
+	conf := c.configuration()
+	due := c.incarnationDurable() && message.Succeeds(c.incarnation(), conf.Incarnation(c.o.ID))
+	for _, p := range c.leading.peers {
+		due = due || p.Incarnation != conf.Incarnation(p.ID) && conf.IsVoter(p.ID) &&
+			c.nextIncarnation(p.ID) != conf.Incarnation(p.ID)
+	}
+	if due {
+		c.appendConfiguration(conf.Clone())
+	}
+	return due
+}
+
+// checkRelisted asserts the rule on which the safety of the list rests.
+func checkRelisted(before, next *raft.Configuration) {
+	for _, n := range next.Incarnations {
+		was := before.Incarnation(n.ID)
+		invariant.Check(was == 0 || sameDataDir(n.Number, was),
+			"a voter is taken off the list before it is listed with another directory", was, n.Number)
+	}
+}
+
+// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no
+// quorum without it. Nobody could list a new one, and the group would be stuck. This is safe:
+// nothing is committed, and nobody is elected, without a voter that remembers.
+func (c *Core) waiveRenewal(p *follower) {
+	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
+	fixed := c.o.Foreign || c.portable()
+	if p.LostLog() && (fixed || !ballotbox.Agreed(c.configuration(), counting)) {
+		p.StartOver()
+	}
+}
+
+// A member that appears at another address may be a copy, and the original may still exist. Both
+// have the listed incarnation, so each could complete a majority. After a move the two must differ:
+//
+//  1. The configuration that changes an address notes the member as moved.
+//  2. The directory that is sent that configuration, and learns that it is committed, takes a
+//     successor of its number. The other copy is not sent the log any longer.
+//  3. The leader lists the successor, and drops the note. The other copy now counts as a replaced
+//     disk.
+//
+// A successor counts wherever its predecessor is listed ([raft.Configuration.Counts]), so the
+// member has its vote at every moment, whoever fails in between. It is the same server, with the
+// log up to the move, so step 3 needs no configuration that lists neither number. The note stays
+// until then, for a member that is down, and for a learner until it is a voter.
+
+// noteMoves notes in the next configuration whose directory has yet to take a successor.
+func (c *Core) noteMoves(before, next *raft.Configuration) {
+	next.Moved = nil
+	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
+		return
+	}
+	for _, p := range next.Members() {
+		old, stays := before.Peer(p.ID)
+		was, is := before.Incarnation(p.ID), next.Incarnation(p.ID)
+		pending := slices.Contains(before.Moved, p.ID) && !message.Succeeds(is, was)
+		if stays && old.Addr != p.Addr || pending {
+			next.Moved = append(next.Moved, p.ID)
+		}
+	}
+}
+
+// countsNoSuccessors reports whether a member is known to run a release that would take a successor
+// for a replaced disk.
+func (c *Core) countsNoSuccessors(p raft.Peer) bool {
+	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
+}
+
+// renewAfterMove gives this member's directory a successor of its number, if that is due. It never
+// gets two steps ahead of a committed configuration, by which it would not count.
+func (c *Core) renewAfterMove() {
+	conf := c.configuration()
+	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
+		conf.Incarnation(c.o.ID) == c.incarnation() && c.understands(c.leader, envelope.Revision2) {
+		c.tail.SetIncarnation(message.Successor(c.incarnation(), c.rand.Uint32()))
+		c.renewedSeq = c.tail.Seq()
+	}
+}
+
+// sameDataDir reports whether a number is an earlier one, or its successor.
+func sameDataDir(now, earlier uint64) bool {
+	return now == earlier || message.Succeeds(now, earlier)
+}

@@ -1,0 +1,341 @@
+package core
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// An election has four steps.
+//
+// 1. A member that may lead ([Core.electable]) gets a reason to. It has one reason at a time, and
+// one timer (election_timer.go).
+//
+//	reason           arises when                     first asks       asks if (priorities.go)
+//	noLeader         it starts, or loses its leader  see below        its disk is not busy
+//	leaderSuspected  fast_failover.go suspects a death    in its turn      it is not stalled
+//	leaderBlocked    a heartbeat says so             in its turn      it is fit, or a caretaker
+//	leaderInvites    TimeoutNow arrives              at once          it is not stalled
+//
+// Without a leader it asks every one to two election timeouts, as in the paper, and at once after
+// its start. Whatever the reason, it waits for the end of a lease that it has promised.
+//
+// The member with the highest merit (priorities.go) should ask first. Turns and deference see to
+// that (fast_failover.go), and if two ask all the same, the worse one waits (fast_failover.go). All
+// of this only delays, so the group gets a leader whichever members are down.
+//
+// 2. It asks for pre-votes, which change no term and no vote. If it has a leader it keeps
+// following, so a false alarm costs a few messages.
+//
+// 3. With a quorum of pre-votes it campaigns: it raises its term, votes for itself, and asks for
+// votes once that is durable. A voter gives one vote in a term, and answers once that is durable.
+// figure2_vote.go has every reason to refuse a vote or a pre-vote.
+//
+// 4. With a quorum of votes it leads (figure2_state.go). A vote counts only from the directory that
+// the configuration lists (disk_identity.go), and a group's first election waits a while for all
+// voters (founding.go).
+//
+// Steps 3 and 4 give safety, and they are those of the paper (§5.2, §5.4.1). Step 2 gives
+// stability: no term rises while a majority hears a leader that wants to stay. In a first election
+// it also keeps a group from being founded twice. Step 1 gives speed, and may be wrong at any time.
+// Its durations are in options.go.
+
+// Why leadership ended.
+var (
+	errHigherTerm = errors.New("a higher term was seen")
+	errNoQuorum   = errors.New("no quorum answered for an election timeout")
+	errRemoved    = errors.New("this member is no longer a voter")
+)
+
+// The candidate.
+
+// electable reports whether this member may campaign and lead. That takes a voter whose own vote
+// counts, which has its state and a priority above NeverLeader. A stand-in needs neither of the
+// last two: see stand_in.go.
+//
+// Until the newest configuration is committed, the one before it is good enough. A voter of that
+// one may be needed, because a voter that lacks the newest can't win without it (thesis §4.2.2).
+func (c *Core) electable() bool {
+	switch standsIn := c.mustStandIn(); {
+	case !c.knowsConfiguration(): // it could not count the votes
+		return false
+	case c.foundedElsewhere(): // its log begins with it as the only voter, and goes on elsewhere
+		return false
+	case c.lacksState() && !standsIn:
+		return false
+	case standsIn && c.blocksFounding(): // the only case in which its own vote need not count
+		return true
+	}
+	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
+}
+
+// previousConfiguration returns the configuration before the newest one, until that is known to be
+// committed. Then it returns the newest one.
+func (c *Core) previousConfiguration() *raft.Configuration {
+	conf := c.configuration()
+	was := conf
+	for was.Index > c.box.Commit() && was.SameMembers(conf) {
+		was = c.tail.ConfigurationAt(was.Index - 1) // new leaders may have repeated the newest
+	}
+	return was
+}
+
+func (c *Core) electableIn(conf *raft.Configuration) bool {
+	p, _ := conf.Peer(c.o.ID)
+	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&
+		(c.ranking().priority(p) != raft.NeverLeader || c.mustStandIn())
+}
+
+// requestPreVotes asks whether a campaign would succeed, without raising the term (thesis §9.6).
+func (c *Core) requestPreVotes() {
+	k := &c.candidacy
+	invariant.Check(c.role == PreCandidate || c.follows() && k.reason != noReason,
+		"a follower asks for pre-votes only for a reason", uint64(c.role))
+	k.asking = true
+	c.ballot.Reset()
+	addr, _ := c.Address(c.o.ID)
+	c.eachVoter(func(id raft.PeerID) {
+		c.sendTerm(id, c.term()+1, &message.RequestVote{
+			Pre: true, Transfer: k.wantedByLeader(), Released: k.released,
+			Last: c.lastBeforeReset(), Addr: addr,
+		})
+	})
+	c.recordVote(c.self(), true)
+}
+
+// campaign stands for election (§5.2). The requests for votes leave, and the member's own vote
+// counts, once the new term and the vote are durable. All writes are one ordered stream, so by then
+// the log that the requests describe is durable, too.
+//
+// If the leader wants a successor, released is the round up to which it has released leases.
+func (c *Core) campaign(transfer bool, released uint64) {
+	invariant.Check(c.role == PreCandidate && c.electable(), "a candidacy follows a pre-vote",
+		uint64(c.role))
+	invariant.Check(!c.promisedVote(c.term()+1, released), "a member that has promised a lease "+
+		"does not campaign", uint64(c.term()), released)
+	c.beginTerm(raft.HardState{Term: c.term() + 1, Vote: c.o.ID})
+	c.leaderless.removed = false
+	c.setRole(Candidate, "", nil)
+	c.awaitElection()
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot
+	c.ballot.Reset()
+	c.selfVote = c.termSeq
+	addr, _ := c.Address(c.o.ID)
+	c.eachVoter(func(id raft.PeerID) {
+		c.sendWhenDurable(id, &message.RequestVote{
+			Transfer: transfer, Released: released, Last: c.tail.Last(), Addr: addr,
+		})
+	})
+}
+
+// challengeLeader ends the term of the leader that this member follows: a quorum would elect it.
+func (c *Core) challengeLeader() {
+	k := c.candidacy
+	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
+	if unconfirmed || c.promisedVote(c.term()+1, k.released) {
+		return
+	}
+	if k.reason == leaderBlocked { // leadership must not go straight back
+		c.yielding.to, c.yielding.ledAt = c.leader, c.now
+	}
+	c.setRole(PreCandidate, "", nil)
+	c.campaign(k.wantedByLeader(), k.released)
+	c.invited = k.reason == leaderInvites
+}
+
+// eachVoter calls f for every other voter.
+func (c *Core) eachVoter(f func(raft.PeerID)) {
+	conf := c.configuration()
+	for _, p := range conf.Members() {
+		if p.ID != c.o.ID && conf.IsVoter(p.ID) {
+			f(p.ID)
+		}
+	}
+}
+
+func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply) {
+	if !c.configuration().IsVoter(from) {
+		return
+	}
+	asking := c.role == PreCandidate || c.asking() || c.awaitsCandidate()
+	c.noteFoundingAnswer(from, b)
+	if b.Pre && b.Granted {
+		c.noteIdleVoter(from)
+	}
+	switch {
+	case c.role == Candidate && !b.Pre && b.Asked == c.term():
+		c.recordReply(from, b)
+	case !asking || !b.Pre || b.Asked != c.term()+1:
+	case b.Removed && c.follows():
+		// An old answer: this member follows a leader, which would not write to it if it were removed.
+	case b.Removed && c.recoveredWithout() == from:
+		c.leaderless.removed = true // the round goes on, to show whether its side has a majority
+	case b.Removed:
+		// It hardly asks any longer until it hears a leader, which writes to members only. It still votes
+		// when it is asked.
+		c.leaderless.removed = true
+		c.setRole(Follower, "", nil)
+		c.awaitElection()
+	case c.awaitsCandidate(): // it has not campaigned
+	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
+		c.detector.trust(c.now) // the leader itself says that it still leads
+		c.dropCandidacy()
+	default:
+		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted
+		c.recordReply(from, b)
+	}
+}
+
+// recordReply counts another voter's answer in the current round.
+func (c *Core) recordReply(from raft.PeerID, b *message.RequestVoteReply) {
+	if f := &c.founding; b.Granted && !c.founded() {
+		f.blank = slices.DeleteFunc(f.blank, func(id raft.PeerID) bool { return id == from })
+		if b.Blank {
+			f.blank = append(f.blank, from)
+		}
+	}
+	c.recordVote(raft.Incarnation{ID: from, Number: b.Incarnation}, b.Granted)
+}
+
+// recordVote counts one answer of the current round.
+func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
+	c.ballot.Record(voter, granted)
+	if c.giveUpIfBacked(c.backsCandidacy) {
+		return
+	}
+	if !c.electable() || !c.won() { // a snapshot may just have brought a configuration that bars it
+		return
+	}
+	switch c.role {
+	case Follower:
+		c.challengeLeader()
+	case PreCandidate:
+		if c.asking() {
+			c.campaign(false, 0)
+		}
+	case Candidate:
+		if c.selfVote == 0 {
+			c.becomeLeader()
+		}
+	}
+}
+
+// won reports whether the votes of the current round suffice. In a group's first election, a round
+// of pre-votes without an answer of every voter does not: endFoundingRound decides when that round
+// is over.
+func (c *Core) won() bool {
+	conf := c.configuration()
+	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
+		c.role != PreCandidate && c.majoritySuffices() && c.foundersAgree(&c.ballot))
+}
+
+// The voter.
+
+// onRequestVote answers a candidate, or a member that asks for a pre-vote, as figure2_vote.go
+// decides. Whether the vote counts is for the candidate to say: its configuration may be newer.
+func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
+	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
+	c.checkUnknownPeer(m)
+	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
+	v := c.voter(r, b.Released)
+	no := v.objections(r)
+	switch {
+	case v.ignores(r, no):
+		if no.has(notAVoter) {
+			c.refuse(r.from, "it asks for a vote, but is not a voter of the group")
+		}
+	case r.pre:
+		c.answerPreVote(r, no)
+	default:
+		c.answerVote(r, no)
+	}
+	if no.has(notAVoter) {
+		return
+	}
+	c.meetRival(r, no)
+	if r.pre && (!r.transfer || c.Asleep()) {
+		c.planHeartbeat(r.from)
+	}
+}
+
+// voter gathers what the answer to a request depends on. The candidate's leader has released its
+// leases up to the given round.
+func (c *Core) voter(r *voteRequest, released uint64) voter {
+	v := voter{
+		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
+		leader: c.leader, beforeReset: c.lastBeforeReset(),
+		unknownPeer: !c.acceptsAsVoter(r.from),
+		hearsLeader: c.hearsLeader(),
+		promised:    c.promisedVote(r.term, released),
+		stalled:     c.stalled(c.o.ElectionTimeout),
+		founded:     c.founded(),
+		better:      r.pre && c.goesFirst(r),
+	}
+	if l := c.leading; l != nil {
+		v.leads, v.successor = true, l.transfer.to
+	}
+	return v
+}
+
+// answerVote enters the candidate's term, and answers. A vote leaves once it is durable.
+func (c *Core) answerVote(r *voteRequest, no objections) {
+	if r.term > c.term() {
+		c.becomeFollower(r.term, "", errHigherTerm)
+	}
+	if no != 0 {
+		c.send(r.from, &message.RequestVoteReply{Asked: r.term})
+		return
+	}
+	if c.tail.HardState().Vote != r.from {
+		c.tail.SetHardState(raft.HardState{Term: r.term, Vote: r.from})
+	}
+	invariant.Check(c.role != Leader && (c.leader == "" || c.leader == r.from),
+		"nobody votes against the leader of the term", uint64(c.role), uint64(r.term))
+	if c.role == PreCandidate {
+		c.setRole(Follower, "", nil)
+	}
+	c.awaitElection()
+	vote := &message.RequestVoteReply{Granted: true, Asked: r.term, Blank: c.blank()}
+	c.sendWhenDurable(r.from, vote)
+}
+
+// answerPreVote says whether this member would vote for another. The answer promises nothing. It
+// also tells a member that it was removed, which it may not know yet.
+func (c *Core) answerPreVote(r *voteRequest, no objections) {
+	switch {
+	case no.has(notAVoter):
+	case no == 0:
+		c.noteGrantedCandidate(r.from)
+		if l := c.leading; l != nil && l.transfer.to == r.from {
+			l.transfer.agreed = true
+		}
+	case r.last.Less(c.tail.Last()):
+		c.askForConfiguration(r.from)
+		c.noteRefusedCandidate(r.from)
+	}
+	c.send(r.from, &message.RequestVoteReply{
+		Pre: true, Granted: no == 0, Removed: c.hasRemoved(r.from, r.last), Asked: r.term,
+		Blank: c.blank(),
+	})
+}
+
+// hearsLeader reports whether a leader is alive and well as far as this member knows: it was heard
+// lately, is not suspected, and is not blocked.
+func (c *Core) hearsLeader() bool {
+	if c.role == Leader {
+		return !c.blocked()
+	}
+	return c.heardLately() && c.detector.state == trusted && c.candidacy.reason != leaderBlocked
+}
+
+// heardLately reports whether this member heard a leader within one election timeout, or leads
+// itself (a leader that loses its quorum steps down within that time).
+func (c *Core) heardLately() bool {
+	if c.follows() && c.detector.hostLive {
+		return true
+	}
+	return c.role == Leader || (c.leader != "" && c.now-c.detector.heardAt < c.o.ElectionTimeout)
+}

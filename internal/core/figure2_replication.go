@@ -1,0 +1,666 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This file is log replication (§5.3), in the order in which a command travels: the leader appends
+// it and sends it, a follower stores it, and the leader commits it once a quorum has answered.
+// Heartbeats come last. The paper sends them as empty AppendEntries; here they are messages of
+// their own, so that they never wait behind entries or for a disk.
+
+// The leader appends a command.
+
+// Propose takes commands for the log, in order. Each one is answered once in [Output.Placed],
+// unless this member stops. A follower forwards them to its leader.
+func (c *Core) Propose(now time.Duration, ps []Proposal) {
+	c.advance(now)
+	n := 0
+	if len(c.waiting.proposals) == 0 {
+		n = c.readyProposals(ps)
+	}
+	c.takeProposals(ps[:n])
+	c.queueProposals(ps[n:])
+}
+
+// takeProposals appends, forwards or refuses proposals.
+func (c *Core) takeProposals(ps []Proposal) {
+	if c.role != Leader {
+		for i := range ps {
+			if err := c.enqueue(&ps[i]); err != nil {
+				c.out.Placed = append(c.out.Placed, Placed{ID: ps[i].ID, Err: err})
+			}
+		}
+		return
+	}
+	r := entryBatch{data: make([][]byte, 0, len(ps))}
+	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
+	for i := range ps {
+		p := &ps[i]
+		err := c.admit(len(p.Data), p.ExpectTerm)
+		if err == nil {
+			err = c.admitKind(c.o.ID, p.Kind, p.Data)
+		}
+		if err == nil {
+			err = c.admitVersion(p.Version)
+		}
+		if err == nil {
+			err = c.admitSchemas(p.Kind, p.Data)
+		}
+		if err != nil {
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: err})
+			continue
+		}
+		c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: next})
+		next.Index++
+		c.gather(&r, p.Data, p.Kind)
+	}
+	c.place(&r)
+}
+
+// admit returns why a command of that size can't be taken now; nil: it can.
+func (c *Core) admit(bytes int, expect raft.Term) error {
+	switch {
+	case c.role == Leader && c.leading.transfer.to != "":
+		return raft.ErrTransferring
+	case c.role == Leader && c.lacksState():
+		return raft.ErrTransferring // it hands over soon, see stand_in.go
+	case bytes > c.o.MaxCommandBytes:
+		return raft.ErrTooLarge
+	case expect != 0 && expect != c.term():
+		return raft.ErrTermChanged
+	case c.role == Leader && !c.roomFor(bytes):
+		c.room.noteRefusal(int64(raft.FrameHead + bytes))
+		return raft.ErrDiskFull
+	case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:
+		return raft.ErrBusy
+	}
+	return nil
+}
+
+// admitKind returns why data that is more than a command can't be taken; nil: it can. Every member
+// will decode it, now and after each restart, so what can't be decoded must not get into the log.
+func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) error {
+	if c.o.Foreign && kind != 0 && kind != raft.EntryCommand {
+		return errForeign
+	}
+	if kind > raft.EntryRestore && c.portable() {
+		return errPortable
+	}
+	switch kind {
+	case 0, raft.EntryCommand:
+	case raft.EntryRestore:
+		if !c.configuration().IsVoter(from) {
+			c.refuse(from, "it wants to replace the state of the group, but has no vote")
+			return raft.ErrNotAllowed
+		}
+		if _, err := message.DecodeRestoreChunk(data); err != nil {
+			c.refuse(from, "it sent a chunk of a backup that this member can't decode")
+			return raft.ErrCorrupt
+		}
+	case raft.EntrySession:
+		if _, err := message.DecodeSession(data); err != nil {
+			c.refuse(from, "it sent a command of a session that this member can't decode")
+			return raft.ErrCorrupt
+		}
+	default:
+		c.refuse(from, "it wants to append an entry that only a leader makes")
+		return raft.ErrNotAllowed
+	}
+	return nil
+}
+
+// entryBatch is a series of admitted commands that become entries of one kind.
+type entryBatch struct {
+	data [][]byte
+	kind raft.EntryKind // 0: commands
+}
+
+// gather adds an admitted command to the run. If it is of another kind, the run is placed first.
+func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
+	if kind != r.kind {
+		c.place(r)
+		r.kind = kind
+	}
+	r.data = append(r.data, data)
+	c.pendingBytes += int64(raft.FrameHead + len(data))
+}
+
+// place appends the run to the log, and empties it.
+func (c *Core) place(r *entryBatch) {
+	if len(r.data) == 0 {
+		return
+	}
+	kind, bytes := r.kind, 0
+	if kind == 0 {
+		kind = raft.EntryCommand
+	}
+	for _, d := range r.data {
+		bytes += raft.FrameHead + len(d)
+	}
+	invariant.Check(c.pendingBytes <= c.o.MaxPendingBytes, "pending commands are bounded",
+		uint64(c.pendingBytes))
+	c.appendEntries(kind, r.data)
+	c.leading.pending = append(c.leading.pending, span{c.tail.Last().Index, bytes})
+	r.data = r.data[:0]
+}
+
+// settlePending makes room for new commands as old ones become durable and applied.
+func (c *Core) settlePending() {
+	l := c.leading
+	if l == nil {
+		return
+	}
+	settled := min(c.applied, c.tail.Durable())
+	done := 0
+	for done < len(l.pending) && l.pending[done].last <= settled {
+		c.pendingBytes -= int64(l.pending[done].bytes)
+		done++
+	}
+	l.pending = append(l.pending[:0], l.pending[done:]...)
+	if done > 0 || len(l.pending) == 0 { // batches also wait for a new group's first commit
+		c.takeWaiting()
+	}
+}
+
+// appendEntries adds entries of the current term to the leader's log.
+func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
+	invariant.Check(c.role == Leader, "only a leader appends entries of its own", uint64(c.role))
+	size := 0
+	for _, d := range data {
+		size += raft.FrameHead + len(d)
+	}
+	if c.box.Commit() == c.tail.Last().Index {
+		c.leading.waitingSince = c.now
+	}
+	slab := make([]byte, 0, size) // one allocation for all frames
+	at := c.entryTime()
+	for _, d := range data {
+		e := raft.Entry{
+			Term: c.term(), Index: c.tail.Last().Index + 1, Kind: kind, Time: at, Data: d,
+		}
+		slab = e.Encode(slab)
+		err := c.tail.Append(e)
+		invariant.Check(err == nil, "a leader's own entries are well formed")
+		c.room.countAppended([]raft.Entry{e})
+	}
+	invariant.Check(len(slab) <= size, "the slab was sized for the entries",
+		uint64(len(slab)), uint64(size))
+}
+
+// The leader sends entries.
+
+// replicate sends a follower all that it may be sent now (§5.3). It never waits for a timer while
+// there is something to send and the window has room.
+func (c *Core) replicate(p *follower) {
+	c.withdrawOffer(p)
+	for p.MaySend() {
+		last := c.tail.Last().Index
+		if p.Next < c.firstToSend() {
+			if !c.lacksState() { // else only other members can help it
+				c.startInstall(p)
+			}
+			return
+		}
+		if p.ProbeEmpty() || (p.Next > last && p.State == replicator.Probe) {
+			c.sendEntries(p, nil)
+			continue
+		}
+		if p.Next > last || c.bypassLarge(p) {
+			return
+		}
+		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
+		if p.NoRoom { // so entries that are no longer in memory are not worth a read now
+			entries = beforeCommands(entries)
+			if len(entries) == 0 && p.State != replicator.Probe {
+				return
+			}
+			c.sendEntries(p, entries)
+			continue
+		}
+		if entries == nil {
+			c.fetch(p.ID, p.Next, last, p.BatchBytes())
+			p.Fetching = true
+			return
+		}
+		c.sendEntries(p, entries)
+	}
+}
+
+// firstToSend returns the first entry that this leader may send. A follower that needs an earlier
+// one gets a snapshot.
+func (c *Core) firstToSend() raft.Index { return max(c.tail.First(), c.leading.earlierLifeEnd+1) }
+
+func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
+	if len(entries) > 0 && !c.admitLarge(p, &entries[0]) {
+		return
+	}
+	if p.State == replicator.Probe && c.fillsMessage(entries) {
+		entries = nil // a probe needs its envelope, see withholdsLife
+	}
+	prev := raft.LogID{Index: p.Next - 1}
+	term, ok := c.tail.TermAt(prev.Index)
+	invariant.Check(ok, "the leader knows the term before what it sends", uint64(prev.Index))
+	prev.Term = term
+	bytes := 0
+	for i := range entries {
+		invariant.Check(entries[i].Index == prev.Index+1+raft.Index(i), "entries are sent without gaps",
+			uint64(entries[i].Index), uint64(prev.Index))
+		bytes += entries[i].FrameBytes()
+	}
+	probe := p.ProbeNumber()
+	if probe != 0 {
+		probe += p.catchUp.probeBase
+		c.leading.lastProbe = max(c.leading.lastProbe, probe)
+	}
+	c.send(p.ID, &message.AppendEntries{
+		Prev: prev, Commit: c.box.Commit(), Entries: entries, Probe: probe,
+	})
+	p.Sent(c.now, len(entries), bytes, c.box.Commit())
+}
+
+// Fetched brings the entries that a [Fetch] asked for; none if they can't be read. The situation
+// may have changed since, so what to do with them is decided now.
+func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry) {
+	c.advance(now)
+	p := c.endFetch(peer)
+	if len(entries) == 0 {
+		return
+	}
+	// If the newest of them is still in the log, so are those before it (Log Matching).
+	newest := entries[len(entries)-1]
+	if term, ok := c.tail.TermAt(newest.Index); !ok || term != newest.Term {
+		return
+	}
+	switch {
+	case peer == "":
+		if entries[0].Index == c.dispatched+1 && newest.Index <= c.box.Commit() && len(c.out.Apply) == 0 {
+			c.dispatch(entries)
+		}
+	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
+		if p.ProbeEmpty() {
+			c.sendEntries(p, nil) // first, so that the entries need not be read again
+		}
+		if p.MaySend() && entries[0].Index == p.Next {
+			c.sendEntries(p, within(entries, p.BatchBytes()))
+		}
+	}
+}
+
+// endFetch returns the progress of the peer that the fetch was for; nil: it is not sent the log.
+func (c *Core) endFetch(peer raft.PeerID) *follower {
+	at := slices.Index(c.fetching, peer)
+	invariant.Check(at >= 0, "entries that arrive from the disk were asked for")
+	c.fetching = slices.Delete(c.fetching, at, at+1)
+	p := c.peer(peer)
+	if p != nil {
+		p.Fetching = false
+	}
+	return p
+}
+
+// FetchFailed reports that the entries of a [Fetch] can't be read. It returns whether this member
+// can do without them: it can if a snapshot covers them, which a follower then installs instead.
+// If not, the member has lost what it may have acknowledged, and must stop.
+func (c *Core) FetchFailed(now time.Duration, f Fetch) bool {
+	c.advance(now)
+	p := c.endFetch(f.Peer)
+	if f.Peer == "" || f.Lo > c.snapshot.Last.Index {
+		return false
+	}
+	if p != nil && p.State != replicator.Snapshot && p.Next == f.Lo {
+		c.startInstall(p)
+	}
+	return true
+}
+
+// within returns the first entries that fit, at least one: the window may have shrunk while they
+// were read.
+func within(entries []raft.Entry, maxBytes int) []raft.Entry {
+	bytes := 0
+	for i := range entries {
+		bytes += entries[i].FrameBytes()
+		if i > 0 && bytes > maxBytes {
+			return entries[:i]
+		}
+	}
+	return entries
+}
+
+// A follower stores them.
+
+// onAppendEntries takes entries from the leader (§5.3, Figure 2 "AppendEntries RPC").
+func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
+	if !c.wellFormed(b) {
+		return
+	}
+	if c.contradicts(from, b) {
+		c.refuse(from, contradiction)
+		return
+	}
+	c.acceptLeader(from, true)
+	c.appendCommit = max(c.appendCommit, b.Commit)
+	if b.Prev.Index < c.tail.First()-1 {
+		// Everything before the log's first entry is committed, so the leader has the same (§5.4).
+		c.send(from, &message.AppendEntriesReply{
+			Match: min(c.box.Commit(), c.durableInTerm()), Prev: b.Prev.Index,
+		})
+		return
+	}
+	if c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0 {
+		return // if they were rejected, the leader would send them again at once; a heartbeat tells it
+	}
+	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
+		hint := c.tail.NewestWithin(b.Prev.Index-1, b.Prev.Term)
+		c.send(from, &message.AppendEntriesReply{
+			Reject: true, Prev: b.Prev.Index, Hint: hint, Probe: b.Probe,
+		})
+		return
+	}
+	accepted, err := c.accept(b.Entries)
+	if err != nil {
+		return // a configuration that can't be decoded: neither appended nor acknowledged
+	}
+	proven := b.Prev.Index + raft.Index(accepted)
+	c.verified = max(c.verified, proven)
+	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
+	c.wasCurrent = c.wasCurrent || proven >= b.Commit && c.tail.Last().Term == c.term()
+	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
+	if proven <= c.durableInTerm() {
+		c.send(from, reply)
+	} else {
+		c.sendWhenDurable(from, reply)
+	}
+}
+
+// wellFormed reports whether a leader of this term can have sent such entries: no gaps, and terms
+// that never fall and are not later than this one.
+func (c *Core) wellFormed(b *message.AppendEntries) bool {
+	prev := b.Prev
+	if prev.Index == 0 && prev.Term != 0 {
+		return false
+	}
+	for i := range b.Entries {
+		e := &b.Entries[i]
+		if e.Index != prev.Index+1 || e.Term < prev.Term || e.Term > c.term() {
+			return false
+		}
+		prev = e.ID()
+	}
+	return prev.Term <= c.term()
+}
+
+// contradiction is why a member refuses a leader that contradicts it.
+const contradiction = "it claims to lead, but contradicts committed entries"
+
+// contradicts reports whether the entries disagree with what the leader of this term must have:
+// everything that is committed (§5.4), and every entry that it has sent before. Then the sender is
+// not the leader, or its log is damaged. To follow it could lose acknowledged entries.
+func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
+	certain := c.box.Commit()
+	if c.leader == from {
+		certain = max(certain, c.verified)
+	}
+	disagrees := func(id raft.LogID) bool {
+		term, ok := c.tail.TermAt(id.Index)
+		return ok && term != id.Term && id.Index <= certain
+	}
+	if disagrees(b.Prev) {
+		return true
+	}
+	for i := range b.Entries {
+		if b.Entries[i].Index > certain {
+			break
+		}
+		if disagrees(b.Entries[i].ID()) {
+			return true
+		}
+	}
+	return false
+}
+
+// accept makes the log agree with entries that follow one on which both logs agree. Entries that
+// the log has already stay: the message may be an old one, and what follows them may be
+// acknowledged (§5.3). It returns how many of the entries the log has now. These are not all if the
+// disk is full.
+func (c *Core) accept(entries []raft.Entry) (n int, err error) {
+	all := len(entries)
+	for len(entries) > 0 {
+		e := &entries[0]
+		term, ok := c.tail.TermAt(e.Index)
+		if !ok {
+			break
+		}
+		if term != e.Term {
+			invariant.Check(e.Index > c.box.Commit(), "no committed entry is ever removed",
+				uint64(e.Index), uint64(c.box.Commit()))
+			invariant.Check(e.Index > c.verified, "no entry of this term's leader is removed",
+				uint64(e.Index), uint64(c.verified))
+			c.tail.Truncate(e.Index)
+			break
+		}
+		entries = entries[1:]
+	}
+	fit := c.fitting(entries)
+	if len(fit) < len(entries) {
+		c.room.wanted = int64(entries[len(fit)].FrameBytes())
+	}
+	c.room.countAppended(fit)
+	return all - len(entries) + len(fit), c.tail.Append(fit...)
+}
+
+// learnCommit raises a follower's commit index to one that the leader has sent. The caller vouches
+// that the log up to i is the leader's.
+func (c *Core) learnCommit(i raft.Index) {
+	invariant.Check(i <= c.verified, "a follower commits only what it has verified",
+		uint64(i), uint64(c.verified))
+	c.box.Learn(i)
+	if i := c.installing.Meta.Last.Index; c.installing.From != "" && i <= c.box.Commit() &&
+		!c.suppliesState(i) {
+		c.abortInstall() // the log was faster
+	}
+}
+
+// acceptLeader notes a message of this term's leader. See authorize for a second one.
+func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
+	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
+	if c.role != Follower || c.leader != leader {
+		c.becomeFollower(c.term(), leader, nil)
+	}
+	if c.tail.HardState().Vote == "" {
+		// To follow is to vote. After a restart, or if another vote was lost with its disk, this member
+		// must not help a second candidate of the term.
+		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
+		c.termSeq = c.tail.Seq()
+	}
+	c.peerCheck = peerCheck{}
+	c.hearLeader(entries)
+}
+
+// The leader commits them.
+
+// onAppendEntriesReply learns what a follower has.
+func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesReply) {
+	p := c.answering(from, b.Incarnation)
+	if p == nil {
+		return
+	}
+	if b.Reject {
+		base := p.catchUp.probeBase
+		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // 0: no probe of this progress
+		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
+			c.sendHeartbeat(p) // tells it
+			return
+		}
+		if news && b.Hint.Index < b.Prev {
+			// The follower's log does not agree above Hint. The leader's can't agree above its newest entry
+			// whose term is not later than the hint's. So whole terms are skipped, from both sides. Below
+			// the log's first entry there is nothing to compare: the follower needs a snapshot.
+			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
+			p.Retreat(min(agreed, b.Hint.Index) + 1)
+		}
+		return
+	}
+	if b.Match > c.tail.Last().Index {
+		return // an answer to entries that were never sent
+	}
+	if p.Accepted(c.now, b.Match) {
+		c.countCommit()
+	}
+}
+
+// countCommit raises the commit index to what a quorum has on disk. The leader counts its own log
+// like any other: up to what its own disk has (thesis §10.2.1).
+func (c *Core) countCommit() {
+	conf := c.configuration()
+	rose := c.box.Count(conf, func(id raft.PeerID) raft.Index {
+		if id == c.o.ID && c.votes() {
+			return c.tail.Durable()
+		}
+		if p := c.peer(id); p != nil && c.voteStatus(id) == counts {
+			return p.Match
+		}
+		return 0
+	})
+	if rose {
+		l := c.leading
+		c.notePause(c.now - l.committedAt)
+		l.committedAt, l.waitingSince = c.now, c.now
+		c.planAnnouncement()
+		commit := c.box.Commit()
+		term, ok := c.tail.TermAt(commit)
+		invariant.Check(ok && term == c.term(),
+			"only an entry of the current term is committed by counting (§5.4.2)",
+			uint64(term), uint64(c.term()), uint64(commit))
+	}
+}
+
+// Heartbeats.
+
+// tickLeader sends heartbeats, and steps down without a quorum (check-quorum, thesis §6.2).
+func (c *Core) tickLeader() {
+	l := c.leading
+	if c.now >= l.checkAt {
+		l.checkAt = c.now + c.o.HeartbeatInterval
+		if quorumAt := max(c.lastQuorumAt(), l.since); c.now-quorumAt > c.o.ElectionTimeout {
+			c.becomeFollower(c.term(), "", errNoQuorum)
+			return
+		}
+		c.yield()
+	}
+	if c.now >= l.heartbeatAt {
+		c.detector.learn(c.now, l.heartbeatAt)
+		c.broadcast()
+	}
+}
+
+// broadcast sends one round of heartbeats.
+func (c *Core) broadcast() {
+	c.releaseLeavers()
+	c.beginRound()
+	c.offerSleep()
+	for _, p := range c.leading.peers {
+		if !c.sparesHeartbeat(p) {
+			c.sendHeartbeat(p)
+		}
+		c.repeatInstall(p)
+	}
+	c.readRoundSent()
+}
+
+// beginRound begins a round of heartbeats. Its number is the time, but rises even if time stands
+// still.
+func (c *Core) beginRound() {
+	l := c.leading
+	l.round = max(uint64(c.now), l.round+1)
+	l.heartbeatAt = c.now + c.roundInterval()
+	c.beginFreshnessRound()
+}
+
+// sendHeartbeat sends a heartbeat of the newest round, maybe some time after that round began. The
+// answer proves that the peer followed this leader when the round began, so it confirms no read
+// that came later.
+func (c *Core) sendHeartbeat(p *follower) {
+	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.box.Commit(), p.Match)}
+	c.extendHeartbeat(p, heartbeat)
+	c.send(p.ID, heartbeat)
+}
+
+// onHeartbeat answers the leader at once, whatever the disk does. The answer says that this member
+// is in the leader's term now, which needs no disk, and how much of its log is durable already.
+func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
+	c.acceptLeader(from, false)
+	c.leaderCommit = max(c.leaderCommit, b.Commit) // it may have overtaken the entries
+	c.learnCommit(min(b.Commit, c.verified))
+	if b.Round == 0 { // it only tells the commit index
+		return
+	}
+	reply := c.onHeartbeatExtensions(b)
+	reply.Round, reply.Received, reply.Match = b.Round, c.verified, min(c.verified, c.durableInTerm())
+	c.send(from, reply)
+	c.report(b.Round)
+}
+
+func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
+	p := c.peer(from)
+	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
+		return // in the last case the answer is late, and may be from an earlier directory
+	}
+	c.beforeHeartbeatReply(p, b)
+	// A match that is not news is not the answer to a probe, which may still be behind entries.
+	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
+		c.countCommit()
+	}
+	p.OnHeartbeatReply(c.now, b.Received)
+	if !c.afterHeartbeatReply(p, b) {
+		return
+	}
+	p.AnsweredRound = b.Round
+	c.onRoundAnswered()
+}
+
+// onRoundAnswered does what waits for a quorum to answer a round.
+func (c *Core) onRoundAnswered() {
+	answered := c.answeredRound()
+	c.confirmReads(answered)
+	c.endFreshnessRound(answered)
+}
+
+// answeredRound returns the latest round that a quorum has answered. Its number is the time when it
+// began, so it is also the last time at which a quorum is known to have followed this leader
+// (thesis §6.4). Reads rest on that.
+func (c *Core) answeredRound() uint64 {
+	return c.quorumRound(func(p *follower) uint64 { return p.AnsweredRound })
+}
+
+// quorumRound returns the latest round that a quorum has reached, given that of each follower.
+func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
+	conf := c.configuration()
+	return ballotbox.Reached(conf, func(id raft.PeerID) uint64 {
+		if id == c.o.ID {
+			return c.leading.round
+		}
+		if p := c.peer(id); p != nil && c.voteStatus(id) == counts {
+			return of(p)
+		}
+		return 0
+	})
+}
+
+// lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It goes by when
+// the replies arrived: under overload they are late, but they keep coming. So no read or lease may
+// rest on it.
+func (c *Core) lastQuorumAt() time.Duration {
+	if c.alone() {
+		return c.now
+	}
+	arrived := func(p *follower) uint64 { return uint64(p.replies.lastAt) }
+	return c.hostedQuorumAt(time.Duration(c.quorumRound(arrived)))
+}

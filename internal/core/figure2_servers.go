@@ -1,0 +1,389 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file has the rules for all servers: a higher term makes a follower, committed entries are
+// applied, and nothing is answered before it is durable. They are in the order of a turn: first the
+// inputs, then the output.
+
+// Receive handles one message. Messages may come late, repeatedly and in any order. A message
+// changes nothing if it is not for this member, makes no sense, or may not be sent by its sender
+// (see group_identity.go). So no message can break an invariant: what a correct member never sends
+// is refused.
+func (c *Core) Receive(now time.Duration, m raft.Message) {
+	c.advance(now)
+	if !c.screenMessage(&m) {
+		return
+	}
+	if vote, ok := m.Body.(*message.RequestVote); ok {
+		c.onRequestVote(&m, vote)
+		return
+	}
+	if m.Term > c.term() {
+		c.becomeFollower(m.Term, "", errHigherTerm)
+	}
+	if m.Term < c.term() {
+		if reply, ok := m.Body.(*message.RequestVoteReply); ok && reply.Pre {
+			// The voter may well be in an earlier term. Asked says which round it answers.
+			c.onRequestVoteReply(m.From, reply)
+			return
+		}
+		c.answerOldTerm(&m)
+		return
+	}
+	c.beforeMessage(&m)
+	switch b := m.Body.(type) {
+	case *message.AppendEntries:
+		c.onAppendEntries(m.From, b)
+	case *message.Heartbeat:
+		c.onHeartbeat(m.From, b)
+	case *message.InstallSnapshot:
+		c.onInstallSnapshot(m.From, b)
+	case *message.InstallSnapshotReply:
+		c.onInstallSnapshotReply(m.From, b)
+	case *message.TimeoutNow:
+		c.onTimeoutNow(m.From, b)
+	case *message.ReadIndex:
+		c.onReadIndex(m.From, b)
+	case *message.RequestVoteReply:
+		c.onRequestVoteReply(m.From, b)
+	case *message.AppendEntriesReply:
+		c.onAppendEntriesReply(m.From, b)
+	case *message.HeartbeatReply:
+		c.onHeartbeatReply(m.From, b)
+	case *message.ReadIndexReply:
+		c.onReadIndexReply(m.From, b)
+	}
+	c.afterMessage(&m)
+}
+
+// answerOldTerm tells a leader of an earlier term that there is a later one (§5.1). All other
+// messages of earlier terms are dropped: a reply from an old term proves nothing. A forwarded
+// command in particular is not refused, because it may be a repetition of one that this member took
+// when it led that term.
+//
+// A candidate whose own vote is not durable yet does not answer: its disk may hang, and it has not
+// asked for any vote, so it must not depose a leader.
+func (c *Core) answerOldTerm(m *raft.Message) {
+	if c.selfVote != 0 {
+		return
+	}
+	switch m.Body.(type) {
+	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
+		// Nothing but the term: the sender may lead again by now, in this very term.
+		c.send(m.From, &message.HeartbeatReply{})
+	}
+}
+
+// Tick reports that time has passed. It must be called when [Core.NextDeadline] is reached, and may
+// be called at any time.
+func (c *Core) Tick(now time.Duration) {
+	c.advance(now)
+	if c.role == Leader {
+		c.tickLeader()
+	} else {
+		c.tickElection()
+	}
+	c.afterTick()
+}
+
+// NextDeadline returns when the next Tick is needed.
+func (c *Core) NextDeadline() time.Duration {
+	at := c.electionDeadline()
+	if l := c.leading; l != nil {
+		at = min(l.heartbeatAt, l.checkAt)
+	}
+	return min(at, c.otherDeadline())
+}
+
+// Written reports that every write up to number seq is durable.
+func (c *Core) Written(now time.Duration, seq uint64) {
+	c.advance(now)
+	done := 0
+	for done < len(c.writes) && c.writes[done].seq <= seq {
+		c.room.unwritten -= c.writes[done].bytes
+		done++
+	}
+	invariant.Check(done > 0 && c.writes[done-1].seq == seq,
+		"a write that finishes was taken, and finishes once", seq, uint64(len(c.writes)))
+	c.writes = append(c.writes[:0], c.writes[done:]...)
+	c.tail.Written(seq)
+	c.releaseMessages()
+	if c.selfVote != 0 && c.selfVote <= c.tail.WrittenSeq() {
+		c.selfVote = 0
+		c.recordVote(c.self(), true)
+	}
+	if c.role == Leader {
+		c.countCommit()
+	}
+	c.settlePending()
+}
+
+// Applied reports that the state machine has applied every entry up to i.
+func (c *Core) Applied(now time.Duration, i raft.Index) {
+	c.advance(now)
+	invariant.Check(i >= c.applied, "the applied index never falls", uint64(i), uint64(c.applied))
+	invariant.Check(i <= c.dispatched, "only entries that were handed out are applied",
+		uint64(i), uint64(c.dispatched))
+	if i > c.applied {
+		c.appliedAt = c.now
+	}
+	c.applied = i
+	done := 0
+	for done < len(c.applying) && c.applying[done].last <= i {
+		c.applyingBytes -= c.applying[done].bytes
+		done++
+	}
+	c.applying = append(c.applying[:0], c.applying[done:]...)
+	c.settlePending()
+}
+
+// The output.
+
+// Take fills o with what must be done, and reports whether there is anything. Call it until there
+// is nothing: one output has only one series of entries to apply.
+func (c *Core) Take(o *Output) bool {
+	wasTransferring := c.transferring()
+	c.flush()
+	resumes := wasTransferring && !c.transferring() // the next Take does what has waited for that
+	if c.tail.TakeWrite(&c.out.Write) {
+		c.out.Write.Group = c.o.Group
+		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
+	}
+	c.dispatchCommitted()
+	c.out.Committed = c.box.Commit()
+	readableChanged := c.extendOutput()
+	c.out.Situation = c.situation()
+	c.out.SituationChanged = c.out.Situation != c.lastSituation
+	c.lastSituation = c.out.Situation
+	*o, c.out = c.out, reuse(*o)
+	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
+		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
+		o.SituationChanged || readableChanged || o.OutcomeUnknown != 0 || o.Install != nil ||
+		o.Restore != nil || o.Save || o.MakeRoom || resumes
+}
+
+// reuse empties an output that was carried out, so that its slices can be used again.
+func reuse(o Output) Output {
+	clear(o.Messages)
+	clear(o.Placed)
+	clear(o.Reads)
+	clear(o.Changes)
+	clear(o.Transfers)
+	return Output{
+		Messages: o.Messages[:0], Fetches: o.Fetches[:0], Placed: o.Placed[:0], Reads: o.Reads[:0],
+		Changes: o.Changes[:0], Transfers: o.Transfers[:0],
+	}
+}
+
+// flush sends what has gathered since the last Take, each peer's entries in as few messages as
+// possible.
+func (c *Core) flush() {
+	c.beforeEntriesLeave()
+	for _, p := range c.peers() {
+		c.answerHello(p)
+		c.replicate(p)
+	}
+	c.afterEntriesLeave()
+	c.tail.Release(c.dispatched)
+	c.checkInvariants()
+}
+
+// dispatchCommitted hands out committed entries for applying, up to MaxApplyBytes at a time.
+//
+// It waits until the term in which they are known to be committed is durable. Otherwise a snapshot
+// of them could be on disk before that term is. After a crash this member would be back in an
+// earlier term, and might follow a leader of that term which lacks them.
+func (c *Core) dispatchCommitted() {
+	commit := c.box.Commit()
+	if c.o.DurableState {
+		commit = min(commit, c.tail.Durable())
+	}
+	if !c.termDurable() || c.lacksState() || c.dispatched >= commit ||
+		c.applyingBytes >= c.o.MaxApplyBytes || len(c.out.Apply) > 0 || c.out.Restore != nil {
+		return
+	}
+	entries := c.tail.Entries(c.dispatched+1, commit, c.o.MaxApplyBytes-c.applyingBytes)
+	if entries == nil {
+		// In parts, so that the next one is read while the state machine has this one.
+		c.fetch("", c.dispatched+1, commit, min(c.o.MaxApplyBytes-c.applyingBytes, c.o.MaxApplyBytes/8))
+		return
+	}
+	c.dispatch(entries)
+}
+
+// dispatch hands out entries for applying.
+func (c *Core) dispatch(entries []raft.Entry) {
+	invariant.Check(entries[0].Index == c.dispatched+1, "entries are applied in order, without gaps",
+		uint64(entries[0].Index), uint64(c.dispatched))
+	last := entries[len(entries)-1].Index
+	invariant.Check(last <= c.box.Commit(), "only committed entries are applied",
+		uint64(last), uint64(c.box.Commit()))
+	bytes := 0
+	for i := range entries {
+		bytes += entries[i].FrameBytes()
+	}
+	c.noteDispatched(last, bytes)
+	c.out.Apply = entries
+}
+
+// noteDispatched notes that the state machine has work up to the given index.
+func (c *Core) noteDispatched(last raft.Index, bytes int) {
+	if c.applied == c.dispatched {
+		c.appliedAt = c.now
+	}
+	c.dispatched = last
+	c.applyingBytes += bytes
+	c.applying = append(c.applying, span{last, bytes})
+}
+
+// fetch asks for entries that are on disk only, unless a fetch for that peer is not answered yet.
+func (c *Core) fetch(peer raft.PeerID, lo, hi raft.Index, maxBytes int) {
+	if slices.Contains(c.fetching, peer) {
+		return
+	}
+	hi = min(hi, c.tail.FirstInMemory()-1)
+	invariant.Check(lo >= c.tail.First() && lo <= hi && hi <= c.tail.Durable(),
+		"entries that are fetched are durable", uint64(lo), uint64(hi), uint64(c.tail.Durable()))
+	c.fetching = append(c.fetching, peer)
+	c.out.Fetches = append(c.out.Fetches, Fetch{Peer: peer, Lo: lo, Hi: hi, MaxBytes: maxBytes})
+}
+
+// Sending. Persistent state is "updated on stable storage before responding to RPCs", but the core
+// never waits for the disk. It holds such a response back until the write is reported as durable.
+
+func (c *Core) send(to raft.PeerID, body raft.Body) {
+	c.sendTerm(to, c.term(), body)
+}
+
+func (c *Core) sendTerm(to raft.PeerID, term raft.Term, body raft.Body) {
+	invariant.Check(to != c.o.ID && to != "", "messages go to other members")
+	if c.addIncarnation(body) && !c.incarnationDurable() {
+		return // the other side asks again
+	}
+	c.emit(raft.Message{
+		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: term, Body: body,
+	})
+}
+
+// emit puts a message into its envelope, and into the output.
+func (c *Core) emit(m raft.Message) {
+	if _, grant := m.Body.(*message.RequestVoteReply); c.givenUp() && !grant {
+		return
+	}
+	c.reportWallClock(m.Body)
+	m.Envelope = envelope.Envelope{Understands: c.revision(), Revision: c.sharedRevision(m.To)}
+	if b, ok := m.Body.(*message.AppendEntries); ok && c.fillsMessage(b.Entries) {
+		m.Envelope.Revision = envelope.Revision0
+	}
+	c.identify(&m)
+	c.out.Messages = append(c.out.Messages, m)
+}
+
+// heldMessage is a message that is true only once write seq is durable, and is held until then.
+// Votes, requests for votes and answers to entries are promises (§5.1, Figure 2 "persistent
+// state").
+type heldMessage struct {
+	seq uint64
+	msg raft.Message
+}
+
+// sendWhenDurable sends a message as soon as the present log and hard state are durable.
+func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
+	c.addIncarnation(body)
+	seq := c.tail.Seq()
+	if seq <= c.tail.WrittenSeq() {
+		c.send(to, body)
+		return
+	}
+	// A peer may ask again and again while the disk hangs, and its requests may arrive in any order.
+	// The same promise is held once.
+	for n := len(c.heldMessages); n > 0; n-- {
+		switch old := &c.heldMessages[n-1]; {
+		case old.msg.To != to:
+		case replaces(body, old.msg.Body):
+			return
+		case old.seq == seq && replaces(old.msg.Body, body):
+			c.heldMessages = slices.Delete(c.heldMessages, n-1, n)
+		}
+	}
+	c.heldMessages = append(c.heldMessages, heldMessage{seq, raft.Message{
+		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: c.term(), Body: body,
+	}})
+}
+
+// replaces reports whether a new message says all that an old one says, if both rest on the same
+// write. Of two acceptances, the one with the higher index does.
+func replaces(old, body raft.Body) bool {
+	switch now := body.(type) {
+	case *message.AppendEntriesReply:
+		was, ok := old.(*message.AppendEntriesReply)
+		return ok && !was.Reject && !now.Reject && was.Match <= now.Match
+	case *message.InstallSnapshotReply:
+		was, ok := old.(*message.InstallSnapshotReply)
+		return ok && was.Last == now.Last && was.Match <= now.Match
+	case *message.RequestVoteReply:
+		was, ok := old.(*message.RequestVoteReply)
+		return ok && *was == *now
+	}
+	return false
+}
+
+// releaseMessages sends the messages that rest on writes which are durable now.
+func (c *Core) releaseMessages() {
+	written := c.tail.WrittenSeq()
+	done := 0
+	for done < len(c.heldMessages) && c.heldMessages[done].seq <= written {
+		p := &c.heldMessages[done]
+		invariant.Check(p.msg.Term == c.term(), "a promise is kept in the term in which it was made",
+			uint64(p.msg.Term), uint64(c.term()))
+		if a, ok := p.msg.Body.(*message.AppendEntriesReply); ok && !a.Reject {
+			invariant.Check(a.Match <= c.tail.Durable(), "an acknowledged entry is durable",
+				uint64(a.Match), uint64(c.tail.Durable()))
+		}
+		if v, ok := p.msg.Body.(*message.RequestVoteReply); ok {
+			invariant.Check(!v.Granted || c.tail.HardState().Vote == p.msg.To,
+				"a vote that is sent is the one on disk", uint64(p.msg.Term))
+		}
+		if _, ok := p.msg.Body.(*message.RequestVote); ok {
+			c.awaitElection() // the voters' time to answer starts now
+		}
+		c.emit(p.msg)
+		done++
+	}
+	c.heldMessages = slices.Delete(c.heldMessages, 0, done)
+}
+
+// dropHeldMessages drops all promises: see beginTerm.
+func (c *Core) dropHeldMessages() {
+	c.heldMessages = slices.Delete(c.heldMessages, 0, len(c.heldMessages))
+}
+
+// dropVoteRequests drops requests for votes that have not left yet: the candidacy is over.
+func (c *Core) dropVoteRequests() {
+	c.heldMessages = slices.DeleteFunc(c.heldMessages, func(p heldMessage) bool {
+		_, ask := p.msg.Body.(*message.RequestVote)
+		return ask
+	})
+}
+
+// durableInTerm returns up to where this term's leader may count on the log to be durable. That is
+// 0 until the term itself is durable: after a crash this member could be back in an earlier term,
+// and let that term's leader truncate the log.
+func (c *Core) durableInTerm() raft.Index {
+	if !c.termDurable() {
+		return 0
+	}
+	return c.tail.Durable()
+}
+
+// termDurable reports whether this member would be in the current term after a crash.
+func (c *Core) termDurable() bool { return c.termSeq <= c.tail.WrittenSeq() }

@@ -1,0 +1,267 @@
+package core
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/forward"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Forwarding lets a follower take commands. It sends them to the leader in numbered batches, so
+// that each is appended at most once and in order. Package forward has the rules, and this file
+// connects it to the log and the network.
+//
+// Without it every caller would have to find the leader, and find it again after each election.
+//
+// It changes one decision of the paper: a follower passes a command on instead of redirecting the
+// client (§8).
+
+// The follower's side.
+
+// enqueue keeps a command for the leader, or returns why it can't.
+func (c *Core) enqueue(p *Proposal) error {
+	switch {
+	case c.leader == "":
+		return raft.ErrNoLeader
+	case p.NoForward || c.o.Foreign:
+		return raft.ErrNotLeader
+	}
+	if err := c.admit(len(p.Data), p.ExpectTerm); err != nil {
+		return err
+	}
+	if err := c.admitVersion(p.Version); err != nil {
+		return err
+	}
+	// The leader checks again, but its refusal has no room for the reason.
+	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
+		return err
+	}
+	c.forwards.Add(p.ID,
+		message.Command{Data: bytes.Clone(p.Data), ExpectTerm: p.ExpectTerm, Kind: p.Kind})
+	c.pendingBytes = c.forwards.Bytes()
+	return nil
+}
+
+func (c *Core) leaderLink() forward.Link {
+	return forward.Link{
+		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.Sender, Limits: &c.o.Replication,
+		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone(),
+	}
+}
+
+// sendBatches sends the batches that are due.
+func (c *Core) sendBatches() {
+	for c.forwards.Queued() > 0 {
+		link := c.leaderLink()
+		b := c.forwards.Next(&link, c.lastForward+1)
+		if b == nil {
+			return
+		}
+		c.lastForward++
+		c.send(c.leader, b)
+	}
+}
+
+// repeatForwards asks the leader again if it has not answered for long: for batches of commands,
+// and for a read index.
+func (c *Core) repeatForwards() {
+	if c.forwards.InFlight() > 0 {
+		link := c.leaderLink()
+		for _, question := range c.forwards.Repeat(&link) {
+			c.send(c.leader, question)
+		}
+	}
+	c.repeatQuestion(&c.reads.byQuorum)
+	c.repeatQuestion(&c.reads.byLease)
+}
+
+// onProposeReply learns where the commands of a forwarded batch are in the log, or that it was
+// lost.
+func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
+	if from != c.leader {
+		return
+	}
+	link := c.leaderLink()
+	again, err := c.forwards.Receive(&link, r, c.placeForwarded)
+	c.pendingBytes = c.forwards.Bytes()
+	if err != nil {
+		c.refuse(from, err.Error())
+	} else if again != nil {
+		c.send(from, again)
+	}
+}
+
+func (c *Core) placeForwarded(o forward.Outcome) { c.out.Placed = append(c.out.Placed, Placed(o)) }
+
+// The leader's side.
+
+// onPropose takes a batch that a follower forwarded, once, or says what became of one.
+func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
+	conf := c.configuration()
+	if _, member := conf.Peer(from); c.role != Leader || !member {
+		return // not refused: this member may have taken it when it led this term before
+	}
+	window := c.o.Replication.WindowBytes
+	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
+	case errors.Is(err, forward.ErrTooManySenders):
+		if c.now >= c.outsiderTermAt { // a learner may make up senders
+			c.outsiderTermAt = c.now + c.times.outsiderTerm
+			c.becomeFollower(c.term(), "", err)
+		}
+	case err != nil:
+		c.refuse(from, err.Error())
+	case reply != nil:
+		c.send(from, reply)
+	}
+}
+
+// takeWaiting takes the batches for which there is room now.
+func (c *Core) takeWaiting() {
+	if c.leading != nil {
+		c.leading.forwarded.TakeWaiting(c.configuration(), c.appendForwarded)
+	}
+}
+
+// roomForBatch reports whether a batch can be answered now. In an overload it has to wait: were it
+// refused, the follower would send the next one at once, and most of what is sent would be in vain.
+// As it is, commands are refused where they come from.
+func (c *Core) roomForBatch(b *message.Propose) bool {
+	if c.delaysCommands() || c.waiting.overtaken {
+		return false
+	}
+	return c.pendingBytes == 0 || c.pendingBytes+int64(forward.Bytes(b)) <= c.o.MaxPendingBytes ||
+		c.leading.transfer.to != "" // all are refused, and can be tried elsewhere
+}
+
+// appendForwarded is a [forward.Append].
+func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
+	if !c.roomForBatch(b) {
+		return nil
+	}
+	reply := &message.ProposeReply{
+		Sender: b.Sender, Seq: b.Seq,
+		At: make([]raft.LogID, len(b.Commands)), Refused: make([]message.Refusal, len(b.Commands)),
+	}
+	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
+	r := entryBatch{data: make([][]byte, 0, len(b.Commands))}
+	for i := range b.Commands {
+		cmd := &b.Commands[i]
+		err := c.admit(len(cmd.Data), cmd.ExpectTerm)
+		if err == nil {
+			err = c.admitKind(from, cmd.Kind, cmd.Data)
+		}
+		if err == nil {
+			if err = c.admitSchemas(cmd.Kind, cmd.Data); err != nil && !errors.Is(err, raft.ErrBusy) {
+				err = message.ErrCannotApply
+			}
+		}
+		if err != nil {
+			reply.Refused[i] = message.RefusalOf(err)
+			continue
+		}
+		reply.At[i] = next
+		next.Index++
+		c.gather(&r, cmd.Data, cmd.Kind)
+	}
+	c.place(&r)
+	c.waiting.overtaken = len(c.waiting.proposals) > 0
+	c.send(from, reply)
+	return reply
+}
+
+// A member's own proposals that wait.
+
+// waitingProposals are the proposals that wait, in order: for the group's life to be committed, or
+// for room. They take turns with forwarded batches, because either could fill all the room for
+// ever.
+type waitingProposals struct {
+	proposals []Proposal
+	bytes     int64
+	overtaken bool // by a forwarded batch, so they are next
+}
+
+// readyProposals returns how many of the first proposals can be taken or refused now.
+func (c *Core) readyProposals(ps []Proposal) int {
+	if c.delaysCommands() {
+		return 0
+	}
+	pending := c.pendingBytes
+	for i := range ps {
+		bytes := int64(raft.FrameHead + len(ps[i].Data))
+		if ps[i].WaitForRoom && pending > 0 && (pending+bytes > c.o.MaxPendingBytes || c.batchIsNext()) {
+			return i
+		}
+		pending += bytes
+	}
+	return len(ps)
+}
+
+// batchIsNext reports whether a forwarded batch waits for room, and gets it first.
+func (c *Core) batchIsNext() bool {
+	return c.leading != nil && !c.waiting.overtaken && c.leading.forwarded.Waiting(c.configuration())
+}
+
+// queueProposals keeps proposals behind those that wait already.
+func (c *Core) queueProposals(ps []Proposal) {
+	h := &c.waiting
+	for _, p := range ps {
+		bytes := int64(raft.FrameHead + len(p.Data))
+		switch {
+		case len(p.Data) > c.o.MaxCommandBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
+		case h.bytes+bytes > c.o.MaxPendingBytes:
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
+		default:
+			p.Data = slices.Clone(p.Data)
+			h.proposals, h.bytes = append(h.proposals, p), h.bytes+bytes
+		}
+	}
+}
+
+// releaseProposals proposes what need not wait any longer.
+func (c *Core) releaseProposals() {
+	for h := &c.waiting; len(h.proposals) > 0; {
+		ps := h.proposals[:c.readyProposals(h.proposals)]
+		if len(ps) == 0 {
+			return
+		}
+		h.proposals = h.proposals[len(ps):]
+		for i := range ps {
+			h.bytes -= int64(raft.FrameHead + len(ps[i].Data))
+		}
+		c.takeProposals(ps)
+		clear(ps)
+		if h.overtaken {
+			h.overtaken = false
+			c.takeWaiting()
+		}
+	}
+}
+
+// Requests to the leader, for batches and for read indexes, are pipelined: see
+// [forward.AfterPause].
+
+// notDue is the time of something that waits for an input, and not for the clock.
+const notDue = never
+
+// repeatTime returns when a request to the leader that is sent now counts as overdue.
+func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
+
+// requestDeadline returns when the next request is to be sent or repeated. One that follows no
+// other needs no timer: it leaves with the next output.
+func (c *Core) requestDeadline() time.Duration {
+	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
+	if len(c.reads.inRound) > 0 {
+		at = min(at, c.nextRoundAt(), c.sparedUntil())
+	}
+	if c.forwards.InFlight() > 0 {
+		link := c.leaderLink()
+		at = min(at, c.forwards.Deadline(&link))
+	}
+	return at
+}

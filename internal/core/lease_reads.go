@@ -1,0 +1,286 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Lease reads need no message. While a leader holds a lease no other member can lead, so it serves
+// linearizable reads from its own state (thesis §6.4.1), and work that only the leader may do can
+// run. Reads of bounded staleness are at the end of this file.
+//
+// Without a lease, every linearizable read waits for a round of heartbeats.
+//
+// A lease changes one decision of the paper: a voter that has promised it neither votes nor
+// campaigns until the promise ends ([Core.promisedVote]).
+//
+//   - With each round of heartbeats, the leader asks its followers to vote for nobody else for one
+//     election timeout. A follower that promises this keeps its promise whatever happens to the
+//     leader or to the stream from it, and also after its own restart.
+//   - The lease counts from the start of the last round that a quorum has answered with that
+//     promise. It lasts an election timeout, less the share that clocks may be wrong by
+//     ([Core.leaseEnd]).
+//   - A leader that wants a successor releases its followers: it names its last round, and from
+//     then on that round and earlier ones give no lease. The successor passes the number on to the
+//     voters.
+//
+// The core only computes when the lease ends, and publishes that as [Readable]. Each read compares
+// it with the clock in the caller's goroutine: see Readable.Lease in internal/member/readable.go. A
+// read that finds no lease there comes to [Core.LeaseRead].
+//
+// Without a lease, voters drop a leader as soon as the stream from it breaks. So a lease makes
+// failover slower, and it is asked for only where something needs it. Docs:
+// docs/internals/decisions/0011-leases.md.
+
+// The leader's side.
+
+// leaseEnd returns the time before which no other member can lead; 0: there is no lease.
+func (c *Core) leaseEnd() time.Duration {
+	l := c.leading
+	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.lacksState() {
+		return 0
+	}
+	began, promised := uint64(c.now), c.o.ElectionTimeout
+	if !c.alone() {
+		began = min(began, c.leasedRound())
+		if began <= l.released {
+			return 0
+		}
+		if began <= l.former.round {
+			promised = l.former.length
+		}
+	}
+	length := time.Duration(float64(promised) * (1 - c.o.ClockDrift))
+	return time.Duration(began) + length
+}
+
+// leasedRound returns the latest round that a quorum has answered with a promise.
+func (c *Core) leasedRound() uint64 {
+	return c.quorumRound(func(p *follower) uint64 { return p.LeasedRound })
+}
+
+// leaseWanted returns the lease that the leader asks its followers for; 0: none. It asks for none
+// while it wants a successor.
+func (c *Core) leaseWanted() time.Duration {
+	t := &c.leading.transfer
+	if !c.o.LeaseReads && !c.leaseHeld || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
+		return 0
+	}
+	return c.o.ElectionTimeout
+}
+
+// HoldLease tells a member whether work that only the leader may do wants a lease, although
+// Options.LeaseReads is off, and whether such work is being done now.
+func (c *Core) HoldLease(now time.Duration, wanted, working bool) {
+	c.advance(now)
+	if wanted && !c.leaseHeld && c.leading != nil {
+		c.leading.heartbeatAt = now // ask at once
+	}
+	c.leaseHeld, c.leaseInUse = wanted, working
+}
+
+// releaseLease gives up the lease, and returns the round up to which followers are released.
+func (c *Core) releaseLease() uint64 {
+	c.leading.released = c.leading.round
+	return c.leading.released
+}
+
+// awaitEndOfWork reports whether a transfer has to wait, so that the work of this leader can end
+// before that of the next one begins. It gives up the lease, which tells the work to end. Commands
+// wait, too, so that takes half an election timeout at most.
+func (c *Core) awaitEndOfWork(t *transfer) bool {
+	if !c.leaseInUse || t.askedAt != 0 {
+		return false
+	}
+	if t.releasedAt == 0 {
+		t.releasedAt = c.now
+		c.releaseLease()
+	}
+	return c.now-t.releasedAt < c.times.endOfWork
+}
+
+// formerLease is for rounds that began before the election timeout last changed. A reply does not
+// say what was promised, and a round may be repeated with the new length. So the shortest counts.
+type formerLease struct {
+	round  uint64 // the last of them
+	length time.Duration
+}
+
+// changeLease is called before a leader's election timeout changes.
+func (c *Core) changeLease(to time.Duration) {
+	l, length := c.leading, min(c.o.ElectionTimeout, to)
+	if l.former.round == 0 || c.leasedRound() > l.former.round {
+		l.released = max(l.released, l.former.round) // their length is forgotten now
+	} else {
+		length = min(length, l.former.length)
+	}
+	l.former = formerLease{l.round, length}
+}
+
+// roundInterval returns the time until the next round. A longer promise counts only once it is
+// durable, so a second round must ask for it before the former lease ends.
+func (c *Core) roundInterval() time.Duration {
+	if f := c.leading.former; f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
+		return min(c.o.HeartbeatInterval, f.length/10)
+	}
+	if c.relaxed() {
+		return c.relaxedInterval()
+	}
+	return c.o.HeartbeatInterval
+}
+
+// The follower's side.
+
+// maxLease bounds what a leader may ask for: a promise can't be taken back.
+const maxLease = time.Hour
+
+// leasePromise is the promise to vote only for the leader of a term.
+type leasePromise struct {
+	term  raft.Term
+	round uint64 // the last round of heartbeats with which it was given
+	until time.Duration
+	// forgottenUntil is how long a promise may last that was given before this member started. Its
+	// round is not known, so it can't be released.
+	forgottenUntil time.Duration
+	// longestUntil is when the last promise ends that was as long as the hard state says.
+	longestUntil time.Duration
+}
+
+// rememberedPromise returns the promise of a member that has just started. It does not know when
+// the promise was given, so it counts from now.
+func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
+	until := now + min(max(hard.Lease, 0), maxLease)
+	return leasePromise{term: hard.Term, until: until, forgottenUntil: until, longestUntil: until}
+}
+
+// promiseLease promises the leader the lease that it asks for, and reports whether the promise
+// holds after a restart, too. If not yet, it is binding all the same, and the next round counts.
+func (c *Core) promiseLease(b *message.Heartbeat) bool {
+	if b.Lease <= 0 || b.Lease > maxLease {
+		return false
+	}
+	if p := &c.promised; p.term == c.term() {
+		p.round, p.until = max(p.round, b.Round), max(p.until, c.now+b.Lease)
+	} else { // the earlier leader's lease is over, or this one could not have been elected
+		*p = leasePromise{term: c.term(), round: b.Round, until: c.now + b.Lease}
+	}
+	if c.tail.HardState().Lease < b.Lease {
+		c.tail.SetLease(b.Lease)
+		c.leaseSeq = c.tail.Seq()
+	}
+	if c.tail.HardState().Lease == b.Lease {
+		c.promised.longestUntil = c.now + b.Lease
+	}
+	return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()
+}
+
+// shortenLeaseAt returns when the lease in the hard state is no longer needed, if it is longer than
+// this member's election timeout. Otherwise a timeout that was lowered would be back after a
+// restart.
+func (c *Core) shortenLeaseAt() time.Duration {
+	if c.tail.HardState().Lease <= c.o.ElectionTimeout {
+		return never
+	}
+	return max(c.promised.longestUntil, c.now)
+}
+
+// shortenLease lowers the lease in the hard state when that is due. It still covers what is left of
+// the shorter promises.
+func (c *Core) shortenLease() {
+	if p := &c.promised; c.now >= c.shortenLeaseAt() {
+		c.tail.SetLease(max(p.until-c.now, c.o.ElectionTimeout))
+		p.longestUntil = p.until
+	}
+}
+
+// outstandingLease returns what a new hard state must say about the lease.
+func (c *Core) outstandingLease() time.Duration {
+	if c.now < c.promised.until {
+		return c.tail.HardState().Lease
+	}
+	return 0
+}
+
+// promisedVote reports whether a promise forbids this member to vote in the given term. The round
+// up to which the leader of the term before has released its followers is 0 if it has not.
+func (c *Core) promisedVote(term raft.Term, released uint64) bool {
+	p := &c.promised
+	if c.now >= p.until {
+		return false
+	}
+	if released != 0 && p.term+1 < term { // another leader came after the one that has the promise
+		return false
+	}
+	return p.term+1 != term || p.round > released || c.now < p.forgottenUntil
+}
+
+// Reads of bounded staleness.
+
+// Fresh says how old a member's state may be: everything that was acknowledged anywhere before At
+// is in the log up to Index. Once Index is applied, the state is at most as old as At.
+//
+// A leader knows it from the rounds of heartbeats that a quorum answers. A follower learns it from
+// the answers to its reads, and without asking from heartbeats: each of its replies tells the
+// leader the time on the follower's own clock, and when a quorum has confirmed a round that began
+// after the reply had come, the leader returns that time with its commit index. So no two clocks
+// are compared, and it does not matter how long messages take.
+type Fresh struct {
+	At    time.Duration
+	Index raft.Index
+}
+
+// learnFresh keeps the newest of what is known. Nothing holds that was measured before the clocks
+// last disagreed. The index may fall: after [Core.ResetPeers] the log may be shorter.
+func (c *Core) learnFresh(f Fresh) {
+	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.SteadySince() {
+		c.fresh = f
+	}
+}
+
+// clockReading returns the present time for [message.HeartbeatReply]. The number that it is added
+// to is new with each start, so the leader can't return a time of an earlier life.
+func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.Sender }
+
+// learnFreshness reads what the leader has returned.
+func (c *Core) learnFreshness(f message.Freshness) {
+	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
+		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.Sender), f.Index})
+	}
+}
+
+// freshnessRound is the question, on behalf of all followers, what was committed when a round of
+// heartbeats began.
+type freshnessRound struct {
+	round uint64 // 0: none is open
+	index raft.Index
+}
+
+// beginFreshnessRound ties what followers have said of their clocks to the round that begins.
+func (c *Core) beginFreshnessRound() {
+	l := c.leading
+	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
+		return
+	}
+	l.freshness = freshnessRound{l.round, c.box.Commit()}
+	for _, p := range l.peers {
+		p.Inquiry = p.Clock
+	}
+}
+
+// endFreshnessRound notes what a quorum has confirmed by answering a round.
+func (c *Core) endFreshnessRound(answered uint64) {
+	l := c.leading
+	if !c.box.OwnTermCommitted() {
+		return
+	}
+	c.learnFresh(Fresh{time.Duration(min(answered, uint64(c.now))), c.box.Commit()})
+	if l.freshness.round == 0 || answered < l.freshness.round {
+		return
+	}
+	for _, p := range l.peers {
+		p.FreshClock, p.FreshIndex = p.Inquiry, l.freshness.index
+	}
+	l.freshness = freshnessRound{}
+}

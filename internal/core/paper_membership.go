@@ -1,0 +1,492 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/metadata"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This file changes the membership by joint consensus (§6). New voters catch up first (thesis
+// §4.2.1), and there is one change at a time.
+
+// Change asks for another membership (§6).
+type Change struct {
+	ID    uint64 // chosen by the caller, unique while the change is undecided
+	Edits []message.Edit
+	// IfIndex is the index of the configuration that the edits are for; 0: any. The change is refused
+	// if another configuration is in force, unless this very change is what came after it.
+	IfIndex raft.Index
+}
+
+// Changed is the result of a change. With Err, it was not made.
+type Changed struct {
+	ID uint64
+	// Configuration is the new one, which is committed. With [raft.ErrConfigurationStale] it is the
+	// one in force, for which the change can be asked for again.
+	Configuration raft.Configuration
+	Err           error
+	// Unknown goes with Err: a configuration was appended for the change, and the next leader may
+	// commit it. If false, Err means that nothing was changed.
+	Unknown bool
+}
+
+// change is a membership change in progress. First the new voters catch up, before the log knows of
+// them. If the set of voters changes, the joint configuration comes next, and when that is
+// committed the new one (§6). It corresponds to
+// com.alipay.sofa.jraft.core.NodeImpl.ConfigurationCtx.
+type change struct {
+	ids      []uint64 // of the callers that wait for it
+	target   raft.Configuration
+	joiners  []joiner
+	appended bool // the log has a configuration that was made for it
+
+	addresses addressCheck
+	askedIn   uint64        // the round in which the new voters were asked whether they are there
+	silentAt  time.Duration // since when too few of the new voters answer; 0: enough do
+}
+
+// joiner is a peer that is to become a voter.
+type joiner struct {
+	peer  raft.Peer
+	since time.Duration
+
+	unreportedAt time.Duration // since when it answers without a version; 0: it does not
+}
+
+// leaver is a peer that is no longer in the newest configuration. It is sent the log a little
+// longer, so that it learns of its removal.
+type leaver struct {
+	peer  raft.Peer
+	until time.Duration // 0: its removal is not committed yet
+}
+
+// Change begins a change of the membership. The result comes once in [Output.Changes], unless this
+// member stops. To ask again for the change in progress is to wait for it, too.
+func (c *Core) Change(now time.Duration, ch Change) {
+	c.advance(now)
+	if err := c.beginChange(&ch); err != nil {
+		refused := Changed{ID: ch.ID, Err: err}
+		if errors.Is(err, raft.ErrConfigurationStale) {
+			refused.Configuration = c.configuration().Clone()
+		}
+		c.out.Changes = append(c.out.Changes, refused)
+	}
+}
+
+func (c *Core) beginChange(ch *Change) error {
+	l, conf := c.leading, c.configuration()
+	switch {
+	case c.leader == "":
+		return raft.ErrNoLeader
+	case l == nil:
+		return raft.ErrNotLeader
+	case l.transfer.until != 0 || !c.votes():
+		return raft.ErrTransferring // a leader without a vote is about to hand over
+	}
+	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
+		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
+			conf.Index, ch.IfIndex)
+	}
+	target, err := message.ApplyEdits(conf, ch.Edits)
+	if err == nil {
+		err = c.checkForeign(conf, &target)
+	}
+	if err == nil {
+		err = c.checkIDs(conf, &target)
+	}
+	if err != nil {
+		return err
+	}
+	switch {
+	case l.change != nil && l.change.target.SameMembers(&target):
+		l.change.ids = append(l.change.ids, ch.ID)
+		return nil
+	case l.change != nil:
+		return fmt.Errorf("%w: to %s", raft.ErrChangeInProgress, l.change.target.String())
+	case conf.Joint() && !leadsTo(conf, &target):
+		return fmt.Errorf("%w: from %s", raft.ErrChangeInProgress, conf.String())
+	}
+	l.change = &change{ids: []uint64{ch.ID}, target: target, appended: conf.Joint()}
+	for _, p := range target.Voters {
+		if !conf.IsVoter(p.ID) {
+			l.change.joiners = append(l.change.joiners, joiner{peer: p, since: c.now})
+			c.forgetLeaver(p.ID)
+		}
+	}
+	c.renewPeers()
+	return nil
+}
+
+// leadsTo reports whether a configuration, once it is no longer joint, is the target.
+func leadsTo(conf, target *raft.Configuration) bool {
+	next := conf.Clone()
+	next.Outgoing = nil
+	return next.SameMembers(target)
+}
+
+// unchangedSince reports whether the membership has been the same ever since the configuration at
+// index i. New leaders repeat it under other indexes. A membership that was changed and changed
+// back is another.
+func (c *Core) unchangedSince(i raft.Index) bool {
+	conf := c.configuration()
+	now := conf
+	for now.Index > i && now.SameMembers(conf) {
+		now = c.tail.ConfigurationAt(now.Index - 1)
+	}
+	return now.Index == i && now.SameMembers(conf)
+}
+
+// repeats reports whether a change is the last one that was begun, and from the configuration that
+// it names: a caller that got no answer asks again. So every configuration since is either what the
+// edits make of the named one, maybe still joint, or the named one itself.
+func (c *Core) repeats(ch *Change) bool {
+	was := c.tail.ConfigurationAt(ch.IfIndex)
+	target, err := message.ApplyEdits(was, ch.Edits)
+	if was.Index != ch.IfIndex || err != nil {
+		return false
+	}
+	before := c.configuration()
+	for before.Index > was.Index && leadsTo(before, &target) {
+		before = c.tail.ConfigurationAt(before.Index - 1)
+	}
+	for before.Index > was.Index && before.SameMembers(was) {
+		before = c.tail.ConfigurationAt(before.Index - 1)
+	}
+	return before.Index == was.Index
+}
+
+// AbandonChange is for a caller that no longer waits for its change. The change is withdrawn if
+// nothing was appended for it and no other caller waits.
+func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
+	c.advance(now)
+	if c.leading == nil {
+		return
+	}
+	ch := c.leading.change
+	if ch == nil || !slices.Contains(ch.ids, id) {
+		return
+	}
+	ch.ids = slices.DeleteFunc(ch.ids, func(other uint64) bool { return other == id })
+	for _, j := range ch.joiners {
+		if !ch.appended && !c.caughtUp(c.peer(j.peer.ID)) {
+			cause = fmt.Errorf("%w; %s", cause, c.describeCatchUp(j.peer))
+		}
+	}
+	c.out.Changes = append(c.out.Changes, Changed{
+		ID: id, Err: cause, Unknown: ch.appended || len(ch.ids) > 0,
+	})
+	if len(ch.ids) == 0 && !ch.appended {
+		c.leading.change = nil
+		c.renewPeers()
+	}
+}
+
+// The steps of a change.
+
+// advanceChange takes the next step of a change: of this leader's, or of one that an earlier leader
+// began. There is one uncommitted configuration at a time, and none before an entry of the leader's
+// own term is committed (the bug of 2015 in single-server changes).
+func (c *Core) advanceChange() {
+	l, conf := c.leading, c.configuration()
+	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
+		return
+	}
+	if conf.Joint() {
+		next := conf.Clone()
+		next.Outgoing = nil
+		c.appendConfiguration(next)
+		return
+	}
+	if (l.change == nil || !l.change.appended) && l.transfer.until == 0 && c.relistVoters() {
+		return
+	}
+	if l.change == nil && l.transfer.until == 0 && c.votes() && c.adoptLife() {
+		return
+	}
+	if ch := l.change; ch != nil {
+		switch {
+		case conf.SameMembers(&ch.target):
+			c.endChange(Changed{Configuration: conf.Clone()})
+		case ch.appended:
+			invariant.Check(false, "a change ends in the configuration that it was for")
+		case l.transfer.until != 0: // the next leader decides about the membership
+		default:
+			ready, err := c.prepareVoters(ch)
+			if err != nil {
+				c.endChange(Changed{Err: err})
+				c.renewPeers()
+			}
+			if ready {
+				ch.appended = true
+				next := ch.target.Clone()
+				message.CopyMetadata(&next, conf) // they may be newer than the target
+				if !message.SameVoters(conf, &next) {
+					next.Outgoing = slices.Clone(conf.Voters)
+				}
+				c.appendConfiguration(next)
+				return
+			}
+		}
+	}
+	if c.votes() && l.transfer.until == 0 {
+		c.reviewMetadata()
+	}
+	if !c.votes() && l.transfer.until == 0 {
+		c.handOver()
+	}
+}
+
+// prepareVoters reports whether the new voters can take over their part. An error means that they
+// have made no progress for too long.
+func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
+	if message.SameVoters(c.configuration(), &ch.target) {
+		return c.awaitAddresses(ch)
+	}
+	if ready, err = c.awaitJoiners(ch); !ready {
+		return false, err
+	}
+	if ready, err = c.awaitNewVoters(ch); !ready {
+		return false, err
+	}
+	return c.awaitAddresses(ch)
+}
+
+// awaitJoiners follows the progress of the joiners, and reports whether all have caught up.
+func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
+	for _, p := range ch.target.Voters {
+		// A voter that has lost its log can't decide either. Its vote must count again before other
+		// voters are removed.
+		joins := func(j joiner) bool { return j.peer.ID == p.ID }
+		if c.voteStatus(p.ID).suspended() && !slices.ContainsFunc(ch.joiners, joins) {
+			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
+		}
+	}
+	done = true
+	for i := range ch.joiners {
+		j := &ch.joiners[i]
+		p := c.peer(j.peer.ID)
+		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
+		known, err := c.checkJoinerVersion(j)
+		if err != nil {
+			return false, err
+		}
+		done = done && known
+		if c.caughtUp(p) && !c.voteStatus(p.ID).suspended() {
+			continue
+		}
+		done = false
+		if err := c.checkJoiner(j, &p.catchUp); err != nil {
+			return false, err
+		}
+	}
+	return done, nil
+}
+
+// caughtUp reports whether a peer keeps pace with the log, and knows the configuration: then it
+// is of use as a voter at once. One that was rolled back is about to get another
+// incarnation.
+func (c *Core) caughtUp(p *follower) bool {
+	return !p.LostLog() && p.State == replicator.Replicate &&
+		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
+}
+
+// checkJoiner returns why a joiner that is behind will not catch up; nil: it may.
+func (c *Core) checkJoiner(j *joiner, k *catchUp) error {
+	if k.outruns >= maxOutruns {
+		return fmt.Errorf("%w: %s; nothing was changed", raft.ErrCatchUp, c.describeCatchUp(j.peer))
+	}
+	if idle := c.now - max(j.since, k.movedAt, k.workedAt); idle > c.times.catchUp {
+		return fmt.Errorf("%w: %s, and made no progress for %v; nothing was changed", raft.ErrCatchUp,
+			c.describeCatchUp(j.peer), idle.Round(time.Millisecond))
+	}
+	return nil
+}
+
+// awaitNewVoters reports whether a majority of the new voters answers, and has its log. Once the
+// joint configuration is in force nothing is decided without them, not even to undo it. An error
+// means that too few of them have answered for too long.
+func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
+	l := c.leading
+	if ch.askedIn == 0 {
+		c.broadcast()
+		ch.askedIn = l.round
+	}
+	there, lately := 0, uint64(max(c.now-c.o.ElectionTimeout, 0))
+	for _, v := range ch.target.Voters {
+		p := c.peer(v.ID)
+		if v.ID == c.o.ID ||
+			p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.voteStatus(v.ID).suspended() {
+			there++
+		}
+	}
+	switch {
+	case 2*there > len(ch.target.Voters):
+		ch.silentAt = 0
+		return true, nil
+	case ch.silentAt == 0:
+		ch.silentAt = c.now
+	case c.now-ch.silentAt > c.times.catchUp:
+		return false, fmt.Errorf("%w: only %d of the %d new voters answer; nothing was changed",
+			raft.ErrCatchUp, there, len(ch.target.Voters))
+	}
+	return false, nil
+}
+
+// appendConfiguration appends the next configuration, which is in force from then on (§6).
+func (c *Core) appendConfiguration(next raft.Configuration) {
+	invariant.Check(c.role == Leader && c.box.OwnTermCommitted(),
+		"no configuration is changed before the leader has committed in its term", uint64(c.term()))
+	before := c.configuration()
+	invariant.Check(before.Index <= c.box.Commit(), "one change at a time is in progress (§6)",
+		uint64(before.Index), uint64(c.box.Commit()))
+	invariant.Check(before.Joint() != next.Joint() || message.SameVoters(before, &next),
+		"voters change through a joint configuration (§6)", uint64(before.Index))
+	message.SetIncarnations(&next, c.nextIncarnation)
+	checkRelisted(before, &next)
+	c.noteMoves(before, &next)
+	c.noteSchemas(&next)
+	metadata.Trim(&next, metadata.MaxBytes(c.o.MaxEntryBytes))
+	for _, p := range next.Members() {
+		c.forgetLeaver(p.ID)
+	}
+	for _, p := range before.Members() {
+		if _, stays := next.Peer(p.ID); !stays && p.ID != c.o.ID {
+			c.leading.leavers = append(c.leading.leavers, leaver{peer: p})
+		}
+	}
+	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
+	c.renewPeers()
+	// A smaller quorum may have committed more already. That is counted once the entry is written.
+}
+
+// endChange ends the change in progress with the same result for all callers.
+func (c *Core) endChange(result Changed) {
+	invariant.Check(result.Err != nil || result.Configuration.Index <= c.box.Commit(),
+		"a change that succeeds is committed", uint64(result.Configuration.Index))
+	c.answerChange(c.leading.change, result)
+	c.leading.change = nil
+}
+
+func (c *Core) answerChange(ch *change, result Changed) {
+	for _, id := range ch.ids {
+		result.ID = id
+		c.out.Changes = append(c.out.Changes, result)
+	}
+}
+
+// The peers that a leader sends the log.
+
+// renewPeers keeps a record of every peer that is sent the log: members, joiners and leavers. A
+// new peer is sent a heartbeat before anything else. If it waits to be added it knows no member,
+// and can answer only because the heartbeat has the address of this leader.
+func (c *Core) renewPeers() {
+	l := c.leading
+	old := l.peers
+	l.peers = nil
+	keep := func(p raft.Peer) {
+		if p.ID == c.o.ID || c.peer(p.ID) != nil {
+			return
+		}
+		at := slices.IndexFunc(old, func(known *follower) bool { return known.ID == p.ID })
+		if at >= 0 {
+			l.peers = append(l.peers, old[at])
+			return
+		}
+		f := c.newFollower(p.ID)
+		l.peers = append(l.peers, f)
+		c.sendHeartbeat(f)
+	}
+	for _, p := range c.configuration().Members() {
+		keep(p)
+	}
+	if l.change != nil {
+		for i := range l.change.joiners {
+			keep(l.change.joiners[i].peer)
+		}
+	}
+	for i := range l.leavers {
+		keep(l.leavers[i].peer)
+	}
+}
+
+// forgetLeaver drops the record of a peer that was removed and is added again: its disk may have
+// been emptied in between.
+func (c *Core) forgetLeaver(id raft.PeerID) {
+	l := c.leading
+	left := func(l leaver) bool { return l.peer.ID == id }
+	if !slices.ContainsFunc(l.leavers, left) {
+		return
+	}
+	l.leavers = slices.DeleteFunc(l.leavers, left)
+	l.peers = slices.DeleteFunc(l.peers, func(p *follower) bool { return p.ID == id })
+}
+
+// releaseLeavers stops sending the log to removed peers once they have had time to learn of their
+// removal. A peer that misses it is told when it campaigns.
+func (c *Core) releaseLeavers() {
+	before := len(c.leading.leavers)
+	if before == 0 || c.configuration().Index > c.box.Commit() {
+		return
+	}
+	for i := range c.leading.leavers {
+		if l := &c.leading.leavers[i]; l.until == 0 {
+			l.until = c.now + c.o.ElectionTimeout
+		}
+	}
+	c.leading.leavers = slices.DeleteFunc(c.leading.leavers,
+		func(l leaver) bool { return c.now >= l.until })
+	if len(c.leading.leavers) < before {
+		c.renewPeers()
+	}
+}
+
+// How a member learns that it was removed.
+
+// removed reports whether this member was removed from the group: a voter said so, or the newest
+// configuration is committed and lacks this member, and an earlier one did not. If the log has no
+// configuration, the leader is about to send one.
+func (c *Core) removed() bool {
+	i := c.configuration().Index
+	return c.leaderless.removed || c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit()
+}
+
+// isMember reports whether the configuration in force contains this member.
+func (c *Core) isMember() bool {
+	_, member := c.configuration().Peer(c.o.ID)
+	return member
+}
+
+// wasMember reports whether a configuration that is on disk contains this member.
+func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
+	all := []raft.Configuration{usable.Configuration, o.Damaged.Configuration}
+	for i := range s.Configurations {
+		e := &s.Configurations[i]
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
+			all = append(all, c)
+		}
+	}
+	return slices.ContainsFunc(all, func(c raft.Configuration) bool {
+		_, member := c.Peer(o.ID)
+		return member
+	})
+}
+
+// hasRemoved reports whether the peer is no longer in the committed configuration, and has no entry
+// after the committed ones. So its log has no newer configuration.
+func (c *Core) hasRemoved(id raft.PeerID, last raft.LogID) bool {
+	conf, commit := c.configuration(), c.box.Commit()
+	if _, member := conf.Peer(id); member || conf.Index == 0 || conf.Index > commit || c.lacksState() {
+		return false
+	}
+	term, ok := c.tail.TermAt(commit)
+	invariant.Check(ok, "the log has the last committed entry", uint64(commit))
+	return !(raft.LogID{Term: term, Index: commit}).Less(last)
+}

@@ -1,0 +1,308 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This file hands leadership to another voter (thesis §3.10). The target's side is
+// [Core.onTimeoutNow].
+
+// Transferred is the result of a transfer of leadership: To leads or, with Err, does not.
+type Transferred struct {
+	ID  uint64
+	To  raft.PeerID
+	Err error
+	// Unknown goes with Err: this member stepped down, and no new leader was seen, or the target may
+	// still win. If false, Err means that this member still leads, never did, or that To was elected
+	// instead of the target.
+	Unknown bool
+}
+
+// transfer is a transfer of leadership in progress (thesis §3.10). No command is taken in the
+// meantime, so that the target can have the whole log. Then it is asked to campaign. A leader that
+// was just elected does not know yet which voter is the best: it waits for the first answer, and
+// takes commands until then. It corresponds to
+// com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
+type transfer struct {
+	to      raft.PeerID   // empty: the best voter, of which none has answered yet
+	anyone  bool          // any voter will do, so the target may change
+	ids     []uint64      // of the callers that wait; none if this leader began it by itself
+	until   time.Duration // when it is aborted; 0: none is in progress
+	polled  bool          // the target was asked whether it still replays
+	askedAt time.Duration // when the target was last asked to campaign; 0: not yet
+	agreed  bool          // the target has this leader's pre-vote, and may win from now on
+
+	releasedAt time.Duration // when work that rests on the lease was told to end; 0: there was none
+}
+
+// transferring reports whether a transfer is in progress.
+func (c *Core) transferring() bool { return c.leading != nil && c.leading.transfer.until != 0 }
+
+// handover is a transfer after this member has stepped down. Its result is who leads next.
+type handover struct {
+	to    raft.PeerID // empty: any other member
+	ids   []uint64
+	until time.Duration
+}
+
+// Transfer hands leadership to a voter, to the best one if to is empty. The result comes once in
+// [Output.Transfers], unless this member stops.
+func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
+	c.advance(now)
+	to, err := c.beginTransfer(id, to)
+	if err != nil || to == c.o.ID { // else the result comes later
+		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
+	}
+}
+
+func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
+	l, voters := c.leading, c.configuration().Voters
+	switch {
+	case c.leader == "":
+		return to, raft.ErrNoLeader
+	case l == nil:
+		return to, raft.ErrNotLeader
+	case l.change != nil && l.change.appended || c.configuration().Joint():
+		// A change that only waits for new voters to catch up pauses, and ends with the leadership.
+		return to, raft.ErrChangeInProgress
+	}
+	if to == "" && !slices.ContainsFunc(voters, c.mayLead) {
+		return to, fmt.Errorf("%w: no other voter may lead", raft.ErrNotElectable)
+	} else if to == "" {
+		if l.transfer.until == 0 { // else wait for the one in progress, whatever its target
+			c.startTransfer(c.successor())
+			l.transfer.anyone = true
+		}
+		l.transfer.ids = append(l.transfer.ids, id)
+		return "", nil
+	}
+	switch p, voter := peerOf(voters, to); {
+	case !voter:
+		return to, fmt.Errorf("%w: %s is not a voter", raft.ErrNotElectable, to)
+	case to == c.o.ID:
+		c.callOffTransfer()
+		return to, nil
+	case c.ranking().priority(p) != p.Priority:
+		return to, fmt.Errorf("%w: the state of %s has diverged", raft.ErrNotElectable, to)
+	case p.Priority == raft.NeverLeader:
+		return to, fmt.Errorf("%w: %s has priority NeverLeader", raft.ErrNotElectable, to)
+	case c.voteStatus(to).suspended():
+		return to, fmt.Errorf("%w: %s has lost its log, and has no vote until it has caught up",
+			raft.ErrNotElectable, to)
+	case l.transfer.to == to:
+		l.transfer.anyone = false
+		l.transfer.ids = append(l.transfer.ids, id)
+		return to, nil
+	case l.transfer.to != "":
+		return to, fmt.Errorf("%w: to %s", raft.ErrTransferring, l.transfer.to)
+	}
+	c.startTransfer(to)
+	l.transfer.ids = append(l.transfer.ids, id)
+	return to, nil
+}
+
+// startTransfer begins a transfer to the given voter or, if to is empty, to the best one as soon as
+// any has answered. Callers that wait for a transfer to the best voter are content with the given
+// one.
+func (c *Core) startTransfer(to raft.PeerID) {
+	t := &c.leading.transfer
+	invariant.Check(t.to == "" && to != c.o.ID, "a leader hands over to one other member at a time",
+		uint64(c.term()))
+	*t = transfer{to: to, ids: t.ids, until: c.now + c.o.ElectionTimeout}
+}
+
+// mayLead reports whether another voter may lead after this member.
+func (c *Core) mayLead(v raft.Peer) bool {
+	return v.ID != c.o.ID && c.ranking().letsLead(v.ID) && !c.voteStatus(v.ID).suspended()
+}
+
+// handOver is the end of a leader that is no longer a voter: the best of the others is to take over
+// at once.
+func (c *Core) handOver() {
+	invariant.Check(c.configuration().Index <= c.box.Commit(),
+		"a removed leader leads until its removal is committed", uint64(c.configuration().Index))
+	if to := c.successor(); to != "" {
+		c.startTransfer(to)
+		return
+	}
+	c.becomeFollower(c.term(), "", errRemoved)
+}
+
+// advanceTransfer chooses the target, if it is not known yet, and asks it to campaign as soon as it
+// has the whole log. It asks repeatedly, because the message may be lost, and aborts the transfer
+// an election timeout after the target was chosen.
+func (c *Core) advanceTransfer() {
+	if !c.transferring() {
+		return
+	}
+	t := &c.leading.transfer
+	c.chooseTarget(t)
+	p := c.peer(t.to)
+	if c.now >= t.until || p == nil && t.to != "" {
+		c.abortTransfer(p)
+		return
+	}
+	if p == nil {
+		return
+	}
+	if last := c.tail.Last().Index; p.LostLog() || p.Match < last || c.box.Commit() < last {
+		return // accepted commands are committed first, so that every caller learns the outcome
+	}
+	if c.awaitsReplay(t, p) {
+		if !t.polled { // its last report may be a heartbeat interval old
+			t.polled = true
+			c.sendHeartbeat(p)
+		}
+		return
+	}
+	if c.awaitEndOfWork(t) {
+		return
+	}
+	if t.askedAt == 0 || c.now-t.askedAt >= c.o.HeartbeatInterval {
+		invariant.Check(p.Match == c.tail.Last().Index, "leadership goes to a member with the whole log",
+			uint64(p.Match), uint64(c.tail.Last().Index))
+		t.askedAt = c.now
+		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease()})
+	}
+}
+
+// chooseTarget picks the best voter if the transfer has no target yet, or if any will do and the
+// target turns out to replay its log.
+func (c *Core) chooseTarget(t *transfer) {
+	if t.to == "" {
+		if t.to = c.successor(); t.to != "" {
+			t.until = c.now + c.o.ElectionTimeout
+		}
+	} else if p := c.peer(t.to); t.anyone && !t.agreed && p != nil && c.peerReplays(p) {
+		t.to = cmp.Or(c.successor(), t.to)
+	}
+}
+
+// awaitsReplay reports whether a transfer has to wait for the state machine of its target, because
+// this member serves better until then.
+func (c *Core) awaitsReplay(t *transfer, p *follower) bool {
+	return c.peerReplays(p) && !t.anyone && c.electable() && !c.takesNoCommands() &&
+		!c.replays(c.applied)
+}
+
+// abortTransfer ends a transfer that has failed. This member continues to lead, unless it was
+// removed: then it steps down without a successor.
+func (c *Core) abortTransfer(p *follower) {
+	if !c.votes() {
+		c.becomeFollower(c.term(), "", errRemoved)
+		return
+	}
+	t := c.leading.transfer
+	c.leading.transfer = transfer{}
+	var err error
+	switch {
+	case t.to == "":
+		err = fmt.Errorf("%w: no other voter that may lead followed within %v; this member still leads",
+			raft.ErrNotElectable, c.o.ElectionTimeout)
+	case p == nil:
+		err = fmt.Errorf("%w: %s is no longer a member", raft.ErrNotElectable, t.to)
+	case c.responsive(p) && c.awaitsReplay(&t, p):
+		err = fmt.Errorf("%w: %s still replays its log: it has applied %d of %d entries; this member "+
+			"still leads; try again when it has caught up", raft.ErrCatchUp, t.to, p.Applied, c.box.Commit())
+	default:
+		err = fmt.Errorf("%w: %s did not take over within %v: it has %d of %d entries, and was last "+
+			"heard %v ago; this member still leads", raft.ErrCatchUp, t.to, c.o.ElectionTimeout, p.Match,
+			c.tail.Last().Index, (c.now - p.LastReply).Round(time.Millisecond))
+	}
+	if t.to != "" && (p == nil || !c.triesAnother(p)) {
+		c.postponeYield()
+	}
+	c.failTransfer(&t, err)
+}
+
+// callOffTransfer ends a transfer because the user wants this member to continue to lead. If the
+// target has won a quorum already, it takes over all the same.
+func (c *Core) callOffTransfer() {
+	t := c.leading.transfer
+	c.leading.transfer = transfer{}
+	if t.to != "" {
+		c.postponeYield() // else a higher priority would be tried again at once
+	}
+	c.failTransfer(&t, fmt.Errorf("%w: the transfer was called off; this member still leads",
+		raft.ErrNotElectable))
+}
+
+func (c *Core) failTransfer(t *transfer, err error) {
+	for _, id := range t.ids {
+		c.out.Transfers = append(c.out.Transfers,
+			Transferred{ID: id, To: t.to, Err: err, Unknown: t.agreed})
+	}
+}
+
+// settleHandovers answers the callers that wait for a transfer, once a new leader is known, or
+// none has been for too long. A member that was removed is not told who leads, so it does not wait.
+func (c *Core) settleHandovers() {
+	if len(c.handovers) == 0 ||
+		c.leader == "" && !c.removed() && c.now < c.handovers[0].until {
+		return
+	}
+	for _, h := range c.handovers {
+		r, whom := Transferred{To: h.to}, cmp.Or(h.to, "another member")
+		switch {
+		case c.leader == "":
+			r.Err, r.Unknown = fmt.Errorf("%w: this member stepped down for %s", raft.ErrNoLeader, whom),
+				true
+		case h.to == "" && c.leader != c.o.ID:
+			r.To = c.leader
+		case c.leader != h.to:
+			r.To, r.Err = c.leader, fmt.Errorf("%w: %s was elected instead of %s", raft.ErrNotElectable,
+				c.leader, whom)
+		}
+		for _, id := range h.ids {
+			r.ID = id
+			c.out.Transfers = append(c.out.Transfers, r)
+		}
+	}
+	c.handovers = nil
+}
+
+// successor returns the voter with the highest merit, of those that answered lately; empty: there
+// is none. A leader that can't serve asks in turn all those that could.
+func (c *Core) successor() (id raft.PeerID) {
+	var best merit
+	var declined int
+	for _, v := range c.configuration().Voters {
+		p := c.peer(v.ID)
+		if !c.mayLead(v) || p == nil || !c.responsive(p) {
+			continue
+		}
+		m := c.followerMerit(p)
+		better := m.precedes(best)
+		if c.takesNoCommands() && p.Declined != declined &&
+			(m.fitness == readOnly) == (best.fitness == readOnly) {
+			better = p.Declined < declined
+		}
+		if better || id == "" {
+			id, best, declined = p.ID, m, p.Declined
+		}
+	}
+	return id
+}
+
+// responsive reports whether a peer answers, and is sent entries as they come.
+func (c *Core) responsive(p *follower) bool {
+	return p.HasReplied && c.now-p.LastReply < c.times.responsive &&
+		p.State == replicator.Replicate
+}
+
+// peerOf returns the peer with that id, and whether the list has it.
+func peerOf(list []raft.Peer, id raft.PeerID) (raft.Peer, bool) {
+	i := slices.IndexFunc(list, func(p raft.Peer) bool { return p.ID == id })
+	if i < 0 {
+		return raft.Peer{}, false
+	}
+	return list[i], true
+}

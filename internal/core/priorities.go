@@ -1,0 +1,279 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Priorities say which voter should lead, like sofa-jraft's priority election. In the steady state
+// the voter with the highest priority leads. The others campaign later, by one election timeout for
+// each priority above their own, so that the group has a leader whichever members are down. A
+// leader hands over to a voter of higher priority once that voter is ready. Whatever the
+// priorities, it also hands over if it can't serve and another voter can.
+//
+// Without them any voter may win, including one in a remote site, or one whose disk is full or
+// whose state machine is far behind.
+//
+// They change who campaigns first, and make a leader begin transfers by itself. A voter with the
+// priority NeverLeader does not campaign, except as a stand-in (stand_in.go). No vote depends on
+// them.
+
+// merit is how well a member would lead. It is the one order among members: it says who campaigns
+// first (fast_failover.go), which of two rivals waits (fast_failover.go), to whom a leader hands
+// over (paper_transfer.go), and whether it does so unasked (priorities.go).
+//
+// Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it,
+// only the answer to a rival's first request for a pre-vote.
+type merit struct {
+	fitness  fitness
+	priority int
+	log      raft.Index // known to be stored; only a leader knows that of others
+	tieBreak uint64     // breaks ties; the lowest wins
+}
+
+// outranks reports whether a member is clearly the better leader, and not just the first of equals.
+func (m merit) outranks(o merit) bool {
+	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
+}
+
+// precedes orders all members of a group.
+func (m merit) precedes(o merit) bool {
+	if m.outranks(o) || o.outranks(m) {
+		return m.outranks(o)
+	}
+	return cmp.Or(cmp.Compare(o.log, m.log), cmp.Compare(m.tieBreak, o.tieBreak)) < 0
+}
+
+// ranking is the voters' merit as far as the configuration tells it, so all members agree on it.
+type ranking struct {
+	*raft.Configuration
+	group raft.GroupID
+}
+
+func (c *Core) ranking() ranking { return ranking{c.configuration(), c.o.Group} }
+
+// merit returns that of a member, if it is fit.
+func (l ranking) merit(id raft.PeerID) merit {
+	p, _ := l.Peer(id)
+	return merit{priority: l.priority(p), tieBreak: l.tieBreak(id)}
+}
+
+// DefaultGroup is the name of a group that was given none.
+const DefaultGroup raft.GroupID = "default"
+
+// tieBreak is drawn from the group's name, so the groups of a process that fails spread over the
+// others. A group without a name has no others, and goes by its list of voters, as people expect.
+func (l ranking) tieBreak(id raft.PeerID) uint64 {
+	if l.group == DefaultGroup {
+		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
+	}
+	return liveness.TieBreak(l.group, id)
+}
+
+// priority returns the priority that a member has now. One whose state has diverged does not lead,
+// because it can't send snapshots (member_metadata.go), unless the group has no other voter that
+// may.
+func (l ranking) priority(p raft.Peer) int {
+	diverged := l.Verification.Diverged
+	sound := func(v raft.Peer) bool {
+		return v.Priority != raft.NeverLeader && !slices.Contains(diverged, v.ID)
+	}
+	if slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound) {
+		return raft.NeverLeader
+	}
+	return p.Priority
+}
+
+// letsLead reports whether a peer is a voter that may lead.
+func (l ranking) letsLead(id raft.PeerID) bool {
+	p, voter := peerOf(l.Voters, id)
+	return voter && l.priority(p) != raft.NeverLeader
+}
+
+// precedes reports whether one member should lead rather than another.
+func (l ranking) precedes(a, b raft.PeerID) bool {
+	return l.letsLead(a) && l.merit(a).precedes(l.merit(b))
+}
+
+// rank returns how many different priorities have a voter that outranks the given merit.
+func (l ranking) rank(m merit) (above int) {
+	for i, v := range l.Voters {
+		same := func(p raft.Peer) bool { return l.priority(p) == l.priority(v) }
+		if l.letsLead(v.ID) && l.merit(v.ID).outranks(m) && !slices.ContainsFunc(l.Voters[:i], same) {
+			above++
+		}
+	}
+	return above
+}
+
+// lastRank is that of a member which comes after all voters that may lead.
+func (l ranking) lastRank() int { return l.rank(merit{fitness: barred}) }
+
+// followerMerit returns a follower's merit, as this leader sees it.
+func (c *Core) followerMerit(p *follower) merit {
+	m := c.ranking().merit(p.ID)
+	m.log = p.Match
+	switch {
+	case p.DiskFull || p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive):
+		m.fitness = readOnly
+	case c.peerReplays(p):
+		m.fitness = replaying
+	}
+	return m
+}
+
+// Fitness: whether a member could lead now.
+
+// fitness is the answer to "could this member lead now?", from the best to the worst.
+type fitness uint8
+
+const (
+	fit       fitness = iota
+	replaying         // its state machine works, but is far behind: every call would wait for it
+	readOnly          // it could replicate and hand over, but would take no commands
+	stalled           // its disk or its state machine does not answer
+	barred            // it may not campaign
+)
+
+// fitness returns the worst handicap that this member has now.
+func (c *Core) fitness() fitness {
+	switch {
+	case !c.electable():
+		return barred
+	case c.stalled(c.times.diskStall) || c.applyStalled(c.times.applyStall):
+		return stalled
+	case c.takesNoCommands():
+		return readOnly
+	case c.replays(c.applied):
+		return replaying
+	}
+	return fit
+}
+
+// takesNoCommands reports whether this member would refuse commands as a leader.
+func (c *Core) takesNoCommands() bool { return c.room.full() || c.lacksState() }
+
+// applyStalled reports whether the state machine has had work for d, and made no progress.
+func (c *Core) applyStalled(d time.Duration) bool {
+	return c.applied < c.dispatched && c.now-c.appliedAt >= d
+}
+
+// replays reports whether a state machine with that applied index is far behind. That is judged in
+// time, because nobody knows how long an entry takes.
+func (c *Core) replays(applied raft.Index) bool {
+	return applied < min(c.applyTarget.overdue, c.box.Commit())
+}
+
+// needsReplay reports whether this member replays, or will once it learns what is committed. The
+// first entry is never a command.
+func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
+
+// peerReplays is replays for a follower. Only it knows what it was started with, and only the
+// leader what it has yet to receive. One that reports nothing counts as ready.
+func (c *Core) peerReplays(p *follower) bool {
+	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.restedSince(p)
+}
+
+// applyTarget trails the commit index by one to two election timeouts. It begins at the end of the
+// log that a member starts with, because the age of those entries is not known.
+type applyTarget struct {
+	overdue raft.Index // a state machine that keeps up has applied this, if it is committed
+	next    raft.Index // what is overdue from nextAt on
+	nextAt  time.Duration
+}
+
+func (c *Core) advanceApplyTarget() {
+	if h := &c.applyTarget; c.now >= h.nextAt {
+		h.overdue = min(h.next, c.tail.Last().Index)
+		h.next, h.nextAt = max(h.overdue, c.box.Commit()), c.now+c.o.ElectionTimeout
+	}
+}
+
+// stalled reports whether the oldest write has been in flight for at least d, or the whole Host is
+// stalled.
+func (c *Core) stalled(d time.Duration) bool {
+	if c.hosted.stalled {
+		return true
+	}
+	return len(c.writes) > 0 && c.now-c.writes[0].at >= d
+}
+
+// Handing over to a better leader.
+
+// yieldEntries is how many entries the target may lack: commands wait while it receives them.
+const yieldEntries = 4096
+
+// yielding is what a member remembers of handing over to a higher priority.
+type yielding struct {
+	to       raft.PeerID   // the last target; empty: it is settled how that went
+	ledAt    time.Duration // when it began to lead; 0: not yet
+	pauses   backoff
+	notUntil time.Duration // when the next attempt may begin
+}
+
+// yield hands leadership to a voter that can take it at once and is the better leader.
+func (c *Core) yield() {
+	l := c.leading
+	if l.transfer.until != 0 || l.change != nil || c.configuration().Joint() ||
+		c.now < c.yielding.notUntil || c.now-l.since < c.o.ElectionTimeout {
+		return
+	}
+	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
+		c.yielding.to, c.yielding.ledAt = p.ID, 0
+		c.startTransfer(p.ID)
+	}
+}
+
+// leadsBetter reports whether a voter should lead rather than this member. A state machine that is
+// behind counts against a leader only while it replays earlier terms: if it falls behind under
+// load, the next leader's would, too.
+func (c *Core) leadsBetter(p *follower) bool {
+	own, theirs, inherited := c.ranking().merit(c.o.ID), c.followerMerit(p), c.leading.inherited
+	switch {
+	case !c.electable():
+		own.fitness = barred
+	case c.takesNoCommands():
+		own.fitness = readOnly
+	case c.replays(c.applied) && c.applied < inherited && p.Applied > inherited:
+		own.fitness = replaying
+	}
+	return theirs.outranks(own) && theirs.fitness < readOnly &&
+		p.Match+yieldEntries >= c.tail.Last().Index
+}
+
+// noteSuccessor learns from each new leader whether handing over has worked: the target must have
+// begun to lead, and led for a while.
+func (c *Core) noteSuccessor(leader raft.PeerID) {
+	switch y := &c.yielding; {
+	case y.to == "" || leader == "":
+	case leader == y.to:
+		y.ledAt = c.now
+	case y.ledAt != 0 && c.now-y.ledAt >= c.times.yieldPause:
+		c.yielding = yielding{}
+	default:
+		c.postponeYield()
+	}
+}
+
+// triesAnother notes that a voter did not take over. It reports whether this leader, which can't
+// serve, has not asked all others yet: then it asks the next one at once.
+func (c *Core) triesAnother(p *follower) bool {
+	if !c.takesNoCommands() {
+		return false
+	}
+	p.Declined++
+	next := c.successor()
+	return next != "" && c.peer(next).Declined == 0
+}
+
+// postponeYield is called when handing over has failed.
+func (c *Core) postponeYield() {
+	y := &c.yielding
+	y.notUntil = c.now + y.pauses.scale(c.times.yieldPause)
+	y.to = ""
+	y.pauses.fail()
+}

@@ -1,0 +1,51 @@
+package core
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A host that goes by the outline would be late to report a new field of Status, unless
+// Core.Summary knows it.
+func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
+	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers"
+	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
+		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
+		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer"
+	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
+		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive"
+	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
+	for f := range reflect.TypeFor[Status]().Fields() {
+		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+
+			"Then Core.Outline must notice it", f.Name)
+	}
+}
+
+func TestSnapshotsDoNotProveTheStreamForEntries(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	c.pass(testElection)
+	c.lose = func(m *raft.Message) bool { return m.To == "b" && m.Body.Bulk() }
+	for range 2 {
+		a.propose("x", "y")
+		c.pass(testElection)
+		a.propose("z")
+		c.settle()
+		a.save()
+		c.pass(testElection)
+	}
+	a.peer("b").Retreat(0) // as when it has given up on what is in flight
+	c.pass(testHeartbeat)
+	require.NotNil(t, b.install)
+	b.Installed(c.now, b.install.Meta, true)
+	c.pass(2 * testHeartbeat)
+
+	require.Equal(t, b.snapshot.Last.Index, a.peer("b").Match)
+	require.GreaterOrEqual(t, a.Observations().Peers[0].Entries.Quiet, 4*testElection)
+}

@@ -1,0 +1,314 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file decides what a peer may ask for. The transport proves that a peer is who it says it is;
+// what it may do depends on the configurations that this member holds (docs/internals/TRUST.md has
+// the table):
+//
+//   - voters of the newest or of the committed configuration may ask for votes, and lead;
+//   - they may raise the term in other ways, and so may peers that a leader is adding to the group;
+//   - members of the leader's configuration may propose and read;
+//   - everything else, for instance from a removed member, is refused, counted and changes nothing.
+//
+// Without it a removed member, or any process with a valid certificate, could depose the leader or
+// take its place.
+//
+// It changes one decision of the paper, where a server follows any leader and answers any
+// candidate, whatever its own configuration says (thesis §4.1). The paper has a reason: this
+// member may be behind, and not know the present voters. The second half of this file handles that
+// case.
+//
+// A member that never had a leader has nothing to lose, and follows any leader. It waits to be
+// added, or its disk was replaced and its list of first peers is out of date. So does a former only
+// voter that has lost its disk, until the log names another voter: it has nobody to ask, and no
+// vote yet.
+
+// authorize reports whether the sender of a message may send it in its term. If not, the message is
+// refused. A message of an earlier term passes: it changes nothing, and is answered with the
+// current term.
+func (c *Core) authorize(m *raft.Message) bool {
+	if m.Term < c.term() {
+		return true
+	}
+	reach := max(c.term(), enoughTerms) + maxTermStep
+	switch m.Body.(type) {
+	case *message.RequestVote: // onRequestVote decides, because it tells removed members so
+		return m.Term <= reach || c.refuse(m.From, "its term is too far above the current one")
+	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
+		switch leads := c.leader == m.From; {
+		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
+			return c.refuse(m.From, "it claims to lead a term that has another leader")
+		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
+		default:
+			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
+				return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
+			}
+		}
+	default:
+		if m.Term == c.term() || c.configuration().Index == 0 || c.knownVoter(m.From) {
+			break
+		}
+		if !c.mayRaiseTerm(m.From) {
+			return c.refuse(m.From, "it names a later term, but has no vote")
+		}
+		c.outsiderTermAt = c.now + c.times.outsiderTerm
+		reach = c.term() + maxTermStep
+	}
+	if m.Term > reach {
+		c.becomeFollower(reach, "", errHigherTerm) // the next message takes it further
+		return c.refuse(m.From, "its term is too far above the current one")
+	}
+	return true
+}
+
+// mayRaiseTerm reports whether a message from a peer without a vote may end the current term. A
+// peer that this leader is adding to the group may: it may have kept a later term from its past,
+// and it takes no entries until the group has reached that term.
+func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
+	leaves := func(l leaver) bool { return l.peer.ID == from }
+	return c.peer(from) != nil && !slices.ContainsFunc(c.leading.leavers, leaves) &&
+		c.now >= c.outsiderTermAt
+}
+
+const (
+	// No message may use up the terms, of which package transport carries those up to 1<<62. So one
+	// message raises the term to enoughTerms at most, or by maxTermStep if the term is higher already
+	// or the sender has no vote. [Core.ResetPeers] skips fewer terms. A member that was away catches
+	// up with any number of terms in this way; a limit to how far it may be behind would keep it out
+	// for good.
+	enoughTerms = 1 << 61
+	maxTermStep = 1 << 24
+)
+
+// knownVoter reports whether a peer is a voter as far as this member knows: by the newest
+// configuration or, until that is known to be committed, by the one before it, which may come into
+// force again. After a restart the last configuration that is known to be committed may be much
+// older, and name voters that were removed since. Then it does not count.
+func (c *Core) knownVoter(id raft.PeerID) bool {
+	conf := c.configuration()
+	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
+		return true
+	}
+	before, committed := conf, c.tail.ConfigurationAt(c.box.Commit())
+	for before.Index > committed.Index && before.SameMembers(conf) {
+		before = c.tail.ConfigurationAt(before.Index - 1) // new leaders may have repeated the newest
+	}
+	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
+}
+
+// isUnknownPeer reports whether this member can tell who may lead it, and a peer is not among them.
+func (c *Core) isUnknownPeer(id raft.PeerID) bool {
+	conf := c.configuration()
+	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
+	return c.founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.portable()
+}
+
+// acceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
+func (c *Core) acceptsAsVoter(id raft.PeerID) bool {
+	return !c.isUnknownPeer(id) || c.acceptsUnknownPeer(id)
+}
+
+// Refused describes a peer that asked for more than it may.
+type Refused struct {
+	From raft.PeerID
+	Why  string
+}
+
+// maxRefused bounds the refusals that are remembered.
+const maxRefused = 16
+
+// refuse counts a message that is ignored, and remembers its sender and the reason. It returns
+// false.
+func (c *Core) refuse(from raft.PeerID, why string) bool {
+	c.refusals++
+	if r := (Refused{from, why}); len(c.refused) < maxRefused && !slices.Contains(c.refused, r) {
+		c.refused = append(c.refused, r)
+	}
+	return false
+}
+
+// A stranger is a peer that claims to lead, or asks for a vote, and that this member does not know
+// as a voter. It may be a removed member that lies, or a voter that was added while this member was
+// away. So this member asks the voters that it knows, and one of three things happens:
+//
+//   - One of them has a newer configuration. Its voters count as voters here until the log has
+//     caught up, so the stranger is vouched for if it is one of them.
+//   - They disprove the claim: one of them follows a leader, or a quorum has nothing newer. Then
+//     the group does not need the stranger, and it stays refused.
+//   - Neither, for times.peerCheck. Then the stranger is believed, as Raft believes any candidate:
+//     it and this member may be the only majority that is left. Fewer than a quorum disprove
+//     nothing, because they may all have missed the same change.
+//
+// A recovered group never believes a stranger from before the recovery: see forced_recovery.go.
+// With Options.StrictMembership the last case needs an operator, unless this member has nothing to
+// lose.
+
+// peerCheck is what has come of the questions about strangers since this member last heard a
+// leader, or their claims were last disproved.
+type peerCheck struct {
+	asked    bool
+	waited   time.Duration // for answers, while strangers kept trying
+	answered []raft.PeerID // voters that have their data, and have sent their configuration
+}
+
+// toldConfiguration is the newest configuration that a voter has sent, and the term of its entry.
+type toldConfiguration struct {
+	raft.Configuration
+	term raft.Term
+}
+
+// configurationID names the entry of the configuration in force. Every term begins with a
+// configuration, so the newest one has the term of the last entry.
+func (c *Core) configurationID() raft.LogID {
+	return raft.LogID{Term: c.tail.Last().Term, Index: c.configuration().Index}
+}
+
+// newestKnown returns the configuration in force, or the one that a voter has sent if that is
+// newer. The term comes first, as with logs (§5.4.1): a deposed leader may have appended one at any
+// index.
+func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
+	own, told := c.configurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
+	if own.Less(told) {
+		return &c.told.Configuration, told
+	}
+	return c.configuration(), own
+}
+
+// acceptsUnknownPeer reports whether a stranger is believed although no known voter has vouched for
+// it.
+func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
+	if c.peerCheck.waited < c.times.peerCheck || c.heardLately() || c.predatesRecovery(id) {
+		return false
+	}
+	if c.leftOutOfOldRecovery(id) {
+		return false
+	}
+	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
+}
+
+// neverVoted reports whether no configuration that this member holds lists its directory. While it
+// replays the log, its configuration names the voters of long ago, which may all be gone.
+func (c *Core) neverVoted() bool {
+	listed := func(k *raft.Configuration) bool {
+		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
+	}
+	return c.newestConfiguration(listed) == nil
+}
+
+// namedByOperator reports whether this member was started with a newer list of peers, in which a
+// peer is a new voter.
+func (c *Core) namedByOperator(id raft.PeerID) bool {
+	given := &c.o.Peers
+	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
+}
+
+// everVoter reports whether a configuration that this member holds has the peer as a voter.
+func (c *Core) everVoter(id raft.PeerID) bool {
+	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
+}
+
+// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If it is a stranger,
+// the known voters are asked about it. That goes on while it is believed: they may come back.
+func (c *Core) checkUnknownPeer(m *raft.Message) {
+	if !c.isUnknownPeer(m.From) {
+		return
+	}
+	vote, _ := m.Body.(*message.RequestVote)
+	pause := c.o.HeartbeatInterval
+	if vote != nil && (c.removed() || c.leftOut()) { // two former members must not keep the group busy
+		pause = c.times.removedPause
+	}
+	if c.askedAt == 0 || c.now-c.askedAt >= pause {
+		c.askMembers()
+	}
+	if (vote == nil || !vote.Pre) && c.acceptsUnknownPeer(m.From) {
+		c.acceptedUnknown = m.From
+	}
+}
+
+// askMembers asks the voters that this member knows for their configurations. While it hears a
+// leader, only a newer one is of use.
+func (c *Core) askMembers() {
+	question := &message.AskMembers{Addr: c.o.Addr}
+	if c.isMember() {
+		question.Addr, _ = c.Address(c.o.ID)
+	}
+	switch d := &c.peerCheck; {
+	case c.heardLately():
+		question.Newest = c.configuration().Index
+	case d.asked: // a longer gap means that this process was paused, or that nobody tried meanwhile
+		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
+	default:
+		d.asked = true
+	}
+	c.askedAt = max(c.now, 1)
+	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
+	newest, _ := c.newestKnown()
+	for _, p := range newest.Voters { // they may know more
+		if p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
+			c.send(p.ID, question)
+		}
+	}
+}
+
+// onAskMembers answers any peer, even a removed one: it may be about to be added again, and would
+// not know the members that add it.
+func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
+	conf, last := c.configuration(), c.tail.Last()
+	if conf.Index > b.Newest && c.knowsConfiguration() {
+		c.rememberAddr(from, b.Addr, false)
+		c.send(from, &message.Members{
+			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
+		})
+	}
+}
+
+func (c *Core) onMembers(m *raft.Message, b *message.Members) {
+	if c.learnConfiguration(m.From, b) {
+		return
+	}
+	if !c.knownVoter(m.From) {
+		c.refuse(m.From, "it sends a configuration, but is not a voter of the group")
+		return
+	}
+	_, known := c.newestKnown()
+	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
+	if b.Last.Index == 0 { // an older release does not say the term, so a lower index means nothing
+		if sent.Term = known.Term; sent.Less(known) {
+			return
+		}
+	}
+	if known.Less(sent) {
+		c.told = toldConfiguration{b.Configuration.Clone(), sent.Term}
+	}
+	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
+}
+
+// countAnswer ends the doubt once the voters that have answered disprove the strangers' claims.
+func (c *Core) countAnswer(from raft.Incarnation, led bool) {
+	d := &c.peerCheck
+	newest, _ := c.newestKnown()
+	if !d.asked || !newest.IsVoter(from.ID) || !newest.Counts(from.ID, from.Number) {
+		return
+	}
+	if !slices.Contains(d.answered, from.ID) {
+		d.answered = append(d.answered, from.ID)
+	}
+	nothingNewer := func(id raft.PeerID) bool {
+		if id == c.o.ID {
+			return c.knowsConfiguration() && newest.Counts(id, c.incarnation())
+		}
+		return slices.Contains(d.answered, id)
+	}
+	if led || ballotbox.Agreed(newest, nothingNewer) {
+		*d = peerCheck{}
+	}
+}

@@ -1,0 +1,104 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/clock"
+	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The wall clock gives each entry a time, and reveals that the machine was suspended. This file
+// feeds package clock, which has the rules, and carries the voters' clocks in their replies.
+//
+// Without it one leader with a wrong clock could write a time far in the future, which can't be
+// taken back, and a lease could outlive a suspension.
+//
+// It changes no decision of the paper, which has no wall clocks. A jump of the clock ends the
+// lease.
+
+// SetWallClock reports what the wall clock shows at the monotonic time now. The owner calls it
+// before the other inputs of a turn. After a jump, no lease or freshness from before counts.
+func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
+	c.advance(now)
+	if !c.wall.Set(now, wall) {
+		return
+	}
+	c.fresh = Fresh{}
+	if c.leading != nil {
+		c.releaseLease()
+	}
+}
+
+// ClockTolerance is [clock.Wall.Tolerance].
+func (c *Core) ClockTolerance() time.Duration { return c.wall.Tolerance() }
+
+// AppliedTime reports the latest time that the state machine has seen, be it in an entry, a
+// snapshot or a backup.
+func (c *Core) AppliedTime(now time.Duration, t time.Time) {
+	c.advance(now)
+	c.clocks.Applied(now, t)
+}
+
+func (c *Core) agreedTime() clock.Agreement {
+	return c.clocks.Agreement(c.now, c.wall.Shows(c.now), c.configuration(), c.o.ElectionTimeout)
+}
+
+// entryTime returns the time of the entries that this leader appends now. In a group with foreign
+// members entries have none, because it would not reach those members.
+func (c *Core) entryTime() time.Time {
+	if c.o.Foreign {
+		return time.Time{}
+	}
+	agreed := c.agreedTime()
+	return agreed.EntryTime()
+}
+
+// reportWallClock adds this member's wall clock to the messages that carry it.
+func (c *Core) reportWallClock(body raft.Body) {
+	if c.wall.Steady() == 0 || c.revision() == envelope.Revision0 {
+		return
+	}
+	switch b := body.(type) {
+	case *message.RequestVoteReply:
+		b.Wall = raft.EncodeTime(c.wall.Shows(c.now))
+	case *message.HeartbeatReply:
+		if b.Round != 0 {
+			b.Wall = raft.EncodeTime(c.wall.Shows(c.now))
+		}
+	}
+}
+
+// learnWallClock keeps the clock that a message reports. It is called before a vote is counted,
+// because the first entry of a term has a time, too.
+func (c *Core) learnWallClock(m *raft.Message) {
+	switch b := m.Body.(type) {
+	case *message.RequestVoteReply:
+		if c.leading == nil && c.configuration().IsVoter(m.From) {
+			c.keepReading(m.From, b.Wall)
+		}
+	case *message.HeartbeatReply:
+		late := c.now-time.Duration(b.Round) > c.o.ElectionTimeout
+		if b.Round != 0 && c.peer(m.From) != nil && (!late || !c.clocks.Knows(m.From)) {
+			c.keepReading(m.From, b.Wall)
+		}
+	}
+}
+
+// keepReading replaces a peer's reading. Old ones are only dropped when a voter gives a new one: a
+// leader that was paused must not be left alone with its own clock.
+func (c *Core) keepReading(from raft.PeerID, wall uint64) {
+	if c.alone() || c.configuration().IsVoter(from) {
+		c.clocks.Forget(c.now - c.times.clockMemory)
+	}
+	c.clocks.Read(c.now, from, wall)
+}
+
+// keepHostReading replaces a peer's reading by that of its last beat.
+func (c *Core) keepHostReading(from raft.PeerID, link *liveness.Link) {
+	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
+		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))
+	}
+}
