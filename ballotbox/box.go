@@ -37,8 +37,8 @@ func (b *Box) Count(c *raft.Configuration, match func(raft.PeerID) raft.Index) b
 	return true
 }
 
-// Learn raises the commit index to i, and reports whether it rose. The caller vouches that the log
-// up to i is the leader's.
+// Learn raises the commit index to i, and reports whether it rose. The caller guarantees that the
+// log up to i is the leader's.
 func (b *Box) Learn(i raft.Index) bool {
 	if i <= b.commit {
 		return false

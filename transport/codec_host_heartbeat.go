@@ -42,7 +42,7 @@ func hostHeartbeatToWire(b *message.HostHeartbeat) *wireHostHeartbeat {
 	return w
 }
 
-// hostHeartbeatBytes bounds the body of a beat.
+// hostHeartbeatBytes bounds the body of a Host heartbeat.
 func hostHeartbeatBytes(b *message.HostHeartbeat) int {
 	n := 2*smallBodyBytes + len(b.Addr)
 	if b.Buckets != nil {

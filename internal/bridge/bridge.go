@@ -41,7 +41,7 @@ type Inside[N, A, R any] interface {
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)
-	// SeemsDown reports whether the beat misses a peer.
+	// SeemsDown reports whether a peer's Host is silent or stalled.
 	SeemsDown(peer raft.PeerID) bool
 }
 

@@ -124,7 +124,8 @@ func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// Only a leader has a use for a directory without a vote. It may be a copy at a former address.
+	// Only a leader has a use for a data directory without a vote. It may be a copy at a former
+	// address.
 	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
@@ -146,7 +147,7 @@ func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
 	c.addresses.SetHints(hints)
 }
 
-// relocate notes where a member has answered.
+// relocate records where a member has answered.
 func (c *Core) relocate(id raft.PeerID, addr string) {
 	known, _ := c.knownAddress(id)
 	listed, _ := c.configuration().Peer(id)
@@ -198,11 +199,11 @@ func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 
 // Checking the new addresses of a membership change.
 
-// addressCheck is the trial of the addresses that a change gives to voters.
+// addressCheck tries the new addresses that a membership change gives to voters.
 type addressCheck struct {
-	round   uint64 // of heartbeats, with which it began; 0: it has not
+	round   uint64 // the round of heartbeats with which it began; 0: it has not
 	triedAt time.Duration
-	found   []raft.PeerID // at their new addresses
+	found   []raft.PeerID // the members that have answered at their new addresses
 }
 
 // newAddress returns the address that a change gives a peer, and whether it is reached at another
@@ -225,7 +226,7 @@ func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	return slices.Compact([]addresses.Route{{There: there, Back: now}, {There: there, Back: next}})
 }
 
-// confirmMove notes who was found by the routes on which a peer has answered.
+// confirmMove records who was found by the routes on which a peer has answered.
 func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
 	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
 		return

@@ -28,7 +28,7 @@ const unobservedLink = 1 << 20
 type blockage struct {
 	lost     bool       // it was blocked when its last leadership ended
 	commit   raft.Index // the commit index at that time
-	patience backoff    // of the time until it is blocked
+	patience backoff    // lengthens the time without progress after which it is blocked
 }
 
 // Why a leader is blocked.
@@ -72,7 +72,8 @@ func (c *Core) commitAwaits(p *follower) bool {
 	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
 }
 
-// advances reports whether a peer is catching up, or may be receiving entries unobserved.
+// advances reports whether a peer makes progress with the log, or may be receiving a large message
+// whose progress the transport does not report.
 func (c *Core) advances(p *follower, patience time.Duration) bool {
 	_, bytes := p.Inflight()
 	credit := time.Duration(bytes) * time.Second / unobservedLink
@@ -91,7 +92,7 @@ func (c *Core) Delivering(now time.Duration, to raft.PeerID) {
 
 func (c *Core) blocked() bool { return c.blockedBy() != nil }
 
-// rememberBlockage notes, when this member's leadership ends, whether it was blocked.
+// rememberBlockage records, when this member's leadership ends, whether it was blocked.
 func (c *Core) rememberBlockage(blocked bool) {
 	c.blockage.lost, c.blockage.commit = blocked, c.box.Commit()
 	c.leaderless.wasBlocked = blocked

@@ -43,9 +43,9 @@ type catchUp struct {
 	// a late answer from before the peer was added again could pass for a new one.
 	probeBase uint32
 
-	lapEnd   raft.Index
+	lapEnd   raft.Index // the index that ends its present lap
 	lapBegan time.Duration
-	fast     bool // the last lap was
+	fast     bool // its last lap took an election timeout at most
 
 	gap     raft.Index // how many committed entries it lacked at gapAt
 	gapAt   time.Duration
@@ -53,11 +53,11 @@ type catchUp struct {
 
 	workedAt      time.Duration // when work on its snapshot was last seen
 	movedAt       time.Duration // when it last had more of the log or of a snapshot, or began to wait
-	match         raft.Index    // these two as of movedAt
-	installed     int64
-	awaitsSave    bool  // it needs a snapshot that this leader has yet to take
-	snapshotBytes int64 // of the last snapshot that it was told to install
-	outruns       int   // how often the log after its snapshot was cut, since it last caught up
+	match         raft.Index    // its match index at movedAt
+	installed     int64         // the bytes of a snapshot that it had at movedAt
+	awaitsSave    bool          // it needs a snapshot that this leader has yet to take
+	snapshotBytes int64         // of the last snapshot that it was told to install
+	outruns       int           // how often compaction has overtaken it since it last caught up
 
 	large largeEntry
 }
@@ -126,7 +126,7 @@ func (c *Core) saveFor(p *follower) {
 	c.saveAgain()
 }
 
-// admitLarge notes that an entry is about to be sent, and reports whether a message can carry it.
+// admitLarge records that an entry is about to be sent, and reports whether a message can carry it.
 func (c *Core) admitLarge(p *follower, e *raft.Entry) bool {
 	bytes := e.FrameBytes()
 	if bytes <= largeEntryBytes && c.fitsMessage(bytes) {

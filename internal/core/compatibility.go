@@ -19,23 +19,23 @@ import (
 // It changes no decision of the paper. It turns extensions off where another member would not
 // understand them.
 
-// Members of different releases work together. Every message says which revision of the protocol
+// Earlier releases. Every message says which revision of the protocol
 // its sender understands, and something new is sent or written only when its readers understand it.
 // A peer may go back to an older release at any restart. So only its latest word counts, and only
 // while it keeps talking: a silent peer is addressed in revision 0, which everybody reads.
 
-// peerRevision is what a peer has last said that it understands.
+// peerRevision is the newest revision of the protocol that a peer has last said it understands.
 type peerRevision struct {
 	id          raft.PeerID
 	understands envelope.Revision
 	heardAt     time.Duration
-	recovered   raft.Term // see predatesRecovery
+	recovered   raft.Term // the term of the last recovery that it knows of, see predatesRecovery
 }
 
 // revision returns the newest revision that this member understands.
 func (c *Core) revision() envelope.Revision { return c.o.Revision }
 
-// peerRevision returns what a peer has said lately; nil: nothing.
+// peerRevision returns what a peer has lately said that it understands; nil: nothing.
 func (c *Core) peerRevision(id raft.PeerID) *peerRevision {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id && !c.expired(*s) {
@@ -108,7 +108,8 @@ func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
 }
 
-// addressID returns an id with characters that revision 0 refuses; empty: there is none.
+// addressID returns an id of the configuration that looks like an address, with characters that
+// revision 0 refuses; empty: there is none.
 func addressID(conf *raft.Configuration) raft.PeerID {
 	for _, p := range conf.Members() {
 		if strings.ContainsAny(string(p.ID), ":[]") {
@@ -118,7 +119,8 @@ func addressID(conf *raft.Configuration) raft.PeerID {
 	return ""
 }
 
-// checkIDs refuses the first such id of a group while a member may be unable to decode it.
+// checkIDs refuses a group's first id that looks like an address, while some member may be unable
+// to decode it.
 func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	id := addressID(to)
 	if id == "" || addressID(from) != "" {
@@ -134,9 +136,9 @@ func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	return nil
 }
 
-// A group may have members of another Raft library, with a transport that speaks their protocol
-// (transport.Foreign). The protocol lacks messages and fields that members of this library use
-// among themselves. What a member does without them, in such a group:
+// Foreign members. A group may have members of another Raft library, with a transport that speaks
+// their protocol (transport.Foreign). The protocol lacks messages and fields that members of this
+// library use among themselves. What a member does without them, in such a group:
 //
 //   - A follower refuses commands, which nobody would forward.
 //   - The log has neither sessions nor backups: state machines of the other library would take them
@@ -182,16 +184,16 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 	return c.checkPortable(from, to)
 }
 
-// A portable group keeps its data in the format of another Raft library, which may take it back at
-// any moment (contrib/hashicorp). Its members speak our protocol, but nothing may depend on what
-// that library would drop or misread:
+// Portable groups. Such a group keeps its data in the format of another Raft library, which may
+// take it back at any moment (contrib/hashicorp). Its members speak our protocol, but nothing may
+// depend on what that library would drop or misread:
 //
 //   - Commands are plain ones: there are no sessions.
 //   - Voters change one at a time. The other library reads a joint configuration as its new voters,
 //     which is then a single-server change (thesis §4.1).
-//   - Every directory keeps the same incarnation, also after a rollback.
+//   - Every data directory keeps the same incarnation, also after a rollback.
 //   - Whoever has won the votes of a term leads, as in the Raft paper: there is no list of peers
-//     with which an operator could vouch for a leader.
+//     with which an operator could confirm an unknown leader.
 
 var errPortable = fmt.Errorf("%w: this group keeps its data in the format of another "+
 	"library, which has only plain commands; to give up the way back to it, found a group from a "+

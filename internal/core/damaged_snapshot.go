@@ -88,10 +88,10 @@ func (c *Core) saveAgain() {
 	}
 }
 
-// The configuration at the base of the log is stored only in snapshots. If not even the manifest of
-// one that reaches the base can be read, the member is left with an older configuration, or none.
-// That still tells it which group it is of, and whom to ask. But it must not count votes by it: a
-// majority of former voters may be a minority of the present ones (§6).
+// A lost configuration. The configuration at the base of the log is stored only in snapshots. If
+// not even the manifest of one that reaches the base can be read, the member is left with an older
+// configuration, or none. That still tells it which group it is of, and whom to ask. But it must
+// not count votes by it: a majority of former voters may be a minority of the present ones (§6).
 //
 // So it does not campaign until it knows its configuration again: from a later entry, from the
 // leader's snapshot, or from a voter whose log ends within its own. The last is enough for every

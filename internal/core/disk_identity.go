@@ -29,25 +29,25 @@ import (
 // listed at all. So the shared voter has the same data directory in both, and remembers. Docs:
 // docs/internals/decisions/0010-incarnations.md.
 
-// voteStatus says whether a quorum may rest on a peer. disk_identity.go says why one may not, and
-// how a voter gets its vote back:
+// voteStatus says whether a quorum may depend on a peer. A voter loses its vote, and gets it back,
+// in one of two ways:
 //
 //	counts -> mustRenew -> unlisted -> counts    after a rollback
-//	counts ->              unlisted -> counts    after the loss of its directory
+//	counts ->              unlisted -> counts    after the loss of its data directory
 type voteStatus uint8
 
 const (
 	nonVoter  voteStatus = iota
-	counts               // a voter with the directory that the configuration lists
-	unlisted             // a voter with another directory, or with none listed
-	mustRenew            // its directory was rolled back, and still has its old incarnation
+	counts               // a voter with the incarnation that the configuration lists
+	unlisted             // a voter with another incarnation, or with none listed
+	mustRenew            // its data directory was rolled back, and still has its old incarnation
 )
 
 // suspended reports whether the peer has lost its log, or a part of it, and is not trusted yet.
 func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
 
-// voteStatus returns the standing of a peer, or of this member, by the configuration in force here.
-// A voter that has not been heard is taken to have the directory that is listed.
+// voteStatus returns whether the vote of a peer, or of this member, counts by the configuration in
+// force here. A voter that has not been heard is taken to have the incarnation that is listed.
 func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	conf, p := c.configuration(), c.peer(id)
 	directory := conf.Incarnation(id)
@@ -78,7 +78,7 @@ func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
 
 // A member's own incarnation.
 
-// incarnation returns the number of the directory that holds this member's log.
+// incarnation returns the number of the data directory that holds this member's log.
 func (c *Core) incarnation() uint64 { return c.tail.HardState().Incarnation }
 
 // self returns this member as a voter.
@@ -94,17 +94,17 @@ func (c *Core) lostAcknowledged(acked message.Acked) bool {
 		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
 }
 
-// renewIncarnation makes this member's directory another one, whose vote does not count yet. A
-// rolled-back member must do that: somebody has put back an older copy of its directory, or the
-// disk has lost writes that it had confirmed. Votes may be lost as well as entries.
+// renewIncarnation gives this member a new incarnation, whose vote does not count yet. A
+// rolled-back member must do that: somebody has put back an older copy of its data directory, or
+// the disk has lost writes that it had confirmed. Votes may be lost as well as entries.
 func (c *Core) renewIncarnation() {
 	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
 	c.renewedSeq = c.tail.Seq()
 	c.dropHeldMessages()
 }
 
-// addIncarnation adds to an answer the directory on which it rests, and reports whether it is such
-// an answer.
+// addIncarnation adds this member's incarnation to an answer that says something about its disk. It
+// reports whether the message is such an answer.
 func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	switch b := body.(type) {
 	case *message.RequestVoteReply:
@@ -121,15 +121,15 @@ func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	return true
 }
 
-// incarnationDurable reports whether answers may leave that rest on this member's directory. If it
-// was renewed, that must be durable first: after a crash the old number would count again.
+// incarnationDurable reports whether this member's incarnation is on disk. No answer may name a new
+// one before that: after a crash the old one would count again.
 func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
 // The leader's list.
 
-// noteReply notes that a follower has answered a heartbeat. If it answers from another directory
-// than before, nothing that was known of it holds any longer, except that the other one was
-// rolled back: somebody may put that back once more.
+// noteReply records that a follower has answered a heartbeat. If its incarnation has changed, the
+// leader forgets what it knew of that follower. It remembers only which incarnation was rolled
+// back, because somebody may put that copy back once more.
 func (c *Core) noteReply(p *follower, incarnation uint64) {
 	if message.Succeeds(incarnation, p.Forgetful) {
 		p.Forgetful = incarnation
@@ -143,9 +143,9 @@ func (c *Core) noteReply(p *follower, incarnation uint64) {
 	p.MarkActive(c.now)
 }
 
-// answering returns the progress of a follower that has answered something else than a heartbeat;
-// nil: the answer does not count. It may come late, from a directory that the follower had before.
-// Only the newest heartbeat that it has answered tells which one it has.
+// answering returns the record of a follower that has answered something other than a heartbeat;
+// nil: the answer does not count. It may come late, from an incarnation that the follower had
+// before. Only the newest heartbeat that it has answered tells which one it has.
 func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	p := c.peer(from)
 	switch {
@@ -160,8 +160,7 @@ func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	return p
 }
 
-// nextIncarnation returns the directory with which the next configuration lists a voter; 0: it does
-// not.
+// nextIncarnation returns the incarnation that the next configuration lists for a voter; 0: none.
 func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	conf := c.configuration()
 	listed := conf.Incarnation(id)
@@ -190,8 +189,8 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	return 0
 }
 
-// relistVoters appends a configuration that only changes which directories are listed, if there is
-// such a change, and reports whether it did.
+// relistVoters appends a configuration that changes only the list of incarnations, if that list is
+// out of date, and reports whether it did.
 func (c *Core) relistVoters() bool {
 	c.renewAfterMove()
 	conf := c.configuration()
@@ -226,21 +225,24 @@ func (c *Core) waiveRenewal(p *follower) {
 	}
 }
 
-// A member that appears at another address may be a copy, and the original may still exist. Both
-// have the listed incarnation, so each could complete a majority. After a move the two must differ:
+// Moves. A member that appears at another address may be a copy, and the original may still exist.
+// Both have the listed incarnation, so each could complete a majority. After a move the two must
+// differ:
 //
-//  1. The configuration that changes an address notes the member as moved.
-//  2. The directory that is sent that configuration, and learns that it is committed, takes a
-//     successor of its number. The other copy is not sent the log any longer.
-//  3. The leader lists the successor, and drops the note. The other copy now counts as a replaced
+//  1. The configuration that changes an address marks the member as moved.
+//  2. The data directory that is sent that configuration, and learns that it is committed, takes a
+//     new incarnation that is derived from the old one, a successor. The other copy is not sent the
+//     log any longer.
+//  3. The leader lists the successor, and drops the mark. The other copy now counts as a replaced
 //     disk.
 //
 // A successor counts wherever its predecessor is listed ([raft.Configuration.Counts]), so the
 // member has its vote at every moment, whoever fails in between. It is the same server, with the
-// log up to the move, so step 3 needs no configuration that lists neither number. The note stays
+// log up to the move, so step 3 needs no configuration that lists neither number. The mark stays
 // until then, for a member that is down, and for a learner until it is a voter.
 
-// noteMoves notes in the next configuration whose directory has yet to take a successor.
+// noteMoves marks in the next configuration the members that have moved, and have yet to take a
+// successor of their incarnation.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
 	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
@@ -262,8 +264,8 @@ func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove gives this member's directory a successor of its number, if that is due. It never
-// gets two steps ahead of a committed configuration, by which it would not count.
+// renewAfterMove replaces this member's incarnation by a successor, if that is due. It never gets
+// two steps ahead of a committed configuration, by which it would not count.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
@@ -273,7 +275,8 @@ func (c *Core) renewAfterMove() {
 	}
 }
 
-// sameDataDir reports whether a number is an earlier one, or its successor.
+// sameDataDir reports whether an incarnation is of the same data directory as an earlier one: it is
+// equal, or its successor.
 func sameDataDir(now, earlier uint64) bool {
 	return now == earlier || message.Succeeds(now, earlier)
 }

@@ -30,28 +30,28 @@ const (
 	leaderInvites                 // the leader hands over to this member, see paper_transfer.go
 )
 
-// candidacy is a member's plan to become the leader. A new reason replaces the whole.
+// candidacy is a member's plan to become the leader. A new reason replaces the whole plan.
 type candidacy struct {
 	reason reason
 	since  time.Duration // when the reason arose
 	at     time.Duration // when candidacyDue takes the next step
 
-	asking    bool   // pre-votes were requested, and it has not given way since
+	asking    bool   // it has asked for pre-votes, and not stopped for a rival since
 	confirmed bool   // the leader has granted its own pre-vote, so its invitation is not an old one
-	released  uint64 // up to this round the leader has released leases, see lease_reads.go
+	released  uint64 // the leader has released the lease promises up to this round
 }
 
-// wantedByLeader reports whether the leader itself wants a successor. Voters that hear it must be
-// told.
+// wantedByLeader reports whether the leader itself wants a successor. The requests for votes must
+// say so, or voters that still hear the leader would refuse them.
 func (k *candidacy) wantedByLeader() bool {
 	return k.reason == leaderBlocked || k.reason == leaderInvites
 }
 
-// leaderless is what has happened since this member last got a heartbeat, or led. Times are 0 for
-// what has not.
+// leaderless is what has happened since this member last got a heartbeat, or led. A time is 0 until
+// its event has happened.
 type leaderless struct {
-	dueAt      time.Duration // its first election was due
-	refusedAt  time.Duration // it first kept a candidate from winning, although it may not lead
+	dueAt      time.Duration // when its first election was due
+	refusedAt  time.Duration // when it first refused a candidate although it may not lead itself
 	wasBlocked bool          // its own leadership ended while it was blocked
 	removed    bool          // a voter said that it was removed
 	recovery   recoveryNews  // see forced_recovery.go
@@ -75,11 +75,11 @@ func (c *Core) tickElection() {
 	switch changed := c.follows() && c.detector.tick(c.now); {
 	case !changed:
 	case c.detector.state == lost:
-		// Deference counts from a moment that is the same for all followers.
+		// The wait for higher priorities counts from a moment that is the same for all followers.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
 	case c.candidacy.reason != leaderBlocked: // else it asks already
-		// The other detectors get a turn to agree, or the first member in line would be refused.
+		// The other detectors get one slot to agree, or the first member in line would be refused.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
 	}
 	if c.now >= c.candidacy.at {
@@ -163,7 +163,8 @@ func (c *Core) awaitElection() {
 	}
 }
 
-// replanFor replaces the candidacy when the leader has changed from the given one.
+// replanFor sets the election timer anew after a change of role or leader. Former is the leader
+// before the change.
 func (c *Core) replanFor(former raft.PeerID) {
 	switch {
 	case c.leader != "":
@@ -176,9 +177,12 @@ func (c *Core) replanFor(former raft.PeerID) {
 	}
 }
 
-// hearLeader notes a message of the leader. Entries that come now and then are no sign that it is
-// well. If its heartbeats are lost, this member is not told that the leader is blocked, and may be
-// the only one that can replace it. So it remembers past elections until a heartbeat arrives.
+// hearLeader restarts the election timer after a message of the leader. Entries says whether that
+// was an AppendEntries.
+//
+// Only a heartbeat makes this member forget past elections. Entries that come now and then don't
+// show that the leader is well: if its heartbeats are lost, this member is not told that the leader
+// is blocked, and may be the only one that can replace it.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
@@ -222,7 +226,7 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	case round < c.support.round: // it was overtaken, and a sleeping leader would not correct it
+	case round < c.support.round: // an old heartbeat; a sleeping leader would not correct it
 	case !blocked:
 		c.dropCandidacy()
 	case c.likelyBlocked():
@@ -251,7 +255,7 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	if c.needsReplay() && c.now-k.since < c.times.replayNotice {
 		return // the leader may not know yet; the reply to its next heartbeat tells it
 	}
-	c.requestPreVotes() // at once: it is nobody else's turn
+	c.requestPreVotes() // at once: no other member was invited
 }
 
 // Setting it.

@@ -40,19 +40,19 @@ const (
 type detector struct {
 	least    time.Duration // the suspicion timeout
 	election time.Duration // the election timeout
-	lateness peak          // of any leader: the next one runs on similar machines
+	lateness peak          // of heartbeats, from any leader: the next one runs on similar machines
 
 	leader raft.PeerID
-	pace   message.Pace // as it says; zero: it does not, so its silence proves nothing
+	pace   message.Pace // what the leader has announced; zero: nothing, so its silence proves nothing
 
 	state     suspicion
-	hostLive  bool // by the beat of a Host, so its silence means nothing: see quiescence.go
-	heardAt   time.Duration
-	suspectAt time.Duration // unless it is heard before; never: its silence has another explanation
-	lostAt    time.Duration // likewise
+	hostLive  bool          // the leader's Host is live, so silence means nothing: see quiescence.go
+	heardAt   time.Duration // when the leader was last heard
+	suspectAt time.Duration // when silence makes it suspected; never: its silence is explained
+	lostAt    time.Duration // when silence makes it lost
 
-	lastSuspect      raft.PeerID // the last leader that was suspected for its silence, until it speaks
-	lastSuspectDueAt time.Duration
+	lastSuspect      raft.PeerID   // the last leader suspected for its silence, until it speaks
+	lastSuspectDueAt time.Duration // when its missing heartbeat was due
 }
 
 const (
@@ -80,21 +80,22 @@ func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.
 	}
 }
 
-// watch turns to another leader, or another term of the same one.
+// watch begins to watch another leader, or another term of the same one.
 func (d *detector) watch(leader raft.PeerID) {
 	d.leader, d.pace, d.suspectAt = leader, message.Pace{}, never
 	d.hostLive = false
 }
 
-// suspend stops the detector. If the leader's term ends now, an election is due at lostAt.
+// suspend stops the detector while the leader's Host is live. If the leader's term ends now, an
+// election is due at lostAt.
 func (d *detector) suspend(lostAt time.Duration) {
 	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
 
-// resume undoes vouch.
+// resume undoes suspend.
 func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, lostAt }
 
-// hear notes a message of the leader, which is lost if no other follows within timeout.
+// hear records a message of the leader, which is lost if no other follows within timeout.
 func (d *detector) hear(now, timeout time.Duration) {
 	if d.suspectAt != never {
 		d.learn(now, d.heardAt+d.pace.Interval)
@@ -103,7 +104,7 @@ func (d *detector) hear(now, timeout time.Duration) {
 	d.trust(now)
 }
 
-// expect notes what the heartbeat that was just heard says of the next ones.
+// expect records the pace that the heartbeat which was just heard announces for the next ones.
 func (d *detector) expect(pace message.Pace) {
 	bound := func(t time.Duration) time.Duration { return min(max(t, 0), d.election) }
 	d.pace = message.Pace{
@@ -122,8 +123,8 @@ func (d *detector) trust(now time.Duration) {
 	}
 }
 
-// hearAny notes any message of any peer. It reveals a false alarm even if that has cost the sender
-// its leadership.
+// hearAny records any message of any peer. It reveals a false alarm even if that has cost the
+// sender its leadership.
 func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
 	if from == d.lastSuspect {
 		d.lastSuspect = ""
@@ -131,7 +132,7 @@ func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
 	}
 }
 
-// learn notes how late a message is. A silence that no election timer would have sat out was an
+// learn records how late a message is. A silence that no election timer would have sat out was an
 // outage, and teaches nothing. Lateness adds one election timeout at most.
 func (d *detector) learn(now, dueAt time.Duration) {
 	if late := now - dueAt; late > 0 && late < 2*d.election {
@@ -139,10 +140,10 @@ func (d *detector) learn(now, dueAt time.Duration) {
 	}
 }
 
-// expectReconnect notes that the leader is silent because it has to connect again.
+// expectReconnect records that the leader is silent because it has to connect again.
 func (d *detector) expectReconnect() { d.suspectAt = never }
 
-// disconnect notes that the stream from the leader broke for good.
+// disconnect records that the stream from the leader broke for good.
 func (d *detector) disconnect() { d.state, d.suspectAt = suspected, never }
 
 // deadline returns when tick must be called next.
@@ -153,7 +154,7 @@ func (d *detector) deadline() time.Duration {
 	return min(d.suspectAt, d.lostAt)
 }
 
-// tick updates the verdict, and reports whether it has changed.
+// tick updates the state, and reports whether it has changed.
 func (d *detector) tick(now time.Duration) bool {
 	switch {
 	case now < d.deadline():
@@ -186,12 +187,13 @@ func (p *peak) note(now, sample time.Duration) {
 	}
 }
 
-// A follower can judge its leader's silence only if it knows what to expect. So each heartbeat says
-// how often the leader sends one, how long the replies of that follower take, and how late
-// heartbeats have been. The leader knows that best: it sees its own timer fire late, and only it is
-// sure to hear from a predecessor that was deposed by a false alarm.
+// The pace of heartbeats. A follower can judge its leader's silence only if it knows what to
+// expect. So each heartbeat says how often the leader sends one, how long the replies of that
+// follower take, and how late heartbeats have been. The leader knows that best: it sees its own
+// timer fire late, and only it is sure to hear from a predecessor that was deposed by a false
+// alarm.
 
-// pace returns what a peer is told.
+// pace returns the pace that a heartbeat to a follower announces.
 func (c *Core) pace(p *follower) message.Pace {
 	if !c.understands(p.ID, envelope.Revision1) {
 		return message.Pace{}
@@ -209,7 +211,7 @@ type replies struct {
 	replaying bool
 }
 
-// measureReply notes a peer's reply to a round, whose number is the time when it began.
+// measureReply records a peer's reply to a round, whose number is the time when it began.
 func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r := &p.replies
 	if b.Round > p.AnsweredRound { // else the heartbeat was repeated later
@@ -219,8 +221,8 @@ func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r.replaying = b.Replaying
 }
 
-// Members that campaign at the same moment split the vote, and the best one should win. These are
-// the waits that put them in the order of their merit.
+// The order of candidates. Members that campaign at the same moment split the vote, and the best
+// one should win. So each voter has a time slot for asking, in the order of their merit.
 
 // jitter draws a time below d.
 func (c *Core) jitter(d time.Duration) time.Duration {
@@ -251,8 +253,8 @@ func (c *Core) firstElectionDelay() time.Duration {
 	return c.jitter(c.times.slot)
 }
 
-// electionDelay returns how long this member lets others ask first when all have a reason at the
-// same moment. It is never 0.
+// electionDelay returns the time until this member's slot, when all voters get a reason to campaign
+// at the same moment: one slot for each voter that should lead rather than it. It is never 0.
 func (c *Core) electionDelay() time.Duration {
 	wait := 1 + c.jitter(c.times.slot/4)
 	for _, p := range c.configuration().Voters {
@@ -263,7 +265,7 @@ func (c *Core) electionDelay() time.Duration {
 	return wait
 }
 
-// allSlots returns the time in which every voter has its turn.
+// allSlots returns the time that the slots of all voters take together.
 func (c *Core) allSlots() time.Duration {
 	return time.Duration(max(len(c.configuration().Voters), 1)) * c.slotLength()
 }
@@ -271,9 +273,9 @@ func (c *Core) allSlots() time.Duration {
 func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
 // priorityDelay returns how long a member without a leader leaves elections to better ones: an
-// election timeout for each priority above its own. A member with a handicap comes after all
-// priorities, and so does one that has just failed as the leader: its log is the longest, so it
-// would win.
+// election timeout for each priority above its own. A member that is not fit comes after all
+// priorities. So does one that has just failed as the leader: its log is the longest, so it would
+// win again.
 func (c *Core) priorityDelay() time.Duration {
 	line := c.ranking()
 	own := line.merit(c.o.ID)
@@ -287,9 +289,10 @@ func (c *Core) priorityDelay() time.Duration {
 	return time.Duration(n) * c.o.ElectionTimeout
 }
 
-// Turns (fast_failover.go) put members in order only while messages are faster than a turn, and all
-// members get their reason at once. Neither holds when processes start one by one, or thousands of
-// groups wait in the same queues. So requests for pre-votes put members in order, too:
+// Rivals: two members that ask for pre-votes at the same time. Slots put members in order only
+// while a message takes less than a slot, and all members lose their leader at once. Neither holds
+// when processes start one by one, or thousands of groups wait in the same queues. So requests for
+// pre-votes put members in order, too:
 //
 //	on seeing a rival, the better member asks at once, and the other waits.
 //
@@ -298,8 +301,8 @@ func (c *Core) priorityDelay() time.Duration {
 
 // rivals is what a member has done about rivals since it last had a leader.
 type rivals struct {
-	outdone []raft.PeerID // each voter is, once
-	gaveWay int
+	outdone []raft.PeerID // the rivals because of which it has asked early; each counts once
+	gaveWay int           // how often it has stopped asking for a rival
 
 	splitBefore raft.Term // the next split vote that is retried early is in this term, or later
 	splits      backoff
@@ -308,7 +311,8 @@ type rivals struct {
 // maxGiveWays bounds how often a member waits for rivals that then fail.
 const maxGiveWays = 3
 
-// meetRival moves this member's next step when it has answered another voter's request.
+// meetRival runs after this member has answered another voter's request. It brings its own
+// candidacy forward if it is the better one, and puts it off otherwise.
 func (c *Core) meetRival(r *voteRequest, no objections) {
 	switch {
 	case c.role == Candidate && !r.pre:
@@ -322,8 +326,8 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayOutdo reports whether this member has not yet hurried because of that rival. Members of other
-// libraries keep to their own turns.
+// mayOutdo reports whether this member may still ask early because of that rival, which it does
+// once. Members of other libraries keep to their own timers.
 func (c *Core) mayOutdo(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.outdone, rival) &&
 		!c.o.Foreign

@@ -15,8 +15,8 @@ import (
 // slower, and they change no decision of the paper: to the rest of the core they look like messages
 // and inputs that come earlier or later.
 
-// Followers learn the commit index from the next entries. If none come, it is announced in a
-// message of its own:
+// Announcing the commit index. Followers learn it from the next entries. If none come, it is
+// announced in a message of its own:
 //
 //   - To an idle follower once the leader has applied the entries. By then the callers that waited
 //     for them may have proposed more, which makes the message needless.
@@ -87,19 +87,21 @@ func (c *Core) announceAtOnce() {
 	}
 }
 
-// On a fast network, sending and receiving is most of what a read costs. So a round for reads goes
-// only to the quorum that confirmed the last one, if that was quick. The other voters get it when
-// the quorum is late. To the rest of the protocol that looks like a delayed or lost heartbeat.
+// Reads that ask a bare quorum. On a fast network, sending and receiving is most of what a read
+// costs. So a round for reads goes only to the quorum that confirmed the last one, if that was
+// quick. The other voters get it when the quorum is late. To the rest of the protocol that looks
+// like a delayed or lost heartbeat.
 
 const (
 	quickRound = 500 * time.Microsecond
 	spareFor   = 2 * quickRound // what one read loses when a member of that quorum fails
 )
 
-// thrift is what a leader keeps for that.
+// thrift lists the voters that a round for reads leaves out, because the last one did not need
+// them.
 type thrift struct {
-	needless []raft.PeerID // for the last quorum; none if that was not quick
-	spared   []raft.PeerID // from the oldest round in flight
+	needless []raft.PeerID // the last quorum was complete without these; none if it was not quick
+	spared   []raft.PeerID // these were left out of the oldest round in flight
 }
 
 // noteQuorum is called when the answers to a round have just confirmed reads.
@@ -155,14 +157,14 @@ func (c *Core) askSpared() {
 type Shortcuts struct {
 	Drained      bool // another Take would find nothing, unless the next deadline has come
 	WrittenWaits bool // [Core.Written] would cause no output, and bring no deadline forward
-	AppliedWaits bool // likewise for [Core.Applied]
+	AppliedWaits bool // [Core.Applied] would cause no output, and bring no deadline forward
 }
 
 // maxWaitingBytes is how much may have been applied without the core's knowledge. Until it knows,
 // those entries count against the memory that the members of a Host share.
 const maxWaitingBytes = 4 << 10
 
-// TakeWithShortcuts is [Core.Take], with an outlook that holds until the next input.
+// TakeWithShortcuts is [Core.Take]. It also returns shortcuts, which hold until the next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
 	wasSteady := c.steady() // what ends during a Take, such as a transfer, may have held up more
 	found = c.Take(o)

@@ -9,23 +9,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// An election has four steps.
+// This file elects leaders (§5.2). An election has four steps.
 //
-// 1. A member that may lead ([Core.electable]) gets a reason to. It has one reason at a time, and
-// one timer (election_timer.go).
+// 1. A member that may lead ([Core.electable]) gets a reason to campaign. It has one reason at a
+// time, and one timer (election_timer.go).
 //
-//	reason           arises when                     first asks       asks if (priorities.go)
-//	noLeader         it starts, or loses its leader  see below        its disk is not busy
-//	leaderSuspected  fast_failover.go suspects a death    in its turn      it is not stalled
-//	leaderBlocked    a heartbeat says so             in its turn      it is fit, or a caretaker
-//	leaderInvites    TimeoutNow arrives              at once          it is not stalled
+//	reason           arises when                      first asks    asks if
+//	noLeader         it starts, or loses its leader   see below     its disk is not busy
+//	leaderSuspected  its failure detector fires       in its slot   it is not stalled
+//	leaderBlocked    a heartbeat says so              in its slot   it is not stalled or replaying
+//	leaderInvites    TimeoutNow arrives               at once       it is not stalled
 //
 // Without a leader it asks every one to two election timeouts, as in the paper, and at once after
 // its start. Whatever the reason, it waits for the end of a lease that it has promised.
 //
-// The member with the highest merit (priorities.go) should ask first. Turns and deference see to
-// that (fast_failover.go), and if two ask all the same, the worse one waits (fast_failover.go). All
-// of this only delays, so the group gets a leader whichever members are down.
+// The best member should ask first (priorities.go). So each voter has a time slot, in the order of
+// their merit, and one with a lower priority waits longer. If two ask at once all the same, the
+// worse one stops (fast_failover.go). All of this only delays, so the group gets a leader whichever
+// members are down.
 //
 // 2. It asks for pre-votes, which change no term and no vote. If it has a leader it keeps
 // following, so a false alarm costs a few messages.
@@ -34,9 +35,9 @@ import (
 // votes once that is durable. A voter gives one vote in a term, and answers once that is durable.
 // figure2_vote.go has every reason to refuse a vote or a pre-vote.
 //
-// 4. With a quorum of votes it leads (figure2_state.go). A vote counts only from the directory that
-// the configuration lists (disk_identity.go), and a group's first election waits a while for all
-// voters (founding.go).
+// 4. With a quorum of votes it leads ([Core.becomeLeader]). A vote counts only if the voter still
+// has the disk that the configuration lists (disk_identity.go), and a group's first election waits
+// a while for all voters (founding.go).
 //
 // Steps 3 and 4 give safety, and they are those of the paper (§5.2, §5.4.1). Step 2 gives
 // stability: no term rises while a majority hears a leader that wants to stay. In a first election
@@ -53,11 +54,12 @@ var (
 // The candidate.
 
 // electable reports whether this member may campaign and lead. That takes a voter whose own vote
-// counts, which has its state and a priority above NeverLeader. A stand-in needs neither of the
-// last two: see stand_in.go.
+// counts, which has the state of its state machine, and whose priority is not NeverLeader. A
+// stand-in needs neither of the last two: see stand_in.go.
 //
-// Until the newest configuration is committed, the one before it is good enough. A voter of that
-// one may be needed, because a voter that lacks the newest can't win without it (thesis §4.2.2).
+// Until the newest configuration is committed, it is enough to be a voter of the previous one. Such
+// a voter may be needed, because a voter that lacks the newest configuration can't win without it
+// (thesis §4.2.2).
 func (c *Core) electable() bool {
 	switch standsIn := c.mustStandIn(); {
 	case !c.knowsConfiguration(): // it could not count the votes
@@ -83,6 +85,7 @@ func (c *Core) previousConfiguration() *raft.Configuration {
 	return was
 }
 
+// electableIn reports whether one configuration lets this member lead.
 func (c *Core) electableIn(conf *raft.Configuration) bool {
 	p, _ := conf.Peer(c.o.ID)
 	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&
@@ -131,7 +134,9 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	})
 }
 
-// challengeLeader ends the term of the leader that this member follows: a quorum would elect it.
+// challengeLeader campaigns against the leader that this member still follows, because a quorum has
+// granted its pre-votes. After an invitation it also waits for the leader's own pre-vote, which
+// shows that the invitation is not an old one.
 func (c *Core) challengeLeader() {
 	k := c.candidacy
 	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
@@ -156,6 +161,8 @@ func (c *Core) eachVoter(f func(raft.PeerID)) {
 	}
 }
 
+// onRequestVoteReply counts a voter's answer if it belongs to the current round of votes or
+// pre-votes. The answer to a pre-vote may also say that this member was removed.
 func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply) {
 	if !c.configuration().IsVoter(from) {
 		return
@@ -261,8 +268,8 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 }
 
-// voter gathers what the answer to a request depends on. The candidate's leader has released its
-// leases up to the given round.
+// voter gathers the facts on which the answer to a request depends. Released is the round up to
+// which the candidate's leader has released its followers from their lease promises.
 func (c *Core) voter(r *voteRequest, released uint64) voter {
 	v := voter{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
@@ -302,8 +309,8 @@ func (c *Core) answerVote(r *voteRequest, no objections) {
 	c.sendWhenDurable(r.from, vote)
 }
 
-// answerPreVote says whether this member would vote for another. The answer promises nothing. It
-// also tells a member that it was removed, which it may not know yet.
+// answerPreVote says whether this member would vote for the sender. The answer binds nobody. It
+// also tells a removed member of its removal, which that member may not know yet.
 func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	switch {
 	case no.has(notAVoter):

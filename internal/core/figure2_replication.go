@@ -65,7 +65,8 @@ func (c *Core) takeProposals(ps []Proposal) {
 	c.place(&r)
 }
 
-// admit returns why a command of that size can't be taken now; nil: it can.
+// admit returns why a command of that size can't be taken now; nil: it can. Expect is the only term
+// in which the caller wants it appended; 0: any.
 func (c *Core) admit(bytes int, expect raft.Term) error {
 	switch {
 	case c.role == Leader && c.leading.transfer.to != "":
@@ -123,7 +124,8 @@ type entryBatch struct {
 	kind raft.EntryKind // 0: commands
 }
 
-// gather adds an admitted command to the run. If it is of another kind, the run is placed first.
+// gather adds an admitted command to the batch. If it is of another kind, the batch is appended
+// first.
 func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 	if kind != r.kind {
 		c.place(r)
@@ -133,7 +135,7 @@ func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 	c.pendingBytes += int64(raft.FrameHead + len(data))
 }
 
-// place appends the run to the log, and empties it.
+// place appends the batch to the log, and empties it.
 func (c *Core) place(r *entryBatch) {
 	if len(r.data) == 0 {
 		return
@@ -152,7 +154,8 @@ func (c *Core) place(r *entryBatch) {
 	r.data = r.data[:0]
 }
 
-// settlePending makes room for new commands as old ones become durable and applied.
+// settlePending releases the pending bytes of commands that are durable and applied, so that new
+// ones can be taken.
 func (c *Core) settlePending() {
 	l := c.leading
 	if l == nil {
@@ -204,7 +207,7 @@ func (c *Core) replicate(p *follower) {
 	for p.MaySend() {
 		last := c.tail.Last().Index
 		if p.Next < c.firstToSend() {
-			if !c.lacksState() { // else only other members can help it
+			if !c.lacksState() { // else this leader has no snapshot to offer
 				c.startInstall(p)
 			}
 			return
@@ -217,7 +220,7 @@ func (c *Core) replicate(p *follower) {
 			return
 		}
 		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
-		if p.NoRoom { // so entries that are no longer in memory are not worth a read now
+		if p.NoRoom { // it takes no commands, so it is not worth reading entries from the disk
 			entries = beforeCommands(entries)
 			if len(entries) == 0 && p.State != replicator.Probe {
 				return
@@ -238,6 +241,7 @@ func (c *Core) replicate(p *follower) {
 // one gets a snapshot.
 func (c *Core) firstToSend() raft.Index { return max(c.tail.First(), c.leading.earlierLifeEnd+1) }
 
+// sendEntries sends a follower one AppendEntries, which begins at its next index.
 func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 	if len(entries) > 0 && !c.admitLarge(p, &entries[0]) {
 		return
@@ -355,7 +359,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		return
 	}
 	if c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0 {
-		return // if they were rejected, the leader would send them again at once; a heartbeat tells it
+		return // a rejection would make the leader send them again at once; it learns from a heartbeat
 	}
 	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
 		hint := c.tail.NewestWithin(b.Prev.Index-1, b.Prev.Term)
@@ -456,8 +460,8 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 	return all - len(entries) + len(fit), c.tail.Append(fit...)
 }
 
-// learnCommit raises a follower's commit index to one that the leader has sent. The caller vouches
-// that the log up to i is the leader's.
+// learnCommit raises a follower's commit index to one that the leader has sent. The caller
+// guarantees that the log up to i is the leader's.
 func (c *Core) learnCommit(i raft.Index) {
 	invariant.Check(i <= c.verified, "a follower commits only what it has verified",
 		uint64(i), uint64(c.verified))
@@ -468,7 +472,8 @@ func (c *Core) learnCommit(i raft.Index) {
 	}
 }
 
-// acceptLeader notes a message of this term's leader. See authorize for a second one.
+// acceptLeader follows the sender of a message as this term's leader. Entries says whether the
+// message is an AppendEntries. A second leader of the term never gets here: authorize refuses it.
 func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
 	if c.role != Follower || c.leader != leader {
@@ -496,7 +501,7 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 		base := p.catchUp.probeBase
 		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // 0: no probe of this progress
 		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
-			c.sendHeartbeat(p) // tells it
+			c.sendHeartbeat(p) // which tells it that it was rolled back
 			return
 		}
 		if news && b.Hint.Index < b.Prev {
@@ -608,10 +613,12 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.report(b.Round)
 }
 
+// onHeartbeatReply learns how much of the log a follower has, and that it has followed this leader
+// in that round.
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
-		return // in the last case the answer is late, and may be from an earlier directory
+		return // in the last case the answer is late, and may be from before the loss of a disk
 	}
 	c.beforeHeartbeatReply(p, b)
 	// A match that is not news is not the answer to a probe, which may still be behind entries.
@@ -635,7 +642,7 @@ func (c *Core) onRoundAnswered() {
 
 // answeredRound returns the latest round that a quorum has answered. Its number is the time when it
 // began, so it is also the last time at which a quorum is known to have followed this leader
-// (thesis §6.4). Reads rest on that.
+// (thesis §6.4). Reads depend on that.
 func (c *Core) answeredRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.AnsweredRound })
 }
@@ -656,7 +663,7 @@ func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 
 // lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It goes by when
 // the replies arrived: under overload they are late, but they keep coming. So no read or lease may
-// rest on it.
+// depend on it.
 func (c *Core) lastQuorumAt() time.Duration {
 	if c.alone() {
 		return c.now

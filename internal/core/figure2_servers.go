@@ -16,7 +16,7 @@ import (
 
 // Receive handles one message. Messages may come late, repeatedly and in any order. A message
 // changes nothing if it is not for this member, makes no sense, or may not be sent by its sender
-// (see group_identity.go). So no message can break an invariant: what a correct member never sends
+// (see screenMessage). So no message can break an invariant: what a correct member never sends
 // is refused.
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
@@ -153,7 +153,7 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 func (c *Core) Take(o *Output) bool {
 	wasTransferring := c.transferring()
 	c.flush()
-	resumes := wasTransferring && !c.transferring() // the next Take does what has waited for that
+	resumes := wasTransferring && !c.transferring() // the next Take does what the transfer held up
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
 		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
@@ -235,7 +235,7 @@ func (c *Core) dispatch(entries []raft.Entry) {
 	c.out.Apply = entries
 }
 
-// noteDispatched notes that the state machine has work up to the given index.
+// noteDispatched records that the state machine has work up to the given index.
 func (c *Core) noteDispatched(last raft.Index, bytes int) {
 	if c.applied == c.dispatched {
 		c.appliedAt = c.now
@@ -274,7 +274,8 @@ func (c *Core) sendTerm(to raft.PeerID, term raft.Term, body raft.Body) {
 	})
 }
 
-// emit puts a message into its envelope, and into the output.
+// emit puts a message into its envelope, and into the output. The envelope says which revision of
+// the protocol it uses, and which group it is from.
 func (c *Core) emit(m raft.Message) {
 	if _, grant := m.Body.(*message.RequestVoteReply); c.givenUp() && !grant {
 		return
@@ -288,9 +289,8 @@ func (c *Core) emit(m raft.Message) {
 	c.out.Messages = append(c.out.Messages, m)
 }
 
-// heldMessage is a message that is true only once write seq is durable, and is held until then.
-// Votes, requests for votes and answers to entries are promises (§5.1, Figure 2 "persistent
-// state").
+// heldMessage is a message that is true only once write seq is durable, and waits until then. That
+// applies to votes, to requests for votes, and to answers to entries.
 type heldMessage struct {
 	seq uint64
 	msg raft.Message
@@ -305,7 +305,7 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 		return
 	}
 	// A peer may ask again and again while the disk hangs, and its requests may arrive in any order.
-	// The same promise is held once.
+	// The same answer is held only once.
 	for n := len(c.heldMessages); n > 0; n-- {
 		switch old := &c.heldMessages[n-1]; {
 		case old.msg.To != to:
@@ -320,7 +320,7 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 	}})
 }
 
-// replaces reports whether a new message says all that an old one says, if both rest on the same
+// replaces reports whether a new message says all that an old one says, if both depend on the same
 // write. Of two acceptances, the one with the higher index does.
 func replaces(old, body raft.Body) bool {
 	switch now := body.(type) {
@@ -337,13 +337,13 @@ func replaces(old, body raft.Body) bool {
 	return false
 }
 
-// releaseMessages sends the messages that rest on writes which are durable now.
+// releaseMessages sends the held messages whose writes are durable now.
 func (c *Core) releaseMessages() {
 	written := c.tail.WrittenSeq()
 	done := 0
 	for done < len(c.heldMessages) && c.heldMessages[done].seq <= written {
 		p := &c.heldMessages[done]
-		invariant.Check(p.msg.Term == c.term(), "a promise is kept in the term in which it was made",
+		invariant.Check(p.msg.Term == c.term(), "a held message leaves in the term in which it was made",
 			uint64(p.msg.Term), uint64(c.term()))
 		if a, ok := p.msg.Body.(*message.AppendEntriesReply); ok && !a.Reject {
 			invariant.Check(a.Match <= c.tail.Durable(), "an acknowledged entry is durable",
@@ -362,7 +362,7 @@ func (c *Core) releaseMessages() {
 	c.heldMessages = slices.Delete(c.heldMessages, 0, done)
 }
 
-// dropHeldMessages drops all promises: see beginTerm.
+// dropHeldMessages drops all held messages, because what they say may no longer be true.
 func (c *Core) dropHeldMessages() {
 	c.heldMessages = slices.Delete(c.heldMessages, 0, len(c.heldMessages))
 }

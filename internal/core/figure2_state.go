@@ -163,7 +163,7 @@ func (c *Core) checkInvariants() {
 		uint64(c.tail.Last().Term), uint64(c.term()))
 	invariant.Check(c.pendingBytes >= 0 && c.applyingBytes >= 0, "no byte is settled twice")
 	invariant.Check(len(c.heldMessages) == 0 || c.tail.Seq() > c.tail.WrittenSeq(),
-		"a promise is held only while its write is in flight", uint64(len(c.heldMessages)))
+		"a message is held only while its write is in flight", uint64(len(c.heldMessages)))
 	if c.role == Leader || c.role == Candidate {
 		vote := c.tail.HardState().Vote
 		invariant.Check(vote == c.o.ID, "a candidate votes for itself (§5.2)", uint64(c.term()))
@@ -179,7 +179,7 @@ type roleState struct {
 	leader raft.PeerID // empty: not known
 
 	leading  *leadership // nil unless this member leads
-	selfVote uint64      // the write that makes a candidate's own vote durable; 0: it is
+	selfVote uint64      // the write that makes a candidate's own vote durable; 0: none is pending
 	invited  bool        // the last leader asked this candidate, or leader, to take over
 
 	// While a leader is known, this member or another:
@@ -189,10 +189,10 @@ type roleState struct {
 	// While another member leads:
 	forwards     forward.Sender
 	support      leaderSupport
-	leaderCommit raft.Index    // the highest commit index in its heartbeats
-	appendCommit raft.Index    // likewise with its entries, where it may be beyond this log
-	reportAt     time.Duration // when it may be sent the next report
-	toldSchema   bool          // see advanceSchemas
+	leaderCommit raft.Index    // the highest commit index in the leader's heartbeats
+	appendCommit raft.Index    // the highest one in its AppendEntries, which may be beyond this log
+	reportAt     time.Duration // when the leader may be sent the next report of metadata
+	toldSchema   bool          // this member has reported its schema to this leader
 }
 
 // leadership is what a member keeps while it leads.
@@ -202,7 +202,7 @@ type leadership struct {
 	heartbeatAt time.Duration // when the next round of heartbeats is due
 	checkAt     time.Duration // when the next check-quorum is due; reads don't move it
 	round       uint64        // the last heartbeat round sent
-	lastProbe   uint32        // the highest number of a probe, to any peer
+	lastProbe   uint32        // the highest number of a probe that was sent to any peer
 	freshness   freshnessRound
 
 	inherited    raft.Index // the last entry of earlier terms
@@ -212,11 +212,11 @@ type leadership struct {
 	// must cover before it is offered; 0 unless the log has two lives. See group_identity.go.
 	earlierLifeEnd raft.Index
 
-	released uint64 // up to this round no promise counts, see lease_reads.go
+	released uint64 // lease promises for rounds up to this one don't count, see releaseLease
 	former   formerLease
 
 	committedAt  time.Duration // when the commit index last rose
-	waitingSince time.Duration // when it last rose, or entries began to wait, or last moved
+	waitingSince time.Duration // since when uncommitted entries have waited without any progress
 	announce     announcement
 
 	pending   []span // commands appended and not yet durable and applied, oldest first
@@ -226,7 +226,7 @@ type leadership struct {
 	leavers  []leaver
 	transfer transfer
 
-	reviewAt time.Duration // the next round after that reviews the notes
+	reviewAt time.Duration // the first round after this time reviews the members' metadata
 	review   metadata.Review
 	rest     rest
 	sleep    sleep
@@ -245,8 +245,8 @@ func (c *Core) becomeFollower(term raft.Term, leader raft.PeerID, cause error) {
 	c.setRole(Follower, leader, cause)
 }
 
-// beginTerm enters a later term. Promises of the old one go: the log may be truncated below what
-// they promise before they would leave.
+// beginTerm enters a later term. It drops the held messages of the old one: the new leader may
+// truncate entries that they acknowledge before they would leave.
 func (c *Core) beginTerm(hard raft.HardState) {
 	c.dropHeldMessages()
 	c.markOutcomesUnknown()
@@ -256,8 +256,8 @@ func (c *Core) beginTerm(hard raft.HardState) {
 	c.verified = c.box.Commit() // every later leader has what is committed (§5.4)
 }
 
-// markOutcomesUnknown notes that this member can no longer promise to learn what became of commands
-// that were placed up to the current term.
+// markOutcomesUnknown tells the owner that this member may never learn whether the commands that
+// were placed up to the current term are committed.
 func (c *Core) markOutcomesUnknown() { c.out.OutcomeUnknown = max(c.out.OutcomeUnknown, c.term()) }
 
 // setRole changes role and leader within the term. Everything that waits for the old ones is
@@ -339,18 +339,18 @@ func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 //
 // What it has forwarded is not here, because that must outlast its membership: see forwarding.go.
 type follower struct {
-	// About its present directory. startOver resets these.
+	// About its present data directory. startOver resets these.
 	replicator.Progress
 	catchUp   catchUp
-	toldAhead raft.Index        // see announceAtOnce
-	seen      *observe.Follower // nil: nothing since it was last silent
+	toldAhead raft.Index        // the last commit index that announceAtOnce has sent it
+	seen      *observe.Follower // its measured progress; nil: none since it was last silent
 
 	// About its process.
 	replies replies
 	support followerSupport
-	report  *message.Report // the newest one
-	schema  string          // that it has reported, until that is noted
-	waits   bool            // for a heartbeat, which leaves with the next output
+	report  *message.Report // its newest report of metadata
+	schema  string          // the schema that it has reported, until a configuration has it
+	waits   bool            // it has asked for a heartbeat, which leaves with the next output
 }
 
 func (c *Core) newFollower(id raft.PeerID) *follower {
@@ -362,7 +362,7 @@ func (c *Core) newFollower(id raft.PeerID) *follower {
 	return p
 }
 
-// startOver forgets what was known of a follower's directory, except that it was rolled back.
+// startOver forgets what was known of a follower's log, except that it was rolled back.
 func (c *Core) startOver(p *follower) {
 	forgetful := p.Forgetful
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)

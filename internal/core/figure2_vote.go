@@ -23,36 +23,36 @@ type voter struct {
 	last     raft.LogID
 
 	leader      raft.PeerID // of the term; empty: not known
-	beforeReset raft.LogID  // last, without a recovery that still gives way: see forced_recovery.go
+	beforeReset raft.LogID  // last, without the entry of a reset that may still be undone
 
 	unknownPeer bool        // the candidate is no voter as far as this member knows
 	hearsLeader bool        // a leader is alive and not blocked; it may be this member
 	leads       bool        // this member is the leader
-	successor   raft.PeerID // to which it hands over
-	promised    bool        // a lease covers the candidate's term
+	successor   raft.PeerID // the voter to which it hands over, if any
+	promised    bool        // this member has promised a lease that forbids the vote
 	stalled     bool        // a write has been in flight for an election timeout
 	founded     bool        // the group has had a leader
-	better      bool        // this member is about to campaign, and has more merit
+	better      bool        // this member is about to campaign, and would be the better leader
 }
 
 // objections are the reasons to refuse a request. A request without any is granted.
 type objections uint16
 
 const (
-	// The paper's. Safety rests on these.
+	// The paper's. Safety depends on these.
 
 	// staleTerm: the candidate's term is over (§5.1).
 	staleTerm objections = 1 << iota
 	// votedAlready: this member has voted for another in that term, or another has won it (§5.2).
 	votedAlready
-	// logBehind: the candidate may lack a committed entry (§5.4.1). The entry of a recovery that
-	// nobody has led since is not committed, and does not count against a longer log.
+	// logBehind: the candidate may lack a committed entry (§5.4.1). The entry of a forced recovery
+	// after which nobody has led is not committed, and does not count against a longer log.
 	logBehind
 
-	// Ours. They only refuse more.
+	// Those of the extensions. They only refuse more.
 
-	// notAVoter: a removed member must not depose the leader, or lead. It ends when a voter vouches
-	// for the candidate, or when none disproves its claim: see unknown_peers.go.
+	// notAVoter: a removed member must not depose the leader, or lead. It ends when a known voter
+	// confirms that the candidate is a voter, or when none disproves it: see unknown_peers.go.
 	notAVoter
 	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that
 	// leader wants a successor. It ends when the leader is suspected, or says that it is blocked.
@@ -77,6 +77,7 @@ func (o objections) has(one objections) bool { return o&one != 0 }
 // objections returns what speaks against a request.
 func (v *voter) objections(r *voteRequest) objections { return v.byThePaper(r) | v.byOurRules(r) }
 
+// byThePaper returns the objections of Figure 2.
 func (v *voter) byThePaper(r *voteRequest) objections {
 	switch {
 	case r.term < v.term, r.term == v.term && r.pre: // a pre-vote is for a term that has not begun
@@ -91,6 +92,7 @@ func (v *voter) byThePaper(r *voteRequest) objections {
 	return 0
 }
 
+// byOurRules returns the objections that the extensions add.
 func (v *voter) byOurRules(r *voteRequest) (no objections) {
 	// A follower takes the candidate's word that the leader wants a successor. The leader knows.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)

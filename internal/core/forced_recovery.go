@@ -73,25 +73,26 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
-	c.founding = c.newFounding() // the new configuration lists no directories
+	c.founding = c.newFounding() // the new configuration lists no data directories
 	c.fresh = Fresh{}            // it may be about entries that are lost
 	return nil
 }
 
-// The entry of a reset has a later term than all others, so the member wins against any log. But if
-// the reset keeps a quorum of the former voters, no quorum was lost, and nothing need be. So at
-// first that entry does not count against a longer log: the member asks for pre-votes with the log
-// that it had before, and votes for a candidate that has more. That leader replaces the entry,
-// which undoes the reset. This is as safe as if the member had never had the entry: nobody led in
-// its term, so it is committed only together with a later one (§5.4.2).
+// A reset that was not needed. The entry of a reset has a later term than all others, so the member
+// wins against any log. But if the reset keeps a quorum of the former voters, no quorum was lost,
+// and nothing need be. So at first that entry does not count against a longer log: the member asks
+// for pre-votes with the log that it had before, and votes for a candidate that has more. That
+// leader replaces the entry, which undoes the reset. This is as safe as if the member had never had
+// the entry: nobody led in its term, so it is committed only together with a later one (§5.4.2).
 //
 // The former voters may be unable to elect anybody, for instance because some have no vote. So the
 // reset prevails a while after the first refusal.
 
-// resetPatience is for how many election timeouts a reset gives way: enough for several elections.
+// resetPatience is for how many election timeouts a longer log may still undo a reset: enough for
+// several elections.
 const resetPatience = 10
 
-// lastBeforeReset returns the last entry of the log, leaving out resets that still give way.
+// lastBeforeReset returns the last entry of the log, leaving out resets that may still be undone.
 func (c *Core) lastBeforeReset() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
@@ -110,16 +111,17 @@ func (c *Core) lastBeforeReset() raft.LogID {
 	return raft.LogID{Term: term, Index: i}
 }
 
-// A recovery (forced_recovery.go) gives up the other voters. If a majority of them starts again,
-// there are two groups of the same life, and their logs differ from the entry of the recovery on.
-// Every configuration of the recovered group names that entry, and every message its term:
+// The members that were given up. A recovery gives up the other voters. If a majority of them
+// starts again, there are two groups of the same life, and their logs differ from the entry of the
+// recovery on. Every configuration of the recovered group names that entry, and every message its
+// term:
 //
-//   - The recovered group believes no stranger that does not know of the recovery.
+//   - The recovered group accepts no unknown peer that does not know of the recovery.
 //   - Once the entry is committed, it tells such a peer of it when that leads or campaigns.
-//   - A member that is told, and lacks the entry, gives up when it would lead: it takes a number
-//     that no configuration lists, and from then on takes no part in the protocol. So its log
-//     stays as it is, also after a restart. The first to give up has all that its side has
-//     committed. It still grants pre-votes, which elect nobody, but let the others give up, too.
+//   - A member that is told, and lacks the entry, stops for good when it would lead: it takes an
+//     incarnation that no configuration lists, and from then on takes no part in the protocol. So
+//     its log stays as it is, also after a restart. The first to stop has all that its side has
+//     committed. It still grants pre-votes, which elect nobody, but let the others stop, too.
 //
 // Only a voter's word counts, and only with a quorum of the others behind this member. That quorum
 // shows that its configuration is not an old one, so a removed member can't stop anybody.
@@ -138,16 +140,16 @@ type recoveryNews struct {
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
 // predatesRecovery reports whether this member is of a recovered group, and a peer does not say
-// that it is. A member of an earlier release never does, so a voter has to vouch for it.
+// that it is. A member of an earlier release never does, so a known voter has to confirm it.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
-// leftOutOfOldRecovery is predatesRecovery for a group whose configuration does not name its
-// recovery, because an earlier release has made that, or has led since. Only the log can tell then:
-// it has a reset that left the peer out, and no later configuration has the peer.
+// leftOutOfOldRecovery reports whether a peer was given up in a recovery that the configuration
+// does not name, because an earlier release has made it, or has led since. Only the log can tell
+// then: it has a reset that left the peer out, and no later configuration has the peer.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -203,7 +205,8 @@ func (c *Core) recoveredWithout() raft.PeerID {
 	return news.from
 }
 
-// leftOutBy is recoveredWithout, unless the recovered group has named this member.
+// leftOutBy returns the voter that has told of a recovery in which this member was given up; empty:
+// there is none.
 func (c *Core) leftOutBy() raft.PeerID {
 	if c.leaderless.recovery.named {
 		return ""

@@ -176,13 +176,13 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 
 // A member's own proposals that wait.
 
-// waitingProposals are the proposals that wait, in order: for the group's life to be committed, or
-// for room. They take turns with forwarded batches, because either could fill all the room for
-// ever.
+// waitingProposals are this member's own proposals that can't be taken yet, in order. They wait
+// until a new group may take commands, or until there is room below MaxPendingBytes. They alternate
+// with forwarded batches, because either kind could fill all the room forever.
 type waitingProposals struct {
 	proposals []Proposal
 	bytes     int64
-	overtaken bool // by a forwarded batch, so they are next
+	overtaken bool // a forwarded batch has just gone first, so these are next
 }
 
 // readyProposals returns how many of the first proposals can be taken or refused now.

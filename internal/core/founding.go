@@ -22,10 +22,7 @@ import (
 // a new one: it may only be restarting. Voters that are blank ([Core.blank]) are no part of that
 // majority.
 
-// founding is about the very first election of a group. All voters should agree to it: one that is
-// silent may have the log of an earlier life of the group, and be about to say so. A majority is
-// enough after a while, but not once a voter has refused. Then that voter, or another directory in
-// its place, must agree: it may only be restarting. Blank voters are no part of that majority.
+// founding is what a candidate keeps during its group's first election.
 type founding struct {
 	majorityAt time.Duration // when a majority may elect the leader
 	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
@@ -51,9 +48,9 @@ func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
-// blank reports whether this member may not found a group, and has nothing of one. It may have lost
-// a log of which only a silent voter has a copy. The first peers prove nothing: a leader sends
-// them, too.
+// blank reports whether this member has no data of a group, and may not found one
+// (Options.NeverFounds). It may have lost a log of which only a silent voter has a copy. The list
+// of first peers in its log does not count as data, because a leader sends that, too.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
 // foundersAgree reports whether a round of the first election is won without the blank voters.
@@ -128,7 +125,8 @@ func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	return list
 }
 
-// awaitsAll reports whether the first election has a majority only with blank voters.
+// awaitsAll reports whether the first election has to wait for every voter, because it has a
+// majority only with blank ones.
 func (c *Core) awaitsAll() bool {
 	return len(c.awaitedFounders()) > 0 && c.previousBallot.Won(c.configuration()) &&
 		!c.foundersAgree(&c.previousBallot)
@@ -163,8 +161,8 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// delaysCommands reports whether this member leads, and must not append commands yet: see
-// group_identity.go and member_metadata.go.
+// delaysCommands reports whether this member leads a new group, and must not append commands yet:
+// its life is tentative, or it waits for the founders' schemas.
 func (c *Core) delaysCommands() bool {
 	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas
 }
@@ -219,8 +217,9 @@ func (c *Core) loneFounder() bool {
 }
 
 // meetsOldGroup reports whether a message of another group shows that this member should not have
-// founded its own: that group counts it as a member. A leader of revision 0 does not say whom it
-// counts. After an import it takes a leader: survivors of a lost quorum must not stop the repair.
+// founded its own: the other group counts it as a member. A leader of revision 0 does not say whom
+// it counts, so there the same origin is enough. If this member was imported from a backup, only a
+// leader's message counts: survivors of a lost quorum must not stop the repair.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false

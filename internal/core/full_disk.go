@@ -35,10 +35,10 @@ const (
 // room is how much more this member's log can take.
 type room struct {
 	reported   int64 // by the store, after the writes that were durable then
-	backlogged bool  // see full_disk.go
+	backlogged bool  // the backlog is beyond its limit, see checkBacklog
 	left       int64 // what was reported, or none while backlogged
 	unwritten  int64 // bytes of entries that are not durable yet
-	gathered   int64 // those of them that are in no write yet
+	gathered   int64 // the part of unwritten that is in no write yet
 	wanted     int64 // size of a command that was refused, until there is room for it; 0: none
 }
 
@@ -70,7 +70,7 @@ func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= 
 // refuses reports whether a command of the leader was refused, and would be now.
 func (r *room) refuses() bool { return r.wanted > 0 && !r.fits(r.wanted, reserveBytes) }
 
-// noteRefusal notes that a leader had no room for a command, unless there is once the writes in
+// noteRefusal records that a leader had no room for a command, unless there is once the writes in
 // flight are done.
 func (r *room) noteRefusal(bytes int64) {
 	if r.left < lowBytes+bytes {
@@ -78,7 +78,7 @@ func (r *room) noteRefusal(bytes int64) {
 	}
 }
 
-// setLeft notes the room that the store reports.
+// setLeft records the room that the store reports.
 func (r *room) setLeft(left int64) {
 	if r.reported, r.left = left, left; r.backlogged {
 		r.left = 0
@@ -146,10 +146,11 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntryRestore || e.Kind == raft.EntrySession
 }
 
-// Entries leave the log only once they are applied, and covered by a snapshot. If the state machine
-// hangs, or fails to save, they pile up. In a log that many groups share, one group would then fill
-// the disk of all. So there such a member has a bound, beyond which it acts as if its own disk were
-// full: it takes no commands, votes, and hands leadership over (full_disk.go).
+// The backlog: committed entries that can't be compacted yet. Entries leave the log only once they
+// are applied, and covered by a snapshot. If the state machine hangs, or fails to save, they pile
+// up. In a log that many groups share, one group would then fill the disk of all. So there such a
+// member has a bound, beyond which it acts as if its own disk were full: it takes no commands,
+// votes, and hands leadership over.
 
 // backlogLimit returns how many bytes of committed entries may wait for the state machine, or for a
 // snapshot that it has begun; 0: any number.
@@ -200,13 +201,13 @@ func (c *Core) checkBacklog() {
 	}
 }
 
-// hangsAtBound reports whether the backlog waits for a state machine that does nothing. A snapshot
-// would only empty the log for the next one.
+// hangsAtBound reports whether the backlog is at its limit because the state machine hangs. To
+// install a snapshot would then only empty the log for the next backlog.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }
 
-// Backlogged reports whether the log takes no commands because of that bound.
+// Backlogged reports whether the log takes no commands because the backlog is beyond its limit.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
 // Shed drops the trailing entries once, and those kept for older snapshots, because a shared log

@@ -66,7 +66,8 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 	return nil
 }
 
-// tentativeFrom returns the first entry of a life that may still give way to another; 0: none.
+// tentativeFrom returns the first entry of this member's life if the life is still tentative, so
+// that another may replace it; 0: it is not.
 func (c *Core) tentativeFrom() raft.Index {
 	life := c.life()
 	if life&lifeFounded == 0 {
@@ -102,8 +103,8 @@ func (c *Core) adoptLife() bool {
 
 // The identity in messages.
 
-// identify adds to a message who sends it. With a tentative life a member belongs to no group yet,
-// unless it asks others to join that life.
+// identify adds the identity of this member's group to a message. A member whose life is tentative
+// belongs to no group yet, so it names that life only when it leads or campaigns.
 func (c *Core) identify(m *raft.Message) {
 	conf, asks := c.configuration(), c.role == Leader
 	switch b := m.Body.(type) {
@@ -189,8 +190,8 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		(c.founded() || c.life() != 0)
 }
 
-// onHello notes that a follower did not take something without this leader's life. Between Hosts, a
-// Hello is also a prompt.
+// onHello plans a heartbeat for a follower that has asked for one. A follower does so when it has
+// refused a message that lacked the leader's life, and in a Host when its leader may be asleep.
 func (c *Core) onHello(from raft.PeerID) {
 	c.onPrompt(from)
 	if p := c.peer(from); p != nil {
@@ -248,7 +249,8 @@ func (c *Core) dropTentativeLife(m *raft.Message) {
 	}
 }
 
-// onMismatch tells a peer of another group so.
+// onMismatch handles a message from another group of the same name. It records the mismatch, and
+// tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
 		// With others like it, it would found a second group, unless somebody objects.
@@ -302,10 +304,10 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	return list
 }
 
-// A member of revision 0 drops the life when it repeats a configuration, as the leader or in a
-// snapshot. A later leader gives the group its former life back, or another one if its own log no
-// longer has the former. Then longer logs have two lives, with configurations that have none in
-// between.
+// A log with two lives. A member of revision 0 (see compatibility.go) drops the life when it
+// repeats a configuration, as the leader or in a snapshot. A later leader gives the group its
+// former life back, or another one if its own log no longer has the former. Then longer logs have
+// two lives, with configurations that have none in between.
 //
 // A member that replayed such a log would take the earlier life, and refuse its own group from then
 // on. It can't make an exception: after a restart, nothing tells it from a member of another group.
@@ -322,7 +324,7 @@ type lifeAt struct {
 	life  uint64
 }
 
-// recallLives notes the lives of the stored configurations that the snapshot covers. The tail
+// recallLives records the lives of the stored configurations that the snapshot covers. The tail
 // starts without them, but a follower may still be sent them.
 func (c *Core) recallLives(stored []raft.Entry) {
 	for _, e := range stored {

@@ -36,7 +36,8 @@ import (
 
 // The leader's side.
 
-// leaseEnd returns the time before which no other member can lead; 0: there is no lease.
+// leaseEnd returns the time before which no other member can lead; 0: there is no lease. It decides
+// every lease read: on the leader through [Readable], and for a follower in onReadIndex.
 func (c *Core) leaseEnd() time.Duration {
 	l := c.leading
 	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.lacksState() {
@@ -71,8 +72,8 @@ func (c *Core) leaseWanted() time.Duration {
 	return c.o.ElectionTimeout
 }
 
-// HoldLease tells a member whether work that only the leader may do wants a lease, although
-// Options.LeaseReads is off, and whether such work is being done now.
+// HoldLease tells a member about work that only the leader may do. Wanted: such work needs a lease,
+// even if Options.LeaseReads is off. Working: some of it is running now.
 func (c *Core) HoldLease(now time.Duration, wanted, working bool) {
 	c.advance(now)
 	if wanted && !c.leaseHeld && c.leading != nil {
@@ -87,9 +88,9 @@ func (c *Core) releaseLease() uint64 {
 	return c.leading.released
 }
 
-// awaitEndOfWork reports whether a transfer has to wait, so that the work of this leader can end
-// before that of the next one begins. It gives up the lease, which tells the work to end. Commands
-// wait, too, so that takes half an election timeout at most.
+// awaitEndOfWork reports whether a transfer has to wait for work that depends on this leader's
+// lease, which must end before that of the next leader begins. It gives up the lease, which tells
+// the work to end. Commands wait meanwhile, so the wait takes half an election timeout at most.
 func (c *Core) awaitEndOfWork(t *transfer) bool {
 	if !c.leaseInUse || t.askedAt != 0 {
 		return false
@@ -101,10 +102,11 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 	return c.now-t.releasedAt < c.times.endOfWork
 }
 
-// formerLease is for rounds that began before the election timeout last changed. A reply does not
-// say what was promised, and a round may be repeated with the new length. So the shortest counts.
+// formerLease is the length of the lease for rounds that began before the election timeout last
+// changed. A reply does not say which length it promises, and a round may be repeated with the new
+// length. So the shortest one counts.
 type formerLease struct {
-	round  uint64 // the last of them
+	round  uint64 // the last such round
 	length time.Duration
 }
 
@@ -155,8 +157,9 @@ func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	return leasePromise{term: hard.Term, until: until, forgottenUntil: until, longestUntil: until}
 }
 
-// promiseLease promises the leader the lease that it asks for, and reports whether the promise
-// holds after a restart, too. If not yet, it is binding all the same, and the next round counts.
+// promiseLease promises the lease that a heartbeat asks for, and reports whether the promise is
+// durable, so that it would outlast a restart. If not yet, it is binding all the same, and the
+// leader can count on it from the next round.
 func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	if b.Lease <= 0 || b.Lease > maxLease {
 		return false
@@ -203,8 +206,9 @@ func (c *Core) outstandingLease() time.Duration {
 	return 0
 }
 
-// promisedVote reports whether a promise forbids this member to vote in the given term. The round
-// up to which the leader of the term before has released its followers is 0 if it has not.
+// promisedVote reports whether a lease promise forbids this member to vote or campaign in the given
+// term. Released is the round up to which the leader of the term before has released its followers;
+// 0: it has not.
 func (c *Core) promisedVote(term raft.Term, released uint64) bool {
 	p := &c.promised
 	if c.now >= p.until {
@@ -239,19 +243,21 @@ func (c *Core) learnFresh(f Fresh) {
 	}
 }
 
-// clockReading returns the present time for [message.HeartbeatReply]. The number that it is added
-// to is new with each start, so the leader can't return a time of an earlier life.
+// clockReading returns the present time for [message.HeartbeatReply]. It is offset by a number that
+// is new with each start, so a time that the leader returns from before a restart is not taken for
+// a recent one.
 func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.Sender }
 
-// learnFreshness reads what the leader has returned.
+// learnFreshness takes a clock reading of this member that the leader has returned, with the commit
+// index that belongs to it.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.Sender), f.Index})
 	}
 }
 
-// freshnessRound is the question, on behalf of all followers, what was committed when a round of
-// heartbeats began.
+// freshnessRound is a round of heartbeats by which a leader finds out, on behalf of all followers,
+// what was committed when the round began.
 type freshnessRound struct {
 	round uint64 // 0: none is open
 	index raft.Index
@@ -269,7 +275,7 @@ func (c *Core) beginFreshnessRound() {
 	}
 }
 
-// endFreshnessRound notes what a quorum has confirmed by answering a round.
+// endFreshnessRound records what a quorum has confirmed by answering a round.
 func (c *Core) endFreshnessRound(answered uint64) {
 	l := c.leading
 	if !c.box.OwnTermCommitted() {

@@ -25,7 +25,8 @@ import (
 // apply, it refuses a new voter that runs too old a version, and it sends no snapshot while its own
 // state has diverged.
 
-// report follows the answer to a heartbeat. Reads may cause many of those, so it has its own pace.
+// report sends the leader this member's metadata, if the configuration lacks some of it. It follows
+// the answer to a heartbeat. Reads may cause many heartbeats, so reports have their own pace.
 func (c *Core) report(round uint64) {
 	conf := c.configuration()
 	c.metadata.RequestRecheck(conf, c.applied, c.wasCurrent && !c.needsReplay())
@@ -73,16 +74,17 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	return p.report
 }
 
-// reviewDue reports whether this member leads, and has begun a round that calls for a review. A
-// group has a life once all its members have understood revision 1; a member that goes back after
-// that ignores the notes.
+// reviewDue reports whether this member leads, and it is time to compare the reports with the
+// metadata in the configuration. That needs a group with a life, which it gets once all its members
+// have understood revision 1. A member that goes back to revision 0 after that ignores the
+// metadata.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
 		c.revision() != envelope.Revision0
 }
 
-// reviewMetadata appends a configuration with new notes, if there are any.
+// reviewMetadata appends a configuration with new metadata, if the reports have any.
 func (c *Core) reviewMetadata() {
 	if !c.reviewDue() {
 		return
@@ -186,10 +188,10 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 		"nothing was changed", raft.ErrVersion, conf.Version, j.peer.ID, runs)
 }
 
-// A member's schema says which commands its program can decode. The core does not look into it. It
-// notes the schemas in the configuration, and lets Options.CheckCommand compare each command with
-// them. A member counts with the schema that it has last reported, also while it is down. One that
-// has never reported a schema holds nothing back.
+// Schemas. A member's schema says which commands its program can decode. The core does not look
+// into it. It records the schemas in the configuration, and lets Options.CheckCommand compare each
+// command with them. A member counts with the schema that it has last reported, also while it is
+// down. One that has never reported a schema holds nothing back.
 // docs/internals/decisions/0016-notes-in-the-configuration.md has the reasons.
 
 // ownSchema returns the schema that this member makes known in a configuration; empty: none.
@@ -201,11 +203,11 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 	return c.o.Schema
 }
 
-// schemaNews returns this member's schema if its leader should note that now; else it is empty.
+// schemaNews returns this member's schema if its leader should record it now; else it is empty.
 //
 // A member first applies what was committed when it came. If its program fails on that, it must not
-// hold back the commands of the others. And a leader of an earlier release would never note a
-// schema: one that does has its own in the first entry of its term.
+// hold back the commands of the others. And a leader of an earlier release would never record a
+// schema: a leader that does has its own in the first entry of its term.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -253,15 +255,16 @@ func (c *Core) owesSchema(p *follower) bool {
 	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == ""
 }
 
-// openSchemas says in the first entry of a term whether this leader notes schemas. It replaces none
-// of its own yet, because it may not have applied its log.
+// openSchemas shows in the first entry of a term whether this leader records schemas, by having one
+// for itself. It does not yet replace a schema that it had before, because it may not have applied
+// its log.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
 	}
 }
 
-// hasSchemaNews reports whether this leader knows of a schema that is not noted.
+// hasSchemaNews reports whether this leader knows of a schema that is not recorded.
 func (c *Core) hasSchemaNews() bool {
 	return c.schemaNews() != "" ||
 		slices.ContainsFunc(c.leading.peers, func(p *follower) bool { return p.schema != "" })
@@ -371,19 +374,20 @@ func (c *Core) scheduledComparison() time.Duration {
 	return last + min(c.o.VerifyInterval, never-last)
 }
 
-// verificationDue reports whether that time has come, and this member may ask.
+// verificationDue reports whether the schedule calls for a comparison now, and this member may ask
+// for one.
 func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// A member whose state has diverged may have to lead (stand_in.go). Its log is sound, so it sends
-// entries. But it offers no snapshot: the receiver would get the wrong state, and the two would
-// outvote the member that is right. A peer that needs one waits for another leader. There is a
-// voter that could be that leader, because a majority has stored what any snapshot covers, and only
-// a minority can be named as diverged.
+// Divergence. A member whose state has diverged may have to lead (stand_in.go). Its log is sound,
+// so it sends entries. But it offers no snapshot: the receiver would get the wrong state, and the
+// two would outvote the member that is right. A peer that needs one waits for another leader. There
+// is a voter that could be that leader, because a majority has stored what any snapshot covers, and
+// only a minority can be named as diverged.
 //
-// The snapshots that it took while it was named stay suspect when the finding ends, so it takes
-// another. The finding is in the configuration, so all of this holds after a restart.
+// The snapshots that it took while it was named as diverged stay suspect afterwards, so it takes
+// another. The configuration names the diverged members, so all of this holds after a restart.
 
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
@@ -399,8 +403,8 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// divergenceEnd returns the configuration that has ended the last finding about this leader's
-// state; 0: the log has no such finding.
+// divergenceEnd returns the index of the configuration that has last cleared this leader after it
+// was named as diverged. It is 0 if the log never names it, and noSnapshot while it is still named.
 func (c *Core) divergenceEnd() raft.Index {
 	conf, known := c.configuration(), &c.divergence
 	if known.term != c.term() || known.configuration != conf.Index {
@@ -418,7 +422,7 @@ func (c *Core) divergenceEnd() raft.Index {
 // firstToOffer returns the entry that a snapshot must cover before this leader may offer it.
 func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.divergenceEnd()) }
 
-// withdrawOffer ends an install that began before this leader was named.
+// withdrawOffer ends a follower's install of a snapshot that may have this leader's diverged state.
 func (c *Core) withdrawOffer(p *follower) {
 	if p.State == replicator.Snapshot && p.Installing.Last.Index < c.divergenceEnd() {
 		p.Retreat(p.Next)

@@ -44,7 +44,8 @@ type Options struct {
 	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
 	// While it has no data, its vote counts in a first election only if every voter agrees.
 	NeverFounds bool
-	// StrictMembership: a member with data believes no stranger, see unknown_peers.go.
+	// StrictMembership: a member with data accepts no unconfirmed leader or candidate, see
+	// unknown_peers.go.
 	StrictMembership bool
 
 	Version        uint32            // of the state machine, see package metadata
@@ -56,7 +57,7 @@ type Options struct {
 	// version. It is a pure function, and is set together with Schema.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
 
-	LeaseReads bool    // ask for the lease on which reads without a message rest, see lease_reads.go
+	LeaseReads bool    // ask followers for a lease, so that reads need no message: lease_reads.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
 
 	Seed   uint64 // of the election jitter
@@ -149,8 +150,8 @@ type times struct {
 	// slot separates two followers that ask for pre-votes. It covers an election on a local network,
 	// so the second one rarely has to ask.
 	slot time.Duration
-	// headStart is how long a handicapped follower leaves a suspected leader's place to others: enough
-	// for an election on any link that suits the election timeout.
+	// headStart is how long a follower that is not fit leaves a suspected leader's place to others:
+	// enough for an election on any link that suits the election timeout.
 	headStart time.Duration
 	// removedPause replaces the election timeout once a voter has said that this member was removed.
 	// It keeps asking, because that voter may be behind.
@@ -171,14 +172,15 @@ type times struct {
 	// diskStall is the age of a write that keeps a member from challenging a leader. It is short,
 	// because a candidacy begins with a write, and the group has no leader until that is durable.
 	diskStall time.Duration
-	// applyStall is the same for a call of the state machine, which an election does not wait for.
+	// applyStall is the age of a call of the state machine that keeps a member from challenging a
+	// leader. It is longer than diskStall, because an election does not wait for that call.
 	applyStall time.Duration
 
 	// blocked is how long a leader with work may go without progress before it invites a successor.
 	// It is long, because a stall often hits all members alike.
 	blocked time.Duration
-	// blockedInvited is the same for the first entry of a leader that was asked to take over. Its
-	// predecessor made progress, and can lead again.
+	// blockedInvited replaces blocked for the first entry of a leader that was asked to take over. It
+	// is shorter, because the predecessor made progress, and can lead again.
 	blockedInvited time.Duration
 
 	// responsive is how lately a successor must have answered. It tolerates one lost heartbeat.
@@ -186,7 +188,7 @@ type times struct {
 	// replayNotice is how long a member that replays lets an invitation wait. By then it has
 	// answered a heartbeat, so the leader knows.
 	replayNotice time.Duration
-	// endOfWork is how long a transfer waits for work that rests on the lease. The other half of the
+	// endOfWork is how long a transfer waits for work that depends on the lease. The other half of the
 	// transfer's time is for the election.
 	endOfWork time.Duration
 	// handover is how long the caller of a transfer waits to learn who leads next: until the election
@@ -204,7 +206,8 @@ type times struct {
 	// outsiderTerm must pass before a peer without a vote may end a term of this leader again. A peer
 	// that lies must not keep the group busy with elections.
 	outsiderTerm time.Duration
-	// saveAgain must pass before a follower may cause another snapshot, for the same reason.
+	// saveAgain must pass before a follower may cause another snapshot. A peer that lies must not keep
+	// the leader busy with snapshots.
 	saveAgain time.Duration
 
 	// mismatch is how long a peer of another group is reported after its last message. Without a
@@ -213,8 +216,8 @@ type times struct {
 	// recovery is how long a voter's word counts that the group was recovered. A member that is told
 	// that it was removed asks again within that time.
 	recovery time.Duration
-	// peerCheck is how long a member waits for the voters that it knows to say whether a stranger may
-	// lead. If they were there, they would have answered, or elected one of them.
+	// peerCheck is how long a member waits for the voters that it knows to say whether an unknown peer
+	// may lead. If they were there, they would have answered, or elected one of them.
 	peerCheck time.Duration
 	// search is how long a peer is silent before it is looked for at another address, and the time
 	// between attempts. A healthy group never dials an outdated address.
@@ -240,11 +243,11 @@ type times struct {
 	// less than catchUp, so that the error names the version.
 	joinerReport time.Duration
 
-	// relaxed separates the rounds of a leader for which the beat vouches. They still reveal lost
-	// entries, and carry reports.
+	// relaxed separates the rounds of a leader whose followers rely on the Host heartbeats. They still
+	// reveal lost entries, and carry reports.
 	relaxed time.Duration
-	// rest is the longest time between those rounds while every entry is acknowledged. It is less than
-	// forgotten, and half of what package health lets a state machine stall.
+	// rest is the longest time between the rounds of a resting leader. It is less than forgotten, and
+	// half of what package health lets a state machine stall.
 	rest time.Duration
 	// forgotten is how long a follower that has not agreed to sleep waits for a heartbeat that is due,
 	// before it asks for one. A few may be lost or late without causing more messages.

@@ -118,6 +118,6 @@ type Output struct {
 	Readable Readable
 
 	// OutcomeUnknown: of commands that were placed in this or an earlier term, above Committed, this
-	// member can no longer promise to learn whether they are committed. 0: there are none.
+	// member may never learn whether they are committed. 0: there are none.
 	OutcomeUnknown raft.Term
 }

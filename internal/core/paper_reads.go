@@ -19,8 +19,8 @@ import (
 // leader for the index. Rounds and questions are pipelined, see forwarding.go.
 type reads struct {
 	// On a leader:
-	waiting []read // for the next round
-	inRound []read // of heartbeats that was sent, oldest round first
+	waiting []read // reads that wait for the next round of heartbeats
+	inRound []read // reads whose round was sent, oldest round first
 	thrift  thrift
 
 	// On a follower. The two are kept apart, so that no read depends on clocks unless it says so.
@@ -42,7 +42,7 @@ func (c *Core) Read(now time.Duration, id uint64) {
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// LeaseRead is [Core.Read] for a read that may rest on a lease, and has found none in [Readable].
+// LeaseRead is [Core.Read] for a read that may depend on a lease, and has found none in [Readable].
 // If another member leads and has a lease, it answers without asking a quorum.
 func (c *Core) LeaseRead(now time.Duration, id uint64) {
 	c.advance(now)
@@ -134,7 +134,7 @@ func (c *Core) sendReadRound() {
 	c.readRoundSent()
 }
 
-// readRoundSent lets waiting reads rest on the heartbeat round that was just sent. They keep
+// readRoundSent lets waiting reads depend on the heartbeat round that was just sent. They keep
 // waiting until an entry of the leader's own term is committed: before that, the leader does not
 // know what is committed (§8).
 func (c *Core) readRoundSent() {
@@ -217,7 +217,7 @@ type questions struct {
 type question struct {
 	*message.ReadIndex
 	askedAt time.Duration // when it was first sent
-	reads   int           // that came between the question before and this one
+	reads   int           // how many reads came between the question before and this one
 }
 
 // nextAt returns when the next question may be sent.

@@ -40,7 +40,7 @@ type transfer struct {
 	askedAt time.Duration // when the target was last asked to campaign; 0: not yet
 	agreed  bool          // the target has this leader's pre-vote, and may win from now on
 
-	releasedAt time.Duration // when work that rests on the lease was told to end; 0: there was none
+	releasedAt time.Duration // when work that depends on the lease was told to end; 0: there was none
 }
 
 // transferring reports whether a transfer is in progress.
@@ -124,8 +124,8 @@ func (c *Core) mayLead(v raft.Peer) bool {
 	return v.ID != c.o.ID && c.ranking().letsLead(v.ID) && !c.voteStatus(v.ID).suspended()
 }
 
-// handOver is the end of a leader that is no longer a voter: the best of the others is to take over
-// at once.
+// handOver ends the leadership of a member that is no longer a voter. The best of the other voters
+// is asked to take over at once.
 func (c *Core) handOver() {
 	invariant.Check(c.configuration().Index <= c.box.Commit(),
 		"a removed leader leads until its removal is committed", uint64(c.configuration().Index))
@@ -270,7 +270,7 @@ func (c *Core) settleHandovers() {
 }
 
 // successor returns the voter with the highest merit, of those that answered lately; empty: there
-// is none. A leader that can't serve asks in turn all those that could.
+// is none. A leader that can't serve asks all those that could, one after the other.
 func (c *Core) successor() (id raft.PeerID) {
 	var best merit
 	var declined int

@@ -23,8 +23,7 @@ import (
 // them.
 
 // merit is how well a member would lead. It is the one order among members: it says who campaigns
-// first (fast_failover.go), which of two rivals waits (fast_failover.go), to whom a leader hands
-// over (paper_transfer.go), and whether it does so unasked (priorities.go).
+// first, which of two rivals waits, to whom a leader hands over, and whether it does so unasked.
 //
 // Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it,
 // only the answer to a rival's first request for a pre-vote.
@@ -48,7 +47,7 @@ func (m merit) precedes(o merit) bool {
 	return cmp.Or(cmp.Compare(o.log, m.log), cmp.Compare(m.tieBreak, o.tieBreak)) < 0
 }
 
-// ranking is the voters' merit as far as the configuration tells it, so all members agree on it.
+// ranking orders the voters by what the configuration says of them, so all members agree on it.
 type ranking struct {
 	*raft.Configuration
 	group raft.GroupID
@@ -56,7 +55,7 @@ type ranking struct {
 
 func (c *Core) ranking() ranking { return ranking{c.configuration(), c.o.Group} }
 
-// merit returns that of a member, if it is fit.
+// merit returns the merit of a member, assuming that it is fit.
 func (l ranking) merit(id raft.PeerID) merit {
 	p, _ := l.Peer(id)
 	return merit{priority: l.priority(p), tieBreak: l.tieBreak(id)}
@@ -65,8 +64,9 @@ func (l ranking) merit(id raft.PeerID) merit {
 // DefaultGroup is the name of a group that was given none.
 const DefaultGroup raft.GroupID = "default"
 
-// tieBreak is drawn from the group's name, so the groups of a process that fails spread over the
-// others. A group without a name has no others, and goes by its list of voters, as people expect.
+// tieBreak orders voters of equal merit. It depends on the group's name, so the leaderships of a
+// process that fails spread over the other processes. A group without a name is alone in its
+// process, and goes by its list of voters, as people expect.
 func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	if l.group == DefaultGroup {
 		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
@@ -110,7 +110,7 @@ func (l ranking) rank(m merit) (above int) {
 	return above
 }
 
-// lastRank is that of a member which comes after all voters that may lead.
+// lastRank is the rank of a member that comes after all voters that may lead.
 func (l ranking) lastRank() int { return l.rank(merit{fitness: barred}) }
 
 // followerMerit returns a follower's merit, as this leader sees it.
@@ -139,7 +139,7 @@ const (
 	barred            // it may not campaign
 )
 
-// fitness returns the worst handicap that this member has now.
+// fitness returns how fit this member is to lead now.
 func (c *Core) fitness() fitness {
 	switch {
 	case !c.electable():
@@ -168,18 +168,20 @@ func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.applyTarget.overdue, c.box.Commit())
 }
 
-// needsReplay reports whether this member replays, or will once it learns what is committed. The
-// first entry is never a command.
+// needsReplay reports whether this member's state machine is far behind its log, even if the member
+// does not know yet how much of the log is committed. The first entry is never a command.
 func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
-// peerReplays is replays for a follower. Only it knows what it was started with, and only the
-// leader what it has yet to receive. One that reports nothing counts as ready.
+// peerReplays reports whether a follower's state machine is far behind. Only the follower knows
+// which log it was started with, and only the leader what it has yet to receive, so both are asked.
+// A follower that reports nothing counts as ready.
 func (c *Core) peerReplays(p *follower) bool {
 	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.restedSince(p)
 }
 
-// applyTarget trails the commit index by one to two election timeouts. It begins at the end of the
-// log that a member starts with, because the age of those entries is not known.
+// applyTarget is the index that a state machine should have applied by now. It trails the commit
+// index by one to two election timeouts. It begins at the end of the log that a member starts with,
+// because the age of those entries is not known.
 type applyTarget struct {
 	overdue raft.Index // a state machine that keeps up has applied this, if it is committed
 	next    raft.Index // what is overdue from nextAt on
@@ -207,10 +209,10 @@ func (c *Core) stalled(d time.Duration) bool {
 // yieldEntries is how many entries the target may lack: commands wait while it receives them.
 const yieldEntries = 4096
 
-// yielding is what a member remembers of handing over to a higher priority.
+// yielding is what a member remembers of its attempts to hand over to a better leader.
 type yielding struct {
-	to       raft.PeerID   // the last target; empty: it is settled how that went
-	ledAt    time.Duration // when it began to lead; 0: not yet
+	to       raft.PeerID   // the last target; empty: the outcome of that attempt is known
+	ledAt    time.Duration // when the target began to lead; 0: not yet
 	pauses   backoff
 	notUntil time.Duration // when the next attempt may begin
 }
@@ -259,8 +261,8 @@ func (c *Core) noteSuccessor(leader raft.PeerID) {
 	}
 }
 
-// triesAnother notes that a voter did not take over. It reports whether this leader, which can't
-// serve, has not asked all others yet: then it asks the next one at once.
+// triesAnother records that a voter did not take over. It reports whether this leader asks another
+// voter at once, which it does if it can't serve and has not asked all of them yet.
 func (c *Core) triesAnother(p *follower) bool {
 	if !c.takesNoCommands() {
 		return false

@@ -35,16 +35,15 @@ const Never = never
 
 // hosted is what a member of a Host keeps in every role. It stays zero in any other member.
 type hosted struct {
-	// lag is how long work has lately waited in this process, or in that of a voter: see
-	// quiescence.go.
+	// lag is how long work has lately waited in this process, or in that of a voter.
 	lag     time.Duration
-	stalled bool // this process is, see [liveness.Self]
+	stalled bool // the shards or the disk of this process make no progress
 	cutOff  bool // there is no leader, and the processes of too many voters are down to elect one
-	begun   bool
+	begun   bool // ReadLinks has been called
 }
 
-// ReadLinks learns what the beat has found out. The owner calls it before the other inputs of a
-// turn.
+// ReadLinks learns from package liveness which processes are live. The owner calls it before the
+// other inputs of a turn.
 func (c *Core) ReadLinks(now time.Duration) {
 	links := c.o.Links
 	if links == nil {
@@ -71,6 +70,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	c.updateLiveness(links.TakeRecheck())
 }
 
+// updateLiveness applies what package liveness knows to this member's role. Recheck means that a
+// peer's Host seems not to know of its support with this member, which must then be confirmed.
 func (c *Core) updateLiveness(recheck bool) {
 	switch {
 	case c.leading != nil:
@@ -85,7 +86,7 @@ func (c *Core) updateLiveness(recheck bool) {
 }
 
 // updateCutOff keeps a process that is cut off from asking for votes in all its groups all the
-// time, and lets it ask as soon as that ends.
+// time, and lets it ask as soon as it reaches a quorum again.
 func (c *Core) updateCutOff() {
 	was, conf := c.hosted.cutOff, c.configuration()
 	c.hosted.cutOff = len(conf.Voters) > 0 &&
@@ -95,7 +96,8 @@ func (c *Core) updateCutOff() {
 	}
 }
 
-// flushLinks tells the beat whom this member depends on, and sets the timers that it still needs.
+// flushLinks tells package liveness which peers this member depends on, and sets the timers that
+// the member still needs.
 func (c *Core) flushLinks() {
 	if c.o.Links == nil {
 		return
@@ -103,7 +105,7 @@ func (c *Core) flushLinks() {
 	var stack [8]liveness.Watch
 	if c.o.Links.SetWatches(c.appendWatches(stack[:0])) {
 		c.updateLiveness(false)
-		c.o.Links.SetWatches(c.appendWatches(stack[:0])) // that may have ended a bond
+		c.o.Links.SetWatches(c.appendWatches(stack[:0])) // that may have ended the support
 	}
 	if c.leading != nil {
 		c.paceRounds()
@@ -133,7 +135,7 @@ func (c *Core) appendWatches(watches []liveness.Watch) []liveness.Watch {
 	return watches
 }
 
-// linksDeadline returns when a member of a Host needs a turn although its other timers rest.
+// linksDeadline returns when a member of a Host needs a turn although its other timers are stopped.
 func (c *Core) linksDeadline() time.Duration {
 	if c.o.Links == nil {
 		return never
@@ -150,7 +152,8 @@ func (c *Core) linksDeadline() time.Duration {
 	return at
 }
 
-// keepRevision extends a peer's word on what it understands: it has not been restarted.
+// keepRevision keeps the revision of a silent peer from expiring. Its Host is live, so it has not
+// been restarted with another release.
 func (c *Core) keepRevision(id raft.PeerID) {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id {
@@ -161,22 +164,22 @@ func (c *Core) keepRevision(id raft.PeerID) {
 
 // The follower's side of the support.
 
-// leaderSupport is a follower's side of its bond with the leader, see quiescence.go.
+// leaderSupport is a follower's side of the support between it and its leader.
 type leaderSupport struct {
-	run     uint32 // of the leader's Host; 0: there is no bond
-	round   uint64 // the newest one heard
-	recheck bool   // since then, that Host has seemed to lack the bond
+	run     uint32 // identifies the start of the leader's Host; 0: there is no support
+	round   uint64 // the newest round of heartbeats that was heard
+	recheck bool   // since that round, the leader's Host has seemed not to know of the support
 
-	agreed   bool       // to sleep, in that round
-	last     raft.Index // of the log at that time
-	promptAt time.Duration
+	agreed   bool          // this member has agreed to sleep, in that round
+	last     raft.Index    // the end of its log at that time
+	promptAt time.Duration // see promptDeadline
 
 	// The events of the leader's stream that were handled, or came before this member followed it.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
 
-// answerSupport makes or confirms the bond that a heartbeat offers, and returns the answer.
+// answerSupport begins or confirms the support that a heartbeat offers, and returns the answer.
 func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -187,7 +190,7 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
 		b.last, b.promptAt = c.tail.Last().Index, c.now
-		// An old heartbeat may be about a directory that this member had before.
+		// An old heartbeat may be about a data directory that this member had before.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
 			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
@@ -199,8 +202,8 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: b.agreed, LeaderLive: c.detector.hostLive}
 }
 
-// updateLeaderLiveness stops the failure detector while the beat vouches for the leader, and starts
-// it again when that ends.
+// updateLeaderLiveness stops the failure detector while the leader's Host is live and supports this
+// member, and starts it again when that ends.
 func (c *Core) updateLeaderLiveness(recheck bool) {
 	b, d, link := &c.support, &c.detector, c.o.Links.To(c.leader)
 	c.hosted.cutOff = false
@@ -219,7 +222,7 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 		}
 	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		if !link.Live(b.run) { // a doubt alone is usually about another group
+		if !link.Live(b.run) { // a recheck alone is usually about another group
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
@@ -259,12 +262,13 @@ func (c *Core) promptDeadline() time.Duration {
 	return never
 }
 
-// leaderGone reports whether the beat has given the leader up. Commands then wait for the next one:
-// once they are sent, their outcome would be unknown.
+// leaderGone reports whether the leader's Host has stopped being live. Commands then wait for the
+// next leader: once they are sent, their outcome would be unknown.
 func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }
 
-// promptVoters asks for a heartbeat, on behalf of a member that can't ask for votes. Its leader may
-// sleep. The voters may be of any release, so it asks what all of them understand.
+// promptVoters asks the voters for a heartbeat, on behalf of a member that has no leader and can't
+// ask for votes. Its leader may be asleep. The voters may be of any release, so it sends
+// AskMembers, which all of them understand.
 func (c *Core) promptVoters() {
 	if c.o.Links == nil || c.removed() {
 		return
@@ -290,33 +294,34 @@ func (c *Core) leftOut() bool {
 
 // The leader's side of the support.
 
-// followerSupport is a leader's side of its bond with a follower, see quiescence.go.
+// followerSupport is a leader's side of the support between it and a follower.
 type followerSupport struct {
-	run uint32 // of the follower's Host; 0: there is no bond
+	run uint32 // identifies the start of the follower's Host; 0: there is no support
 
 	// As of its last reply:
 	repliedAt       time.Duration
 	standalone      bool // it is in no Host
-	needsHeartbeats bool // it goes by this leader's heartbeats
+	needsHeartbeats bool // it runs its failure detector on this leader's heartbeats
 
-	unoffered uint64        // the last round in which it was offered no bond
-	askedAt   time.Duration // of the first heartbeat since that reply; 0: there was none
+	unoffered uint64        // the last round in which it was offered no support
+	askedAt   time.Duration // when the first heartbeat since its last reply was sent; 0: none
 	agreed    uint64        // the round in which it has agreed to sleep; 0: it has not
-	voidUpTo  uint64        // up to this round no agreement counts
-	settled   bool          // it has answered a later round than that
+	voidUpTo  uint64        // an agreement to sleep counts only in a later round than this
+	settled   bool          // it has answered a later round than voidUpTo
 
-	live         bool // by the beat
-	absent       bool // the group sleeps without it
-	probedAt     time.Duration
-	deliveringAt time.Duration
+	live         bool          // its Host is live, and has not restarted since the support began
+	absent       bool          // it is down or silent, so the group sleeps without it
+	probedAt     time.Duration // when it was last sent a heartbeat
+	deliveringAt time.Duration // the last progress of a large message to it that was counted
 }
 
-// voidAgreement makes the follower agree again, in a later round than the given one.
+// voidAgreement makes the follower agree to sleep again, in a later round than the given one.
 func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
 
-// offerSupport returns what the heartbeat that is being sent says of the bond.
+// offerSupport returns what a heartbeat to a follower offers: support, and sleep if the group is
+// idle.
 func (c *Core) offerSupport(p *follower) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -348,8 +353,8 @@ func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	c.updateFollowerLiveness(p, false)
 }
 
-// updateFollowerLiveness decides whether the beat vouches for a follower, or whether that is
-// absent.
+// updateFollowerLiveness records, from the heartbeats between Hosts, whether a follower's process
+// is live or absent. While it is live, those heartbeats count as its replies for check-quorum.
 func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	b, link := &p.support, c.o.Links.To(p.ID)
 	c.hosted.cutOff = false
@@ -360,7 +365,7 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// Only its own replies show that a voter keeps answering from a new directory.
+	// Only its own replies show that a voter keeps answering from a new data directory.
 	standsIn := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && standsIn && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
@@ -388,12 +393,12 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	if p.DiskFull != link.DiskFull { // no beat would correct its last reply
+	if p.DiskFull != link.DiskFull { // no Host heartbeat would correct its last reply
 		b.voidAgreement(c.leading.round)
 	}
 }
 
-// liveQuorum reports whether the beat vouches for a quorum of this leader.
+// liveQuorum reports whether this leader and its live followers are a quorum.
 func (c *Core) liveQuorum() bool {
 	return ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
 		p := c.peer(id)
@@ -413,7 +418,8 @@ func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	}
 }
 
-// allRelyOnHosts reports whether no follower that is there needs frequent heartbeats.
+// allRelyOnHosts reports whether every follower that is there relies on the Host heartbeats, so
+// that none needs frequent heartbeats from this leader.
 func (c *Core) allRelyOnHosts() bool {
 	return !slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		b := &p.support
@@ -422,7 +428,7 @@ func (c *Core) allRelyOnHosts() bool {
 	})
 }
 
-// answerPrompt answers promptVoters.
+// answerPrompt sends a heartbeat to an absent follower that has asked for one with promptVoters.
 func (c *Core) answerPrompt(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil && p.support.absent {
 		c.planHeartbeat(from)
@@ -444,11 +450,13 @@ func (c *Core) planHeartbeat(id raft.PeerID) {
 	}
 }
 
-// A leader in a Host that has had nothing to do for a while offers sleep with its heartbeats. Once
-// every follower has agreed or is absent, and the beat vouches for a quorum, it stops its timers.
+// Sleep. A leader in a Host that has had nothing to do for a while offers sleep with its
+// heartbeats. Once every follower has agreed or is absent, and a quorum is live, it stops its
+// timers.
 //
 // No input has to wake it. After every turn, paceRounds asks anew whether it may sleep. And the
-// followers need not be told that it is awake, because their trust never rested on its heartbeats.
+// followers need not be told that it is awake, because their trust never depended on its
+// heartbeats.
 
 // sleep is what a leader in a Host keeps.
 type sleep struct {
@@ -486,7 +494,8 @@ func (c *Core) busyLeading() bool {
 	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.leaseHeld || c.blocked()
 }
 
-// groupNeedsRounds reports whether this leader is about to change the configuration or its notes.
+// groupNeedsRounds reports whether this leader is about to change the configuration or its
+// metadata.
 func (c *Core) groupNeedsRounds() bool {
 	conf := c.configuration()
 	return conf.Joint() || !c.votes() ||
@@ -508,7 +517,7 @@ func (c *Core) offerSleep() {
 	c.noteRound()
 }
 
-// relaxed reports whether rare rounds are enough.
+// relaxed reports whether this leader may send its rounds of heartbeats less often than usual.
 func (c *Core) relaxed() bool {
 	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
 }
@@ -588,8 +597,8 @@ func (c *Core) verificationAt() time.Duration {
 	return never
 }
 
-// clockReviewAt returns when a sleeping leader looks at the beats for a clock that seems wrong. A
-// reply that was slow looks the same, and no other follows it.
+// clockReviewAt returns when a sleeping leader compares a clock that seems wrong with the Host
+// heartbeats. A reply that was merely slow looks like a wrong clock, and no other reply follows it.
 func (c *Core) clockReviewAt() time.Duration {
 	byReply := func(p *follower) bool {
 		return p.support.live && c.o.Links.To(p.ID).HeardAt <= p.support.repliedAt
@@ -634,23 +643,24 @@ func (c *Core) probeAt(p *follower) time.Duration {
 	}
 }
 
-// A group in a Host should cost by the write, not by the second. Once every entry is acknowledged,
-// a round repairs nothing: it only asks how far the followers have applied, and offers sleep. So
-// the leader rests, which means that it puts that round off until several writes share its cost.
+// Rest. A group in a Host should cost by the write, not by the second. Once every entry is
+// acknowledged, a round repairs nothing: it only asks how far the followers have applied, and
+// offers sleep. So the leader rests, which means that it puts that round off until several writes
+// share its cost.
 //
-// Followers are not told, and need not be. They go by the beat, and the longest rest ends before a
-// follower of any release would ask for a heartbeat.
+// Followers are not told, and need not be. They rely on the Host heartbeats, and the longest rest
+// ends before a follower of any release would ask for a heartbeat.
 
 // writesPerRound is how many writes a resting leader expects between two rounds. A group with more
 // than about eight writes in an election timeout never rests longer than times.relaxed.
 const writesPerRound = 4
 
-// rest is what a leader in a Host keeps for that.
+// rest is what a leader in a Host keeps to decide how long it may put off its next round.
 type rest struct {
-	pause  time.Duration // before the last commit
-	pauses peak          // of those that were short enough to be worth waiting for
+	pause  time.Duration // between the last two commits
+	pauses peak          // the recent peak of those pauses that were worth waiting for
 	until  time.Duration // when the next round is due if nothing else needs one
-	active bool          // nothing else did at the end of the last turn
+	active bool          // the leader rests: nothing needed a round at the end of the last turn
 
 	// The commit index at the last regular round, and at the one before. A member that keeps up has
 	// applied the older one.
@@ -711,9 +721,9 @@ func (c *Core) restedSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
 
-// When thousands of groups start or wake at once, messages wait in queues for longer than any
-// timeout of the protocol. Whatever is repeated then makes the queues longer still. So in a Host,
-// waits grow with the lag that the beat reports.
+// Overload. When thousands of groups start or wake at once, messages wait in queues for longer than
+// any timeout of the protocol. Whatever is repeated then makes the queues longer still. So in a
+// Host, waits grow with the lag that the Host heartbeats report.
 
 // lagMargin is how many queues an answer may wait in: a shard and a disk on either side.
 const lagMargin = 4
@@ -721,7 +731,7 @@ const lagMargin = 4
 // slack returns how much longer than usual an answer may take now.
 func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
 
-// timerSlack is slack for a timer, which may outlast the lag.
+// timerSlack is slack for a timer. It is bounded, because the timer may outlast the lag.
 func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }

@@ -17,7 +17,7 @@ type hosts struct {
 	*cluster
 	tables      map[raft.PeerID]*liveness.Table // nil: the process is down, or no Host
 	levels      map[raft.PeerID]liveness.Levels
-	drop        func(m *raft.Message) bool // of beats, too
+	drop        func(m *raft.Message) bool // of Host heartbeats, too
 	runs        uint32
 	sent, turns int // messages of the group; turns without one
 }

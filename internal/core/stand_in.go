@@ -27,8 +27,9 @@ import (
 // grants is a series of pre-votes from voters that may lead, during which none of them campaigned.
 type grants struct{ first, last time.Duration } // 0: there is none
 
-// noteRefusedCandidate is called when this member refuses its vote because its own log is longer.
-// That is a sign if it may not lead (NeverLeader, or it lacks state) and the candidate may.
+// noteRefusedCandidate is called when this member refuses a candidate because its own log is
+// longer. That is the first sign, if the candidate may lead and this member may not: it has the
+// priority NeverLeader, or lacks its state.
 func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	conf := c.configuration()
 	self, member := conf.Peer(c.o.ID)
@@ -45,9 +46,9 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 }
 
-// mustStandIn reports whether this member may campaign although it may not lead, because it has
-// seen a sign long enough ago. A voter that has not campaigned may just have been started, and
-// still wait for its turn.
+// mustStandIn reports whether this member campaigns although it normally may not lead, because it
+// has seen one of the two signs long enough ago. A voter that has not campaigned may just have been
+// started, and still wait for higher priorities.
 func (c *Core) mustStandIn() bool {
 	l := &c.leaderless
 	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
@@ -55,17 +56,18 @@ func (c *Core) mustStandIn() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife is how long a grant counts: beyond the next election timer, which lag makes longer.
+// grantLife is how long a granted pre-vote counts as a sign: beyond the next election timer, which
+// lag makes longer.
 func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSlack() }
 
-// lastPriorityDelay is how long the voters of the lowest rank defer to all others.
+// lastPriorityDelay is how long the voters of the lowest rank wait for all others.
 func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().lastRank()) * c.o.ElectionTimeout
 }
 
 // awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
 // keeps it from campaigning. A voter that has diverged does not offer its state unasked. Members of
-// other libraries have their own turns, so their silence says nothing.
+// other libraries have their own timers, so their silence says nothing.
 func (c *Core) awaitsCandidate() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -73,8 +75,8 @@ func (c *Core) awaitsCandidate() bool {
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
-// lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had its
-// turn. The answers elect nobody: see noteIdleVoter.
+// lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had the time
+// to campaign. The answers elect nobody: see noteIdleVoter.
 func (c *Core) lookForIdleVoters() {
 	if !c.awaitsCandidate() {
 		return
@@ -104,15 +106,15 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g.last = c.now
 }
 
-// noteGrantedCandidate takes that sign back when a voter that may lead campaigns after all, with
-// this member's pre-vote. If it does not win, this member would do no better.
+// noteGrantedCandidate forgets the second sign when a voter that may lead campaigns after all, with
+// this member's pre-vote. If that voter does not win, this member would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
 
-// askForStandIn is for a voter that may lead, but whose vote does not count because its
+// askForStandIn is for a voter that may lead, but whose vote does not count because its data
 // directory was replaced. Only a leader can give it its vote back, and if all others have priority
 // NeverLeader, nobody campaigns. So it asks for pre-votes as a candidate with an empty log. It is
 // refused, and that makes one of the others campaign: see noteRefusedCandidate. A voter that is

@@ -21,9 +21,9 @@ import (
 type Status struct {
 	Situation
 	Vote              raft.PeerID
-	Incarnation       uint64      // of this member's directory
+	Incarnation       uint64      // of this member's data directory
 	WasCurrent        bool        // since its start, the log has reached what a leader had committed
-	ChecksUnknownPeer bool        // since it last heard a leader, a stranger has asked to lead it
+	ChecksUnknownPeer bool        // since it last heard a leader, an unknown peer has asked to lead
 	AcceptedUnknown   raft.PeerID // the last such peer that was accepted without confirmation
 	Superseded        bool        // it has founded its group a second time, and met the first one
 	Relocated         []raft.Peer // members that answer at these addresses, not at the listed ones
@@ -58,9 +58,9 @@ type Status struct {
 	Blocked         error         // while leading: why it makes no progress; nil: it does
 	CachedBytes     int           // of entries in memory
 	DiskFull        bool          // this member's log has no room for commands
-	Backlogged      bool          // the reason is not the disk, see full_disk.go
+	Backlogged      bool          // the reason is the backlog, not the disk: see full_disk.go
 	Asleep          bool          // see [Core.Asleep]
-	LeaderLive      bool          // the beat vouches for the leader, so there is no timer
+	LeaderLive      bool          // the leader's Host is live, so there is no election timer
 
 	GivenUp          bool        // it has stopped for good, see forced_recovery.go
 	RecoveredWithout raft.PeerID // this voter says that the group was recovered without it
@@ -76,7 +76,7 @@ type PeerStatus struct {
 	InflightBytes int           // of entries in them
 	LastHeard     time.Duration // since its last answer
 	DiskFull      bool          // it takes no commands
-	Incarnation   uint64        // of the directory that it answers from; 0: not known
+	Incarnation   uint64        // of the data directory that it answers from; 0: not known
 	NoVote        bool          // its vote does not count now
 	LostLog       bool          // it lacks what it had acknowledged, and has not been told yet
 
@@ -141,9 +141,9 @@ func (c *Core) Status() Status {
 
 // The summary, which tells whether a new status is worth building.
 
-// Summary is the part of a [Status] that somebody must be told of, without allocating. While it is
-// calm and stays the same, only indexes, times and counts change in the status: nothing is worth an
-// event or a line in the log.
+// Summary is the part of a [Status] that somebody must be told of, and takes no allocation. While
+// it is stable and stays the same, only indexes, times and counts change in the status: nothing is
+// worth an event or a line in the log.
 type Summary struct {
 	// Stable: there is a leader, and nothing is wrong or under way that the other fields don't show.
 	// Without it they are zero.
@@ -152,7 +152,7 @@ type Summary struct {
 	Situation
 	LeaderAddr      string
 	Configuration   raft.Index
-	Committed       bool // that configuration is
+	Committed       bool // that configuration is committed
 	Snapshot        raft.Index
 	Refused         int
 	AcceptedUnknown raft.PeerID
@@ -161,7 +161,7 @@ type Summary struct {
 	Silent, Absent uint64
 }
 
-// Summary returns the outline of the present status.
+// Summary returns the summary of the present status.
 func (c *Core) Summary() Summary {
 	if !c.stable() {
 		return Summary{}
@@ -206,7 +206,7 @@ func (c *Core) stable() bool {
 			return false
 		}
 	}
-	const bits = 64 // of Outline.Silent
+	const bits = 64 // of Summary.Silent
 	return len(l.peers) <= bits && l.change == nil && l.transfer.until == 0 && !c.blocked()
 }
 

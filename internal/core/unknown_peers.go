@@ -104,7 +104,8 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
 
-// isUnknownPeer reports whether this member can tell who may lead it, and a peer is not among them.
+// isUnknownPeer reports whether this member can tell who the voters are, and a peer is not among
+// them.
 func (c *Core) isUnknownPeer(id raft.PeerID) bool {
 	conf := c.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
@@ -135,27 +136,27 @@ func (c *Core) refuse(from raft.PeerID, why string) bool {
 	return false
 }
 
-// A stranger is a peer that claims to lead, or asks for a vote, and that this member does not know
-// as a voter. It may be a removed member that lies, or a voter that was added while this member was
-// away. So this member asks the voters that it knows, and one of three things happens:
+// An unknown peer is one that claims to lead, or asks for a vote, and that this member does not
+// know as a voter. It may be a removed member that lies, or a voter that was added while this
+// member was away. So this member asks the voters that it knows, and one of three things happens:
 //
 //   - One of them has a newer configuration. Its voters count as voters here until the log has
-//     caught up, so the stranger is vouched for if it is one of them.
+//     caught up, which confirms the peer if it is one of them.
 //   - They disprove the claim: one of them follows a leader, or a quorum has nothing newer. Then
-//     the group does not need the stranger, and it stays refused.
-//   - Neither, for times.peerCheck. Then the stranger is believed, as Raft believes any candidate:
-//     it and this member may be the only majority that is left. Fewer than a quorum disprove
-//     nothing, because they may all have missed the same change.
+//     the group does not need the peer, and it stays refused.
+//   - Neither happens within times.peerCheck. Then the peer is accepted, as Raft accepts any
+//     candidate: it and this member may be the only majority that is left. Fewer than a quorum
+//     disprove nothing, because they may all have missed the same change.
 //
-// A recovered group never believes a stranger from before the recovery: see forced_recovery.go.
+// A recovered group never accepts an unknown peer from before the recovery: see forced_recovery.go.
 // With Options.StrictMembership the last case needs an operator, unless this member has nothing to
 // lose.
 
-// peerCheck is what has come of the questions about strangers since this member last heard a
-// leader, or their claims were last disproved.
+// peerCheck is the state of this member's questions about unknown peers. It starts over when a
+// leader is heard, and when their claims are disproved.
 type peerCheck struct {
 	asked    bool
-	waited   time.Duration // for answers, while strangers kept trying
+	waited   time.Duration // for answers, while unknown peers kept trying
 	answered []raft.PeerID // voters that have their data, and have sent their configuration
 }
 
@@ -182,8 +183,8 @@ func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
 	return c.configuration(), own
 }
 
-// acceptsUnknownPeer reports whether a stranger is believed although no known voter has vouched for
-// it.
+// acceptsUnknownPeer reports whether the known voters have not answered in time, so that a peer
+// outside the configuration may lead, or ask for a vote.
 func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	if c.peerCheck.waited < c.times.peerCheck || c.heardLately() || c.predatesRecovery(id) {
 		return false
@@ -194,8 +195,8 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
 }
 
-// neverVoted reports whether no configuration that this member holds lists its directory. While it
-// replays the log, its configuration names the voters of long ago, which may all be gone.
+// neverVoted reports whether no configuration that this member holds lists its incarnation. Such a
+// member may still be replaying the log, so its configuration may name the voters of long ago.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
 		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
@@ -215,8 +216,9 @@ func (c *Core) everVoter(id raft.PeerID) bool {
 	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
 
-// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If it is a stranger,
-// the known voters are asked about it. That goes on while it is believed: they may come back.
+// checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If the peer is
+// unknown, this member asks the known voters about it. It keeps asking after it has accepted the
+// peer, because they may come back.
 func (c *Core) checkUnknownPeer(m *raft.Message) {
 	if !c.isUnknownPeer(m.From) {
 		return
@@ -271,6 +273,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	}
 }
 
+// onMembers takes a peer's answer to askMembers.
 func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	if c.learnConfiguration(m.From, b) {
 		return
@@ -292,7 +295,8 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
-// countAnswer ends the doubt once the voters that have answered disprove the strangers' claims.
+// countAnswer counts a voter's answer, and ends the check once the answers disprove the claims of
+// unknown peers. Led says that the voter follows a leader.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	d := &c.peerCheck
 	newest, _ := c.newestKnown()

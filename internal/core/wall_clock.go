@@ -96,7 +96,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	c.clocks.Read(c.now, from, wall)
 }
 
-// keepHostReading replaces a peer's reading by that of its last beat.
+// keepHostReading replaces the reading of a peer's clock by the one in its last Host heartbeat.
 func (c *Core) keepHostReading(from raft.PeerID, link *liveness.Link) {
 	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
 		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))

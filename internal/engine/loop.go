@@ -19,7 +19,7 @@ type loop struct {
 	woken  []*Slot       // each at most once
 	since  time.Duration // when the first of them was woken
 	held   bool          // a goroutine has the right to give a turn
-	missed bool          // the loop's own has wanted it meanwhile
+	missed bool          // the loop's own goroutine has wanted that right meanwhile
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
@@ -74,7 +74,8 @@ func (l *loop) serve() {
 	}
 }
 
-// hold is for the loop's own goroutine. If it fails, that is woken again.
+// hold takes the right to give a turn, for the loop's own goroutine. If another one has it, the
+// loop is woken again afterwards.
 func (l *loop) hold() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +83,8 @@ func (l *loop) hold() bool {
 	return !l.missed
 }
 
-// borrow is for other goroutines. It fails if a turn is running or about to.
+// borrow takes the right to give a turn, for any other goroutine. It fails if a turn is running or
+// about to.
 func (l *loop) borrow() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -31,7 +31,7 @@ func (r *room) reserve(entries []raft.Entry) {
 	r.reserved.Add(int64(bytes))
 }
 
-// settle undoes promise, once the measured room accounts for the entries.
+// settle undoes reserve, once the measured room accounts for the entries.
 func (r *room) settle(bytes int64) {
 	if r.shared {
 		r.reserved.Add(-bytes)

@@ -35,7 +35,7 @@ type writer struct {
 	queued   shard.Batch[seated]
 	jobs     []func()      // each has a caller that waits
 	queuedAt time.Duration // of the first write in queued
-	batchAt  atomic.Int64  // likewise for batch; Never: it is empty
+	batchAt  atomic.Int64  // when the first write in batch was queued; Never: it is empty
 
 	syncs, writes atomic.Uint64
 

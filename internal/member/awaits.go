@@ -6,9 +6,9 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 )
 
-// Awaits says which news is worth a turn. Most finished writes of a leader change nothing, and
-// neither do most entries that were applied. Such news stays where it is, and the next turn takes
-// it.
+// Awaits says whether a finished write, or progress of the state machine, is worth a turn. Most
+// finished writes of a leader change nothing, and neither do most entries that were applied. Such
+// news stays where it is, and the next turn takes it.
 //
 // Invariant: whoever has news stores it and then asks; a turn calls All and then loads the news. So
 // either that turn sees the news, or the answer is yes, or the answer was given for the state in

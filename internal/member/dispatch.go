@@ -16,7 +16,7 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 		m.endTurn(o)
 		return false
 	}
-	m.Readable.Publish(&o.Readable) // these two first: a message may let another member lead
+	m.Readable.Publish(&o.Readable) // this and the tenure first: a message may let another member lead
 	m.updateTenure(o)
 	if m.hooks.Output != nil {
 		m.hooks.Output(o)

@@ -32,7 +32,7 @@ type Host interface {
 	Offer()
 	// MakeRoom takes a snapshot because the log needs room.
 	MakeRoom()
-	// MadeRoom notes that the member has dropped what it could, as [Inputs].Shed asked.
+	// MadeRoom records that the member has dropped what it could, as [Inputs].Shed asked.
 	MadeRoom(now time.Duration)
 
 	// SetTenure begins, renews or ends the tenure. When it returns, the work of a tenure that has
@@ -53,7 +53,7 @@ type Hooks struct {
 
 	// AdminAccepted sees a task before the core does, and may amend it.
 	AdminAccepted func(t AdminTask) AdminTask
-	// AdminStarted sees it afterwards.
+	// AdminStarted sees a task after the core has taken it.
 	AdminStarted func(now time.Duration, t AdminTask)
 	// AdminDecided sees the core's decisions before the callers do, and may amend them.
 	AdminDecided func(now time.Duration, changes []core.Changed, transfers []core.Transferred)

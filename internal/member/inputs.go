@@ -34,7 +34,7 @@ type Storage struct {
 	Installed  []InstallEnd
 }
 
-// AddSaved notes a durable snapshot of the member's own state.
+// AddSaved records a durable snapshot of the member's own state.
 func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 	if meta.Last.Index >= s.Saved.Last.Index {
 		s.Saved = meta
@@ -58,7 +58,7 @@ type Levels struct {
 type Verifying struct {
 	After  raft.Index     // a caller waits for a comparison at a later index
 	Digest message.Digest // the newest one, see [apply.Applier].Compare
-	// Paced: the member asks for a comparison only while it has one of its Host's Turns.
+	// Paced: the member asks for a comparison only while it has one of its Host's Permits.
 	Paced   bool
 	Permits int
 }
@@ -117,7 +117,7 @@ const (
 	Delivering
 )
 
-// AddStreamEvent notes an event after the messages that came before it.
+// AddStreamEvent records an event after the messages that came before it.
 func (in *Inputs[C]) AddStreamEvent(input StreamInput, peer raft.PeerID) {
 	in.Streams = append(in.Streams, StreamEvent{len(in.Messages), input, peer})
 }

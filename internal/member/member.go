@@ -37,9 +37,9 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	shortcuts core.Shortcuts // of this turn's last Take; zero: there was none since the last input
+	shortcuts core.Shortcuts // of this turn's last Take; zero: none since the last input
 	levels    Levels         // as the core knows them
-	applied   raft.Index     // likewise
+	applied   raft.Index     // as the core knows it
 	applying  apply.Work     // what the applier is to be given next
 
 	minApplyBytes, maxApplyBytes int // see TrimCache

@@ -75,7 +75,7 @@ func (g *readGroups) drain() (all []*Read) {
 	return all
 }
 
-// feedReads gives the core the reads of this turn, for it to confirm: those that may rest on a
+// feedReads gives the core the reads of this turn, for it to confirm: those that may depend on a
 // lease as one group, and the others as another.
 func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	all, leased := in.Reads, 0

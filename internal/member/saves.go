@@ -19,7 +19,7 @@ import (
 // it takes a snapshot, and reports the outcome with End.
 type SaveSchedule struct {
 	policy  snapshot.Policy
-	marks   bool // a snapshot is only a mark, unless somebody needs the state
+	marks   bool // the state machine is durable, so a snapshot need not contain the state
 	rand    *rand.Rand
 	applied raft.Index
 	bytes   int64 // of the entries that were applied since the start
@@ -40,7 +40,7 @@ type SaveSchedule struct {
 
 	wanted need          // what the next snapshot must have
 	taking need          // what the one being taken has, or the last one had
-	noMark time.Duration // until then the policy wants no mark; 0: it may
+	noMark time.Duration // until then the policy wants no snapshot without the state
 	// Another member has asked since the last Next, and may need the state until then.
 	offered     bool
 	neededUntil time.Duration
@@ -52,7 +52,8 @@ type SaveSchedule struct {
 	restoreSince time.Duration
 }
 
-// need is who needs a snapshot that has the state, and not only a mark.
+// need says who needs a snapshot that contains the state. A mark is not enough for them: that is a
+// snapshot of a durable state machine which only names the index that the state has reached.
 type need struct {
 	caller bool // a caller, who waits for it
 	member bool // another member, which learns of it later
@@ -105,7 +106,7 @@ func NewSaveSchedule(
 	return s
 }
 
-// Covered notes that a snapshot is durable, whether it was taken here or installed. Bytes is what
+// Covered records that a snapshot is durable, whether it was taken here or installed. Bytes is what
 // the applier had counted at its last index; 0: unknown.
 func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, bytes int64) {
 	if newest.Last.Index < s.covered {
@@ -153,7 +154,7 @@ func (s *SaveSchedule) interval() time.Duration {
 	return max(minSaveInterval, time.Duration(s.newestBytes/quietBytesPerSecond)*time.Second)
 }
 
-// Applied notes the last index that was applied, and the bytes of all entries applied since the
+// Applied records the last index that was applied, and the bytes of all entries applied since the
 // start.
 func (s *SaveSchedule) Applied(i raft.Index, bytes int64) { s.applied, s.bytes = i, bytes }
 
@@ -254,8 +255,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since returns the size of the entries that were applied after a cut, and whether its snapshot is
-// overdue: the log is long enough for the next one, or see [SaveSchedule.Replace].
+// Since returns the size of the entries that were applied after a pinned state, and whether the
+// snapshot of that state is overdue: the log is long enough for the next one, or the newest one is
+// damaged.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||

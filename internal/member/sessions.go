@@ -81,7 +81,7 @@ func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	return n.last, n.answered, true
 }
 
-// Answered notes that a command won't be repeated. It reports whether there is room for more.
+// Answered records that a command won't be repeated. It reports whether there is room for more.
 func (n *Numbers) Answered(number uint64) (room bool) {
 	if n.later == nil {
 		n.later = map[uint64]bool{}

@@ -19,7 +19,7 @@ type Tenure struct {
 
 // tenure is what a member knows about its Tenure.
 type tenure struct {
-	told  Tenure     // to the host
+	told  Tenure     // what the host was last told
 	term  raft.Term  // the last one in which it had a lease
 	after raft.Index // what was committed when it first had one in that term
 }

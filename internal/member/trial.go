@@ -9,7 +9,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Trial is what a host provides for an [apply.Trial]. The applier waits for each step.
+// Trial is what a host provides for an [apply.Trial], in which one member restores a backup to find
+// out whether it is readable. The applier waits for each step.
 type Trial struct {
 	Store snapshot.Store
 	// Save takes a snapshot of the present state. With [raft.ErrBusy] the trial is postponed.
@@ -20,11 +21,13 @@ type Trial struct {
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 
-// ErrNotTried is the verdict on a backup if there would have been no way back from trying it.
+// ErrNotTried means that a backup was not tried, because this member could not have returned to its
+// own state afterwards.
 var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
 	"and that failed")
 
-// Try returns the verdict on a backup; nil: there is none, and the sender asks again.
+// Try tries a backup on this member's state machine, and returns whether it is readable; nil: that
+// is not known yet, and the sender asks again.
 func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	if v := t.Check(backup); v != nil {
 		return v

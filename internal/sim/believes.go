@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assurance is when a member last learned that its group can do without strangers. The simulator
-// keeps that itself, so that it does not go by the code under test.
+// assurance is when a member last learned that its group can do without unknown peers. The
+// simulator keeps that itself, so that it does not go by the code under test.
 type assurance struct {
 	ledAt      time.Duration                 // it started, led, or heard its leader or a follower
 	answeredAt map[raft.PeerID]time.Duration // of each voter's last answer; never ranged over
@@ -37,8 +37,8 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has been assured within the time of doubt, which is four
-// election timeouts by a clock that may be fast.
+// assured reports whether the member has been assured within the time of a check on an unknown
+// peer, which is four election timeouts by a clock that may be fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||

@@ -9,7 +9,8 @@
 // read on every member, and agree to the last byte, all within a time that is computed from what
 // the seed drew.
 //
-// A further phase runs several such groups on hosts, which share a shard, a beat and a log.
+// A further phase runs several such groups on hosts, which share a shard, a liveness table and a
+// log.
 //
 // After every step of a member, package checkers tests the invariants of
 // docs/internals/INVARIANTS.md.

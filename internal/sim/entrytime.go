@@ -27,7 +27,7 @@ func (c *ceiling) covers(now time.Duration, t time.Time) bool {
 	return !t.After(c.atStart.Add(fastest(now)))
 }
 
-// checkEntryTimes requires that another machine's clock, or an earlier entry, vouches for the time
+// checkEntryTimes requires that another machine's clock, or an earlier entry, confirms the time
 // of each entry that a member writes as the leader of several voters.
 func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c

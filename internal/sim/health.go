@@ -91,7 +91,7 @@ func (c *Cluster) brokenFor(l, m *member) bool {
 
 func blames(v *health.Verdict, id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f health.Finding) bool {
-		return f.Member == id && f.Kind != health.Mismatched // that one is about strangers, see I40
+		return f.Member == id && f.Kind != health.Mismatched // that is about other groups, see I40
 	})
 }
 

@@ -17,7 +17,8 @@ import (
 )
 
 // host is a machine with a member of each group. They share its process, clocks, log and
-// connections. The shard, the beat and the log are those of node.Host; its goroutines are events.
+// connections. The shard, the liveness table and the log are those of node.Host; its goroutines are
+// events.
 type host struct {
 	s             *site
 	index         int
@@ -26,7 +27,7 @@ type host struct {
 	volume        *storage.Volume
 	connections   []connection // to each host
 	livenessLinks []*link      // likewise
-	sleepless     bool         // it exchanges no beats, like a process that calls node.Start
+	sleepless     bool         // it has no Host heartbeats, like a process that calls node.Start
 	life          uint64       // rises with each boot and each crash
 	process
 }
@@ -41,7 +42,7 @@ type process struct {
 	heard          map[raft.PeerID]lastHeartbeat // for the checkers; looked up, never ranged over
 
 	turnAt, livenessAt time.Duration // the virtual times of the two timers; 0: not set
-	stuck              bool          // the shard takes no turns, while the beat goes on
+	stuck              bool          // the shard takes no turns, while heartbeats go on
 	paused             bool
 	resumeAt           time.Duration
 	deferred           []func() // events that came while it was paused
@@ -200,7 +201,8 @@ func (h *host) pause(d time.Duration) {
 	})
 }
 
-// resume ends a pause. Timers and beats may come before or after the messages of the groups.
+// resume ends a pause. Timers and Host heartbeats may come before or after the messages of the
+// groups.
 func (h *host) resume() {
 	late := time.Duration(h.draw.Pick(2)) * time.Microsecond
 	for _, f := range h.deferred {
@@ -240,7 +242,7 @@ func (h *host) turn() {
 	h.armTurn()
 }
 
-// tick sends the beats that are due, and wakes the groups that the beat names.
+// tick sends the Host heartbeats that are due, and wakes the groups that the liveness table names.
 func (h *host) tick() {
 	now, wall := h.clock(), h.timekeeper().wallClock()
 	for _, m := range h.members {
@@ -261,7 +263,7 @@ func (h *host) tick() {
 	h.armLiveness()
 }
 
-// send encodes a beat or a message of a group, and puts it on its link.
+// send encodes a Host heartbeat or a message of a group, and puts it on its link.
 func (h *host) send(addr string, msg *raft.Message) {
 	to := h.s.first().memberAt(addr).host
 	if h.s.loses != nil && h.s.loses(msg) {
@@ -293,7 +295,8 @@ func (h *host) receiveHeartbeat(data []byte) {
 	}
 }
 
-// streamEnded reports the end of a peer's connection to the beat or, without one, to each member.
+// streamEnded reports the end of a peer's connection to the liveness table or, without one, to each
+// member.
 func (h *host) streamEnded(
 	peer *member, toLiveness func(*liveness.Table, time.Duration, raft.PeerID),
 	toCore decide.StreamInput,

@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// tenancy is a member's place on a host.
-type tenancy struct {
+// placement is a member's place on a host.
+type placement struct {
 	host  *host        // nil: the member has a machine of its own
 	label raft.GroupID // its group, for the trace
 	seat  *shard.Seat[*member]
@@ -44,7 +44,7 @@ const (
 	skipsAnIndex     // in a write
 )
 
-// takeSeat gives a member that starts its place in the shard and in the beat.
+// takeSeat gives a member that starts its place in the shard and in the liveness table.
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
 	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) { // it knows whom to expect
@@ -65,7 +65,7 @@ func (m *member) leaveSeat() {
 	if m.links != nil {
 		m.links.Close()
 	}
-	m.tenancy = tenancy{host: m.host, label: m.label}
+	m.placement = tenancy{host: m.host, label: m.label}
 }
 
 // Turn implements shard.Member.

@@ -20,7 +20,7 @@ type site struct {
 	counts   map[string]int
 
 	out   []*member                // those that an outage has hit
-	loses func(*raft.Message) bool // which messages and beats are lost; scripts may set it
+	loses func(*raft.Message) bool // which messages and Host heartbeats are lost; scripts may set it
 }
 
 // hosts is the last phase of a seed: other machines, each with a member of several groups.

@@ -53,17 +53,17 @@ func (m *member) checkLease() {
 	}
 }
 
-// lastHeartbeat is the newest beat of a peer.
+// lastHeartbeat is the newest Host heartbeat of a peer.
 type lastHeartbeat struct {
 	message.HostHeartbeat
 	goodUntil time.Duration // it rules out silence; 0: the peer is stalled, or does not hear this host
-	// Runs have no order. So a late beat of an ended process may pass for a restart, until it is
+	// Runs have no order. So a late heartbeat of an ended process may pass for a restart, until it is
 	// followed by silence.
 	ghostUntil time.Duration
 }
 
-// noteHeartbeat extends I34 to followers that go by the beat: it counts as a heartbeat of their
-// leader.
+// noteHeartbeat extends I34 to followers that rely on Host heartbeats: each counts as a heartbeat
+// of their leader.
 func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
@@ -179,7 +179,7 @@ func (s *site) settle() {
 func (s *site) awaitSleep(groups []*Cluster) {
 	s.await(catchesUp, 3*notice, groups, s.lags)
 	s.await(fallsSilent, 3*notice, groups, func(g *Cluster) string {
-		return cmp.Or(s.lags(g), s.stirs(g))
+		return cmp.Or(s.lags(g), s.staysAwake(g))
 	})
 }
 
@@ -201,9 +201,9 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// stirs says which working member is awake, has written to another in the last two election
+// staysAwake says which working member is awake, has written to another in the last two election
 // timeouts, or has a timer although nobody is out. A member that can't sleep keeps its group awake.
-func (s *site) stirs(g *Cluster) string {
+func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")

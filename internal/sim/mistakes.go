@@ -42,7 +42,7 @@ func (c *Cluster) mixesReleases() bool {
 }
 
 // labels returns those of a member that starts now. In one seed of eight each start has new ones,
-// so that configurations with notes come between all other entries.
+// so that configurations with metadata come between all other entries.
 func (m *member) labels() map[string]string {
 	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil

@@ -25,7 +25,7 @@ var claimMutants = []mutant{
 		{"blocked() bool { return c.blockedBy() != nil }", "blocked() bool { return false }"}}},
 	{"a late rejection is mistaken for a lost log", "replicator/progress.go", [][2]string{
 		{"if probe == 0 || probe < p.firstProbe || probe > p.lastProbe {", "if false {"}}},
-	{"repeated promises pile up", "internal/core/figure2_servers.go", [][2]string{
+	{"repeated answers pile up", "internal/core/figure2_servers.go", [][2]string{
 		{"case old.msg.To != to:", "case true:"}}},
 	{"members of the group are reported as members of another", "internal/core/group_identity.go",
 		[][2]string{

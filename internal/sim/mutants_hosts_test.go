@@ -1,6 +1,6 @@
 package sim
 
-// hostScripted are defects of sleep, the beat, the shard and the shared log. The seeds of
+// hostScripted are defects of sleep, liveness, the shard and the shared log. The seeds of
 // TestScenarioHosts find them, or the scenarios on hosts.
 var hostScripted = []mutant{
 	{"on a host, a hung state machine keeps every entry", "internal/core/full_disk.go", [][2]string{
@@ -16,7 +16,7 @@ var hostScripted = []mutant{
 	{"on a host, a member compares states out of turn", "internal/core/member_metadata.go",
 		[][2]string{
 			{"c.metadata.Defer(waits)", ""}}},
-	{"on a host, the beat confirms a read", "internal/core/quiescence.go", [][2]string{
+	{"on a host, liveness confirms a read", "internal/core/quiescence.go", [][2]string{
 		{"\tslept, rested :=",
 			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
 	{"on a host, each write puts off the next round", "internal/core/quiescence.go", [][2]string{
@@ -39,7 +39,7 @@ var hostScripted = []mutant{
 		{"return c.o.Links != nil && c.leading.sleep", "return false && c.leading.sleep"}}},
 	{"on a host, the commit index is announced twice", "internal/core/fast_paths.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
-	{"on a host, the beat acknowledges entries", "internal/core/quiescence.go", [][2]string{
+	{"on a host, liveness acknowledges entries", "internal/core/quiescence.go", [][2]string{
 		{"\tc.keepRevision(p.ID)\n",
 			"\tc.keepRevision(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
 	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
@@ -69,21 +69,22 @@ var hostScripted = []mutant{
 			{"case round < c.support.round:", "case false:"}}},
 	{"on a host, a former learner keeps asking", "internal/core/quiescence.go", [][2]string{
 		{"return !member && !c.electable()", "return !member && false"}}},
-	{"on a host, a beat counts that can't be answered", "internal/core/liveness/peer.go", [][2]string{
-		{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
+	{"on a host, a heartbeat counts that can't be answered", "internal/core/liveness/peer.go",
+		[][2]string{
+			{`case b.Addr == "" && p.addr == "":`, "case false:"}}},
 	{"on a host, a leader sleeps on a report of a full disk", "internal/core/quiescence.go",
 		[][2]string{
 			{"if p.DiskFull != link.DiskFull {", "if false {"}}},
 	{"on a host, a hung disk puts off every doubt", "internal/core/liveness/digest.go", [][2]string{
 		{"if !t.Self().Stalled {", "if true {"}}},
-	{"on a host, a member that ends keeps its bonds", "internal/core/liveness/links.go", [][2]string{
+	{"on a host, a member that ends keeps its support", "internal/core/liveness/links.go", [][2]string{
 		{"\tl.SetWatches(nil)\n", ""}}},
 	{"on a host, a silent peer is never given up", "internal/core/liveness/peer.go", [][2]string{
 		{"if p.heard && t.now >= p.silentAt {", "if p.silentAt = t.now + time.Minute; false {"}}},
 	{"on a host, a link is up although the peer is deaf",
 		"internal/core/liveness/peer.go", [][2]string{
 			{" && p.last.Hears == t.o.Run", ""}}},
-	{"on a host, the beat ignores a hung disk", "internal/core/liveness/table.go", [][2]string{
+	{"on a host, liveness ignores a hung disk", "internal/core/liveness/table.go", [][2]string{
 		{"Stalled: stalled,", "Stalled: stalled && false,"}}},
 	{"on a host, all groups wake at once", "internal/core/liveness/wake.go", [][2]string{
 		{"n := min(w.batch, len(w.queue))", "n := len(w.queue)"}}},

@@ -25,13 +25,13 @@ var identityScripted = []mutant{
 		[][2]string{{" || c.acceptsUnknownPeer(id)", ""}}},
 	{"a majority waits for voters that are gone", "internal/core/unknown_peers.go", [][2]string{
 		{"return !c.o.StrictMembership || ", "return "}}},
-	{"a strict member believes a stranger", "internal/core/unknown_peers.go", [][2]string{
+	{"a strict member accepts an unknown peer", "internal/core/unknown_peers.go", [][2]string{
 		{"return !c.o.StrictMembership || ", "return true || "}}},
 	{"a minority that has missed a change disproves it", "internal/core/unknown_peers.go",
 		[][2]string{{"if led || ballotbox.Agreed(", "if true || ballotbox.Agreed("}}},
-	{"a stranger is believed although a voter with a leader answers",
+	{"an unknown peer is accepted although a voter with a leader answers",
 		"internal/core/unknown_peers.go", [][2]string{{"if led || ballotbox", "if ballotbox"}}},
-	{"a stranger is believed although a quorum answers", "internal/core/unknown_peers.go",
+	{"an unknown peer is accepted although a quorum answers", "internal/core/unknown_peers.go",
 		[][2]string{{"if led || ballotbox", "if led || false && ballotbox"}}},
 	{"configurations are ordered by index alone", "internal/core/unknown_peers.go", [][2]string{
 		{"if known.Less(sent) {", "if known.Index < sent.Index {"}}},

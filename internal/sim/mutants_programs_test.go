@@ -21,7 +21,7 @@ var programScripted = []mutant{
 			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.peerRevision(id) == nil)"}}},
 	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, confirms)", "confirms(p.ID)"}}},
-	{"a diverged member is a witness", "internal/core/metadata/compare.go", [][2]string{
+	{"a diverged member confirms a digest", "internal/core/metadata/compare.go", [][2]string{
 		{"same(id) && !slices.Contains(conf.Verification.Diverged, id)", "same(id)"}}},
 	{"a diverged member offers its snapshot", "internal/core/member_metadata.go", [][2]string{
 		{"max(c.leading.earlierLifeEnd, c.divergenceEnd())", "c.leading.earlierLifeEnd"}}},

@@ -13,7 +13,7 @@ import (
 var searched = map[string]string{
 	"a member votes twice in a term":                           "elections",
 	"a vote is granted without comparing logs":                 "elections",
-	"a promise is sent before its write is durable":            "unfinished_writes",
+	"an answer is sent before its write is durable":            "unfinished_writes",
 	"the leader counts its own entry before it is durable":     "unfinished_writes",
 	"a leader sleeps through the write that commits":           "unfinished_writes",
 	"a vote from a lost log counts":                            "wiped_disk",

@@ -10,7 +10,7 @@ type mutant struct {
 
 // mutants are defects of the protocol core and the stores that random seeds must find.
 var mutants = []mutant{
-	{"a promise is sent before its write is durable", "internal/core/figure2_servers.go", [][2]string{
+	{"an answer is sent before its write is durable", "internal/core/figure2_servers.go", [][2]string{
 		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
 	{"a truncation does not lower the durable index", "logmanager/tail.go", [][2]string{
 		{"t.marks[m].agrees = min(t.marks[m].agrees, i)", "_ = m"}}},

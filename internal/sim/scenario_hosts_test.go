@@ -347,7 +347,7 @@ func TestScenarioHostsForgetTwoMembers(t *testing.T) {
 	})
 }
 
-// A disk is full for so short a time that a reply says so, and no beat does.
+// A disk is full for so short a time that a reply says so, and no Host heartbeat does.
 func TestScenarioHostsForgetAFullDisk(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		s.loses = func(msg *raft.Message) bool {
@@ -383,7 +383,8 @@ func TestScenarioHostsDoubtOnAHungDisk(t *testing.T) {
 	})
 }
 
-// A host restarts, and gets a last beat of a peer that then dies. That beat has no address.
+// A host restarts, and gets a last heartbeat of a peer that then dies. That heartbeat has no
+// address.
 func TestScenarioHostsAnswerAfterALastBeat(t *testing.T) {
 	playOnHosts(t, calmHosts(1), func(s *site) {
 		l, m, _ := roles(s.first())

@@ -78,9 +78,10 @@ func TestScenarioHostsRestAndLoseAnAppend(t *testing.T) {
 	})
 }
 
-// The last replies are older than an election timeout when the beat stops vouching for a moment.
-// That must not look like the loss of the quorum. The followers suspect the leader meanwhile, and
-// might elect each other before it answers, so their requests to each other are lost.
+// The last replies are older than an election timeout when the followers' hosts seem down for a
+// moment. That must not look like the loss of the quorum. The followers suspect the leader
+// meanwhile, and might elect each other before it answers, so their requests to each other are
+// lost.
 func TestScenarioHostsRestThroughABlip(t *testing.T) {
 	playResting(t, func(s *site, g *Cluster) {
 		l, terms := g.leader(), s.terms()

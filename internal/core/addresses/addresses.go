@@ -71,7 +71,7 @@ func (b *Book) Len() int { return len(b.learned) }
 // SetHints replaces the addresses at which members, this one included, have said that they are.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
-// Relocate notes that a member has answered at an address. It was known at another one, perhaps,
+// Relocate records that a member has answered at an address. It was known at another one, perhaps,
 // and the configuration may list a third.
 func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool { return r.id == id })

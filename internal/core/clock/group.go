@@ -38,7 +38,7 @@ type reading struct {
 // shows returns what that clock shows at a later time.
 func (r reading) shows(now time.Duration) time.Time { return r.shown.Add(now - r.at) }
 
-// Applied notes the latest time that the state machine has seen.
+// Applied records the latest time that the state machine has seen.
 func (g *Group) Applied(now time.Duration, t time.Time) {
 	if t.After(g.earliest(now)) {
 		g.log = reading{t, now}

@@ -24,12 +24,12 @@ func NewWall(electionTimeout time.Duration, drift float64) Wall {
 	return Wall{shortestTimeout: electionTimeout, drift: drift}
 }
 
-// Retime notes another election timeout.
+// Retime records another election timeout.
 func (w *Wall) Retime(electionTimeout time.Duration) {
 	w.shortestTimeout = min(w.shortestTimeout, electionTimeout)
 }
 
-// Set notes what the wall clock shows now, and reports whether it has jumped.
+// Set records what the wall clock shows now, and reports whether it has jumped.
 func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 	w.offset = shown.UnixNano() - int64(now)
 	if w.steady == 0 {
@@ -59,7 +59,7 @@ func (w *Wall) followDrift(now time.Duration) {
 }
 
 // Tolerance is by how much the two clocks may drift apart before a lease counts as lost. It never
-// rises, because a lease may rest on promises of an earlier, shorter timeout.
+// rises, because a lease may depend on promises of an earlier, shorter timeout.
 func (w *Wall) Tolerance() time.Duration {
 	return time.Duration(float64(w.shortestTimeout) * w.drift / 4)
 }

@@ -12,7 +12,7 @@ import (
 // Receiver has the batches that were forwarded to a leader in its term. It hands out each at most
 // once, and in the order of their numbers.
 type Receiver struct {
-	members []*member // the first has waited longest for its turn
+	members []*member // the first has waited longest for room
 	past    pastSenders
 }
 
@@ -49,8 +49,9 @@ func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 // returns nil if the batch has to wait.
 type Append func(from raft.PeerID, b *message.Propose) *message.ProposeReply
 
-// Receive takes a batch from a member of the configuration, or a question about one. It returns
-// the reply if the batch was answered before, or is lost. A new batch is appended in its turn.
+// Receive takes a batch from a member of the configuration, or a question about one. It returns the
+// reply if the batch was answered before, or is lost. A new batch is appended in the order of its
+// number.
 func (r *Receiver) Receive(
 	from raft.PeerID, b *message.Propose, conf *raft.Configuration, windowBytes int, log Append,
 ) (*message.ProposeReply, error) {
@@ -77,7 +78,7 @@ func (r *Receiver) Receive(
 	return nil, nil
 }
 
-// take appends a member's waiting batches whose turn it is, while there is room.
+// take appends a member's waiting batches that are next in order, while there is room.
 func (r *Receiver) take(m *member, log Append) (took bool) {
 	for {
 		at := slices.IndexFunc(m.waiting, m.isNext)
@@ -95,7 +96,7 @@ func (r *Receiver) take(m *member, log Append) (took bool) {
 	}
 }
 
-// TakeWaiting appends the batches for which there is room now. Members take turns to be the first,
+// TakeWaiting appends the batches for which there is room now. The member that goes first rotates,
 // because one window may fill all the room.
 func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 	first := -1

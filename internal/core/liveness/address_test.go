@@ -10,7 +10,7 @@ import (
 )
 
 // Behind a proxy, the address that a process names for itself can't be dialed. The link stays up
-// for a moment all the same, so a bond may begin before it has gone down, or after.
+// for a moment all the same, so support may begin before it has gone down, or after.
 func TestSupportCorrectsTheAddressThatAPeerHasNamed(t *testing.T) {
 	for _, downFirst := range []bool{false, true} {
 		w := newPair(1)

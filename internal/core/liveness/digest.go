@@ -8,16 +8,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A bond begins and ends on one side first, so digests often differ for a moment. If a bucket keeps
-// differing by the hash of one bond of this side, that bond is doubted. If it differs for long in
-// any way, all its bonds are. A doubt costs a sound group one round of heartbeats.
+// Support begins and ends on one side first, so digests often differ for a moment. If a bucket
+// keeps differing by the hash of one group's support, that group rechecks it. If the bucket differs
+// for long in any way, all its groups do. A recheck costs a healthy group one round of heartbeats.
 const (
 	singleAfter = 2 // heartbeat intervals
-	// bucketAfter is in election timeouts. By then a single doubt has ended its bond.
+	// bucketAfter is in election timeouts. By then the recheck of a single group has ended its
+	// support.
 	bucketAfter = 3
 )
 
-// digest sums up the bonds with one peer.
+// digest sums up the support between this Host and one peer, over all groups.
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
@@ -26,18 +27,19 @@ type digest struct {
 
 // difference is how a bucket differs from the peer's; zero: it does not.
 type difference struct {
-	by      uint32
-	since   time.Duration // it has differed, and its bonds were not all doubted
-	bySince time.Duration // it has differed by this much, and no bond was doubted for that
+	by uint32
+	// since when it has differed without a recheck of all its groups
+	since   time.Duration
+	bySince time.Duration // since when it has differed by this much without any recheck
 }
 
-// toggle adds a bond, or removes it.
+// toggle adds a group's support to the digest, or removes it.
 func (d *digest) toggle(l *Links, term raft.Term) {
 	d.sum ^= l.supportHash(term)
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare doubts the bonds that a peer does not seem to have.
+// compare has the groups recheck whose support a peer does not seem to know of.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -75,7 +77,7 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck makes those of the groups that have a bond with a peer confirm it.
+// requestRecheck makes those of the groups that have support with a peer confirm it.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // Links is one member's view of the [Table]. Any goroutine may call Self and To; the rest is for
-// the one that owns the member. It takes no lock unless the member's ties change.
+// the one that owns the member. It takes no lock unless the member's watches change.
 type Links struct {
 	table   *Table
 	group   raft.GroupID
@@ -24,7 +24,8 @@ type Links struct {
 // Watch says that a member wants a turn when the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
-	// Term is that of their bond; 0: they have none. A bond says that the peer is a Host at Addr.
+	// Term is that of the support between the two; 0: there is none. Support implies that the peer is
+	// a Host at Addr.
 	Term raft.Term
 	Addr string
 }
@@ -38,7 +39,7 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close ends the member's bonds, which its peers then notice. It may be repeated.
+// Close ends the member's support, which its peers then notice. It may be repeated.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -63,12 +64,12 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether, since the last call, a peer has seemed to lack a bond of this
-// member.
+// TakeRecheck reports whether, since the last call, a peer has seemed not to know of its support
+// with this member.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
-// SetWatches replaces the member's ties, one for each peer, and reports whether they have changed.
-// A link that was read before may then be outdated. The slice is not kept.
+// SetWatches replaces the member's watches, one for each peer, and reports whether they have
+// changed. A link that was read before may then be outdated. The slice is not kept.
 func (l *Links) SetWatches(watches []Watch) bool {
 	if l.closed || slices.Equal(l.watches, watches) {
 		return false
@@ -99,7 +100,7 @@ func (l *Links) SetWatches(watches []Watch) bool {
 	return true
 }
 
-// watch returns the member's tie to a peer; nil: it has none.
+// watch returns the member's watch of a peer; nil: it has none.
 func (l *Links) watch(id raft.PeerID) *Watch {
 	for i := range l.watches {
 		if l.watches[i].Peer == id {

@@ -13,7 +13,7 @@ const (
 	// silentHeartbeats and latenessMargin are those of a single follower's failure detector.
 	silentHeartbeats = 3
 	latenessMargin   = 4
-	// latenessDecay: each beat takes one part in so many from the worst lateness. By default that
+	// latenessDecay: each heartbeat takes one part in so many from the worst lateness. By default that
 	// halves it in about a minute.
 	latenessDecay = 1024
 	// The groups are told after pingStep election timeouts without a ping, and after twice that: once
@@ -25,12 +25,12 @@ const (
 
 // Link is what members know of a peer process. Times are 0 for what has not happened.
 type Link struct {
-	Run      uint32        // of its last beat; 0: there was none, so it may be no Host
+	Run      uint32        // identifies its start; 0: it was never heard, so it may be no Host
 	Up       bool          // the two hear each other, and it is not stalled
 	Since    time.Duration // when Run or Up last changed
 	JoinedAt time.Duration // when it last announced members, see [Links.Announce]
 
-	// As of its last beat:
+	// As of its last heartbeat:
 	HeardAt  time.Duration
 	Wall     uint64
 	Lag      time.Duration
@@ -47,31 +47,32 @@ type Link struct {
 
 var unknown Link
 
-// Down reports whether the peer is a Host that is of no use now.
+// Down reports whether the peer is a Host that is silent, stalled, or does not hear this one.
 func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
 
-// Live reports whether a member that answered from the given run can be relied on.
+// Live reports whether the peer is up, and has not restarted since a member answered from the given
+// run.
 func (k *Link) Live(run uint32) bool { return k.Up && k.Run == run }
 
 // peer is another process.
 type peer struct {
 	id        raft.PeerID
 	addr      string
-	selfNamed bool // addr is from its own beat, and may not be valid here
-	isHost    bool // it has shown that it understands beats
+	selfNamed bool // addr is from its own heartbeat, and may not be valid here
+	isHost    bool // it has shown that it understands Host heartbeats
 	link      Link
 	published atomic.Pointer[Link]
 
 	told      news      // what the groups were last woken for
-	toldClock time.Time // likewise, what its wall clock showed at time 0
+	toldClock time.Time // what its wall clock showed at time 0, when the groups were last woken
 
 	last      message.HostHeartbeat
 	formerRun uint32
 	heard     bool
-	silentAt  time.Duration // unless a beat arrives before
+	silentAt  time.Duration // when it counts as silent, unless a heartbeat arrives before
 	extended  bool          // the present silence was given more time
-	lateness  time.Duration // the worst of recent beats
-	urgent    bool          // it is sent a beat at once
+	lateness  time.Duration // the worst of its recent heartbeats
+	urgent    bool          // it is sent a heartbeat at once
 
 	pings  uint64        // that have arrived
 	pingAt time.Duration // when it is sent the next one
@@ -108,7 +109,7 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	p := t.peer(m.From)
 	switch b := m.Body.(type) {
 	case *message.HostHeartbeat:
-		// A stranger is answered: it may lead groups of which this process has lost its data.
+		// An unknown peer is answered: it may lead groups of which this process has lost its data.
 		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
 			t.onHeartbeat(t.ensurePeer(m.From), b)
 		}
@@ -153,7 +154,7 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	t.compare(p, b)
 }
 
-// learnLateness makes the judgement of a peer more patient. An outage teaches nothing.
+// learnLateness gives a peer whose heartbeats come late more time. An outage teaches nothing.
 func (t *Table) learnLateness(p *peer, late time.Duration) {
 	p.lateness -= p.lateness / latenessDecay
 	if late < 2*t.o.ElectionTimeout {
@@ -161,8 +162,8 @@ func (t *Table) learnLateness(p *peer, late time.Duration) {
 	}
 }
 
-// checkSilence gives a peer up if it has been silent for too long. If this tick is late itself,
-// beats may wait in a socket, so it listens once more.
+// checkSilence marks a peer as down if it has been silent for too long. If this tick is late
+// itself, heartbeats may wait in a socket, so the peer gets more time, once.
 func (t *Table) checkSilence(p *peer, late time.Duration) {
 	if late > t.o.HeartbeatInterval/2 && !p.extended {
 		p.extended, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)

@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Group is the group that beats are addressed to. No member of a Host may have it.
+// Group is the group that Host heartbeats are addressed to. No member of a Host may have it.
 const Group raft.GroupID = "jraft.beat"
 
 const (
@@ -21,8 +21,8 @@ const (
 	stalledAfter = 5
 	// forgetAfter is after how many election timeouts a silent peer that no group needs is dropped.
 	forgetAfter = 60
-	// maxPeers is the size of the table from which on a beat adds no peer. The groups' own peers are
-	// always added: their configurations bound them.
+	// maxPeers is the size of the table from which on a heartbeat adds no peer. The groups' own peers
+	// are always added: their configurations bound them.
 	maxPeers = 1024
 )
 
@@ -37,7 +37,7 @@ type Options struct {
 	SuspicionTimeout                   time.Duration // 0: the election timeout
 }
 
-// Levels is how this process does.
+// Levels is the state of this process that its heartbeats report.
 type Levels struct {
 	Lag      time.Duration // the age of the oldest work that a shard or the disk has not finished
 	DiskFull bool
@@ -201,7 +201,8 @@ func (t *Table) forgetPeers() {
 	}
 }
 
-// sendHeartbeat sends a beat and, once in an election timeout, a ping on the stream for entries.
+// sendHeartbeat sends a heartbeat and, once in an election timeout, a ping on the stream for
+// entries.
 func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	send := func(body raft.Body) {
 		out.Messages = append(out.Messages, Outgoing{p.addr, raft.Message{

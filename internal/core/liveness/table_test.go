@@ -26,7 +26,7 @@ type process struct {
 	sent         []raft.Message
 }
 
-// pair is two processes with a bond in each group.
+// pair is two processes with support in each group.
 type pair struct {
 	now  time.Duration
 	a, b *process
@@ -39,7 +39,7 @@ func newProcess(now time.Duration, id raft.PeerID, run uint32) *process {
 	})}
 }
 
-func (p *process) bond(groups int, with raft.PeerID) {
+func (p *process) support(groups int, with raft.PeerID) {
 	for i := range groups {
 		l := p.Join(raft.GroupID(fmt.Sprint("g", i)))
 		l.SetWatches([]Watch{{with, 1, string(with)}})
@@ -49,8 +49,8 @@ func (p *process) bond(groups int, with raft.PeerID) {
 
 func newPair(groups int) *pair {
 	w := &pair{a: newProcess(0, "a", 1), b: newProcess(0, "b", 2)}
-	w.a.bond(groups, "b")
-	w.b.bond(groups, "a")
+	w.a.support(groups, "b")
+	w.b.support(groups, "a")
 	w.run(3 * election)
 	w.a.woken, w.a.sent, w.b.woken = nil, nil, nil
 	return w

@@ -41,8 +41,8 @@ func (t *Table) wakeIf(concerned func(*Links) bool) {
 	}
 }
 
-// wakeWatchers queues the groups that are tied to a peer. Those that have no other tie go first:
-// they follow it, and may need another leader. A leader that has lost a follower still serves.
+// wakeWatchers queues the groups that watch a peer. Those that watch no other peer go first: they
+// follow it, and may need another leader. A leader that has lost a follower still serves.
 func (t *Table) wakeWatchers(p *peer) {
 	t.wakeIf(func(l *Links) bool { return len(l.watches) == 1 && l.watch(p.id) != nil })
 	t.wakeIf(func(l *Links) bool { return l.watch(p.id) != nil })

@@ -95,8 +95,8 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 
 // majorityDigest returns the digest that a majority of the voters has; zero: there is none.
 //
-// A member that is known to have diverged is no witness: another one may agree with it because it
-// has a copy of its state. It counts only if all voters agree, so that no voter is outvoted.
+// A member that is known to have diverged confirms no digest: another one may agree with it because
+// it has a copy of its state. It counts only if all voters agree, so that no voter is outvoted.
 func majorityDigest(
 	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
 ) message.Digest {

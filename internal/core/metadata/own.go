@@ -1,9 +1,9 @@
-// Package metadata keeps up to date what a configuration says about its members, besides who they
+// Package metadata keeps up to date what a configuration says about its members besides who they
 // are: their descriptions and schemas, the version of the group, and whose state has diverged.
 //
 // All are kept up to date in one way. A follower reports to the leader for as long as its
 // configuration lacks something that it knows ([Own]), and the leader appends a configuration with
-// the same members and new notes ([Review]). So nothing is acknowledged, a lost report or a lost
+// the same members and new metadata ([Review]). So nothing is acknowledged, a lost report or a lost
 // leader needs no special case, and a group that uses none of this sends and writes nothing. Docs:
 // docs/internals/decisions/0016-notes-in-the-configuration.md.
 package metadata
@@ -22,17 +22,17 @@ type Own struct {
 	self raft.Description
 
 	withheld  uint32        // by how much it keeps its group below the version that it runs
-	tellUntil time.Duration // a leader that sleeps has to be woken, because that has fallen
+	tellUntil time.Duration // withheld has fallen: until then it wakes a sleeping leader to say so
 
 	digest           message.Digest // the newest one
-	digestedAt       time.Duration  // when that was ready, or the schedule began
+	digestedAt       time.Duration  // when the digest was ready, or the schedule began
 	wantedAfter      raft.Index     // see [Own.VerifyAfter]
 	waits            bool           // see [Own.Defer]
 	recheckRequested bool           // see [Own.RequestRecheck]
-	flagged          bool           // as diverged or disputed, at the last heartbeat
+	flagged          bool           // it was named as diverged or disputed at the last heartbeat
 }
 
-// NewOwn returns the notes of a member whose schedule of comparisons begins at the given time.
+// NewOwn returns the metadata of a member whose schedule of comparisons begins at the given time.
 func NewOwn(self raft.Description, begin time.Duration) Own {
 	return Own{self: self, digestedAt: begin}
 }
@@ -45,13 +45,13 @@ func (o *Own) Report(round uint64) *message.Report {
 	}
 }
 
-// HasNews reports whether the member knows something that the notes don't reflect.
+// HasNews reports whether the member knows something that the configuration lacks.
 func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version || o.unnoted(conf)
 }
 
-// Waits reports whether the member waits for new notes. A version above the group's is no reason to
-// wait once it is noted: an upgrade may take days.
+// Waits reports whether the member waits for a configuration with new metadata. A version above the
+// group's is no reason to wait once the configuration has it: an upgrade may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -78,7 +78,7 @@ func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 // Allows returns the highest version that the member lets its group have.
 func (o *Own) Allows() uint32 { return o.self.Version - o.withheld }
 
-// Digested notes the digest of the member's state.
+// Digested records the digest of the member's state.
 func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digestedAt = d, now }
 
 // VerifyAfter asks for a comparison of the states at a later index than i.
@@ -108,9 +108,10 @@ func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. It may
-// have been rebuilt since it was named, or have shed the finding by being removed and added. It
-// asks when it has caught up: once after its start, and once whenever a finding about it has ended.
+// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. The
+// member may have been rebuilt since it was named as diverged, or have lost that mark by being
+// removed and added. It asks when it has caught up: once after its start, and once whenever the
+// mark goes.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

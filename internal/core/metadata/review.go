@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Review is a leader's part: it turns reports into notes.
+// Review is a leader's part: it turns reports into metadata.
 type Review struct {
 	// The pending comparison.
 	index raft.Index
@@ -16,7 +16,7 @@ type Review struct {
 	until time.Duration // when it stops waiting for the rest; 0: no majority has answered yet
 }
 
-// Evidence is what a leader knows when it reviews the notes.
+// Evidence is what a leader knows when it reviews the metadata.
 type Evidence struct {
 	Now time.Duration
 	// Reports are the recent ones of the leader and of every peer that it sends the log; nil for a
@@ -31,7 +31,7 @@ type Evidence struct {
 	MaxBytes      int           // see [MaxBytes]
 }
 
-// Revise brings the notes of a configuration up to date, and reports whether any has changed.
+// Revise brings the metadata of a configuration up to date, and reports whether it has changed.
 func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 	described, raised, verified := describe(next, h), raiseVersion(next, h), r.verify(next, h)
 	return described || raised || verified
@@ -70,12 +70,12 @@ func setDescription(conf *raft.Configuration, d raft.Description) {
 	}
 }
 
-// maxConfigurationBytes bounds a configuration with notes. Decoders take 64 KiB, including the
+// maxConfigurationBytes bounds a configuration with metadata. Decoders take 64 KiB, including the
 // message.
 const maxConfigurationBytes = 60 << 10
 
-// MaxBytes returns how large notes may make a configuration, given the largest entry that a message
-// can carry; 0: any.
+// MaxBytes returns how large metadata may make a configuration, given the largest entry that a
+// message can carry; 0: any.
 func MaxBytes(maxEntryBytes int) int {
 	if maxEntryBytes > 0 {
 		return min(maxConfigurationBytes, maxEntryBytes/2)
@@ -83,7 +83,7 @@ func MaxBytes(maxEntryBytes int) int {
 	return maxConfigurationBytes
 }
 
-// Trim drops the notes about former members, and those for which there is no room.
+// Trim drops the metadata of former members, and that for which there is no room.
 func Trim(next *raft.Configuration, maxBytes int) {
 	message.CopyMetadata(next, next)
 	v := &next.Verification

@@ -7,10 +7,10 @@ import (
 )
 
 // A configuration has each schema once, the earliest program first. That is the order in which they
-// were noted, except that members who report for the first time bring no newer program: among the
-// founders of a group, the majority comes before a canary that happens to lead.
+// were recorded, except that members who report for the first time bring no newer program: among
+// the founders of a group, the majority comes before a canary that happens to lead.
 
-// SchemaOf returns the schema that is noted for a member; empty: none.
+// SchemaOf returns the schema that a configuration has for a member; empty: none.
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	for _, s := range conf.Schemas {
 		if slices.Contains(s.Members, id) {
@@ -24,8 +24,8 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 // that size fit beside the descriptions.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
 
-// SetSchema replaces the schema of a member, and reports whether that has changed the notes. If the
-// schema is empty, or there is no room for it, the member has none.
+// SetSchema replaces the schema of a member, and reports whether that has changed the
+// configuration. If the schema is empty, or there is no room for it, the member has none.
 func SetSchema(next *raft.Configuration, id raft.PeerID, schema string, maxBytes int) bool {
 	old := SchemaOf(next, id)
 	if _, member := next.Peer(id); !member || old == schema {

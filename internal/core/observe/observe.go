@@ -87,14 +87,14 @@ func NewFollower(now time.Duration) *Follower {
 	return &Follower{entries: stream{at: now}, forwards: stream{at: now}}
 }
 
-// Acknowledged notes when the follower has answered an append or a ping for all of the log; 0:
+// Acknowledged records when the follower has answered an append or a ping for all of the log; 0:
 // never.
 func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
 
-// Forwarded notes when commands or a ping arrived from the follower; 0: never.
+// Forwarded records when commands or a ping arrived from the follower; 0: never.
 func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 
-// Installs notes that the follower gets the log up to i with a snapshot, and not as entries.
+// Installs records that the follower gets the log up to i with a snapshot, and not as entries.
 func (f *Follower) Installs(i raft.Index) { f.installed = max(f.installed, i) }
 
 // Measure is called when the follower has answered a heartbeat.

@@ -2,8 +2,8 @@
 // checks the calls, and has neither goroutines nor a way to the protocol.
 //
 // A [Replica] is a member.Member with its inbox, its applier and its snapshots. A [Host] is what
-// the replicas of a process share: the engine, the log, the beat and the budgets. A replica that
-// runs alone has a Host of its own, and host_mode.go has all that differs then.
+// the replicas of a process share: the engine, the log, the Host heartbeats and the budgets. A
+// replica that runs alone has a Host of its own, and host_mode.go has all that differs then.
 //
 // Other goroutines reach the member only through its inbox. A command goes this way:
 //

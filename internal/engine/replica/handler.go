@@ -8,7 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// handler returns what the transport calls. A member of a Host learns of streams from the beat.
+// handler returns what the transport calls. A member of a Host learns of streams from package
+// liveness.
 func (r *Replica) handler() transport.Handler {
 	if r.links == nil {
 		return handler{r}

@@ -46,7 +46,7 @@ type Host struct {
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
-	dirty       atomic.Bool // since the janitor last looked at the members, see stir
+	dirty       atomic.Bool // the janitor has to look at every replica, see markDirty
 	shedding    shedding
 	closeLog    func() error  // nil: the log is the user's
 	publishAt   atomic.Int64  // a time, see bookPublication

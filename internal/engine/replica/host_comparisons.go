@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// A state must be pinned at the very entry that begins a comparison, so a digest can't wait for its
-// turn without holding up commands. It is the wish for a comparison that waits.
+// A state must be pinned at the very entry that begins a comparison, so a digest can't wait in a
+// queue without holding up commands. Instead, a member needs a permit to ask for a comparison.
 const (
 	// maxComparisons is how many comparisons the members of a Host may have asked for at a time.
 	maxComparisons = 4
-	// comparisonPatience is how long one of them keeps its turn, so that digests that hang don't hold
-	// up other groups.
+	// comparisonPatience is how long one of them keeps its permit, so that digests that hang don't
+	// hold up other groups.
 	comparisonPatience = time.Minute
 	// maxHostDigests bounds the pinned states of a Host, since other Hosts ask, too. A member that
 	// finds no place is left out of that comparison.
@@ -37,14 +37,14 @@ func (c *comparisons) pin() bool {
 
 func (c *comparisons) unpin() { c.pinned.Add(-1) }
 
-// permitRequest is a member's request for a turn, or the turn itself.
+// permitRequest is a member's request for a permit to compare states, or the permit itself.
 type permitRequest struct {
 	withdrawn chan struct{}
 	ended     atomic.Bool
 }
 
-// paceComparisons asks for a turn when this member wants a comparison, and gives it back when that
-// is over.
+// paceComparisons asks for a permit when this member wants a comparison, and gives it back when the
+// comparison is over.
 func (l *loop) paceComparisons() {
 	if l.replica.host.comparisons.permits == nil {
 		return
@@ -61,7 +61,7 @@ func (l *loop) paceComparisons() {
 	}
 }
 
-// takePermit lets the member ask for a comparison while it has one of the Host's turns.
+// takePermit lets the member ask for a comparison while it has one of the Host's permits.
 func (r *Replica) takePermit(t *permitRequest) {
 	permits := r.host.comparisons.permits
 	select {

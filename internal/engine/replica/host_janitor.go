@@ -22,7 +22,7 @@ const (
 	maxAsked      = 256 // deletions in one request: they fit into transport.MaxRequestBytes
 )
 
-// A request to the group of the beat is one of these bytes, and a board with deletions. The reply
+// A request to liveness.Group is one of these bytes, and a board with deletions. The reply
 // is a board with those of them that the receiver has stored by then.
 const (
 	askNotices  = '?'
@@ -53,7 +53,7 @@ func (h *Host) startJanitor() {
 	})
 }
 
-// tidyUp is discard for those who try again later.
+// tidyUp deletes the replica of a deleted group like discard, for callers that try again later.
 func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
 	ctx, cancel := context.WithTimeout(ctx, finishPatience)
 	defer cancel()
@@ -63,10 +63,11 @@ func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
 	}
 }
 
-// markDirty is called after a change of anything that the janitor goes by: a member's view or life,
-// the members, or the board. Without one it leaves the members alone, so idle groups cost nothing.
+// markDirty makes the janitor look at every replica in its next round. Call it when a member's view
+// or life has changed, the set of members, or the board of notices. Otherwise the janitor leaves
+// the replicas alone, so idle groups cost nothing.
 func (h *Host) markDirty() {
-	if !h.dirty.Load() { // the shards share it
+	if !h.dirty.Load() { // all shards share the flag, so it is written only if it changes
 		h.dirty.Store(true)
 	}
 }
@@ -157,7 +158,7 @@ func (r *Replica) missedVoters() (missed []raft.Peer) {
 	return missed
 }
 
-// believe takes a peer's word for the deletion of the groups in which it is a voter.
+// believe accepts a peer's report that groups are deleted, for those in which it is a voter.
 func (h *Host) believe(ctx context.Context, from raft.PeerID, claims notice.Board) error {
 	var news notice.Board
 	for _, d := range claims.Deletions {

@@ -14,7 +14,7 @@ import (
 // when the Host is made.
 type hostMode interface {
 	settings() *modeSettings
-	// links returns a replica's view of the beat; nil: there is no beat.
+	// links returns a replica's view of the liveness table; nil: the Host exchanges no heartbeats.
 	links(g raft.GroupID) *liveness.Links
 	// beginLog takes the first write of a log. It returns what the log holds after it, and the write
 	// if that is left to the replica's first turn.
@@ -33,11 +33,11 @@ type hostMode interface {
 	close()
 }
 
-// modeSettings are the constants of a tenancy.
+// modeSettings are the constants of a hostMode.
 type modeSettings struct {
 	sharedLog bool // other groups write to the log, and need its room
-	// onDemand: a calm replica leaves it to readers to build its view (see view_demand.go), and gets
-	// no turn for news that changes only that view (see [member.Awaits]).
+	// onDemand: a stable replica (see [core.Summary]) leaves it to readers to build its view (see
+	// view_demand.go), and gets no turn for news that changes only that view (see [member.Awaits]).
 	onDemand bool
 	// shrinkAfter is for how long a replica that does not sleep keeps its buffers when it applies
 	// nothing.
@@ -49,7 +49,7 @@ type modeSettings struct {
 
 func (r *Replica) onDemand() bool { return r.host.mode.settings().onDemand }
 
-// sole is the tenancy of a replica that has a Host to itself. The Host starts and ends with it.
+// sole is the hostMode of a replica that has a Host to itself. The Host starts and ends with it.
 type sole struct{ *Host }
 
 var soleSettings = modeSettings{
@@ -79,10 +79,10 @@ func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 
 func (s sole) attach(r *Replica, a *apply.Applier, report func()) *apply.Runner {
 	s.run(r.store, 1, 1, r.inbox.poke)
-	return apply.Start(a, report, r.End) // the state machine is promised one goroutine
+	return apply.Start(a, report, r.End) // the state machine is guaranteed one goroutine
 }
 
-// shared is the tenancy of a Host of many groups.
+// shared is the hostMode of a Host of many groups.
 type shared struct{ *Host }
 
 var sharedSettings = modeSettings{

@@ -12,7 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// notices is what operators have decided about the cluster, as far as a Host knows.
+// notices are the deletions of groups and the drains of processes that a Host knows of. A board is
+// a set of such notices.
 type notices struct {
 	saving sync.Mutex
 	stored atomic.Pointer[notice.Board] // nil in the Host of a sole replica
@@ -68,8 +69,8 @@ func (h *Host) record(news notice.Board) error {
 	return nil
 }
 
-// post records notices, and deletes the replicas that they end. What takes long, or fails, is left
-// to the janitor: the notice has cut the replica off already.
+// post stores notices, and deletes the replicas of the groups that they delete. What takes long, or
+// fails, is left to the janitor: the stored notice already keeps the replica from serving.
 func (h *Host) post(ctx context.Context, news notice.Board) error {
 	if err := h.record(news); err != nil {
 		return err

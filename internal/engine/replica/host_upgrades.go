@@ -16,8 +16,8 @@ import (
 // another process, the Host keeps its other groups from passing that one.
 //
 // Groups with different values of Options.Version have different state machines, and don't hold
-// each other back. Nor does a broken group, whose notes may never say that a process was upgraded:
-// it is enough that another group says so.
+// each other back. Nor does a broken group, whose metadata may never say that a process was
+// upgraded: it is enough that another group says so.
 
 // startPatience is for how many election timeouts a Host expects the next of its stored groups to
 // be started. Until then it can't know whether one of them waits.
@@ -54,7 +54,7 @@ type versionLimits struct {
 	lowest   map[uint32]uint32 // versionGap.has, by versionGap.runs
 }
 
-// expectGroups notes the groups that are stored.
+// expectGroups records the groups that are stored.
 func (h *Host) expectGroups(stored []raft.GroupID) {
 	u := &h.upgrades
 	u.gaps, u.unstarted = map[versionGap]int{}, map[raft.GroupID]bool{}

@@ -121,7 +121,7 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	return dropped
 }
 
-// addStreamEvent notes an event after the messages that came before it. If there is no room for
+// addStreamEvent records an event after the messages that came before it. If there is no room for
 // it, the core goes by its timeouts.
 func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
 	in.note(func(w *work) {

@@ -54,7 +54,7 @@ func (l *loop) followLeader(now time.Duration, leader raft.PeerID) {
 	}
 }
 
-// noteHeard notes which members send messages while there is no leader.
+// noteHeard records which members send messages while there is no leader.
 func (l *loop) noteHeard(now time.Duration) {
 	if l.leaderless == nil {
 		return

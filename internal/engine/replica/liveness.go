@@ -12,16 +12,17 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// livenessLoop runs the beat between a Host and its peers. It has a goroutine of its own: a process
-// whose shards are busy must not seem dead.
+// livenessLoop exchanges heartbeats between a Host and its peers. It has a goroutine of its own: a
+// process whose shards are busy must not seem dead.
 type livenessLoop struct {
 	host           *Host
 	table          *liveness.Table
-	changed        chan struct{} // the table's deadline may have
+	changed        chan struct{} // the table's deadline may have changed
 	stopping, done chan struct{}
 }
 
-// newLivenessLoop registers the handler of beats and stream events. It sends nothing before run.
+// newLivenessLoop registers the handler of Host heartbeats and stream events. It sends nothing
+// before run.
 func (h *Host) newLivenessLoop() (*livenessLoop, error) {
 	o := &h.opts
 	b := &livenessLoop{
@@ -47,7 +48,7 @@ func (b *livenessLoop) run() {
 	fault := engine.ErrGoexit
 	defer func() {
 		if r := recover(); r != nil {
-			fault = apply.Recovered("the beat", r)
+			fault = apply.Recovered("the Host's heartbeats", r)
 		}
 		b.host.End(fault)
 	}()

@@ -32,13 +32,13 @@ type loop struct {
 	diskFull      bool // as last logged
 
 	stale        bool          // the status may have changed since it was published
-	notable      bool          // in more than its indexes, so it does not queue with other members
+	notable      bool          // it has changed in more than its indexes, so it is published first
 	clockCheckAt time.Duration // see checkClocks
 	summary      core.Summary  // of the view that was published last
-	published    time.Duration // when that was
+	published    time.Duration // when that view was published
 	booked       time.Duration // when the next one is published, if that is after published
 
-	// A calm turn uses none of these.
+	// A turn of a stable member uses none of these.
 	connected  []raft.Peer  // what the transport was last asked to stay connected to
 	gaps       []versionGap // as the Host knows them
 	gapsNoted  bool

@@ -21,9 +21,9 @@ type Replica struct {
 	// Every turn or command uses the first two groups of fields. Among thousands of replicas each
 	// cache line is a miss, so they stay together.
 	host        *Host
-	links       *liveness.Links // nil: there is no beat
+	links       *liveness.Links // nil: its Host exchanges no heartbeats
 	epoch       time.Time       // what now counts from
-	over        atomic.Bool     // says what ending does
+	over        atomic.Bool     // ending is closed; this is cheaper to read
 	lock        memberLock
 	inbox       inbox
 	settled     settled

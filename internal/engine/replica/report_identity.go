@@ -51,7 +51,7 @@ const whySuperseded = "this member has founded a group alone, and has stopped se
 
 // whyUnknownPeerIsRefused explains why a member refuses a peer that wants to lead.
 func (r *Replica) whyUnknownPeerIsRefused() string {
-	const what = "it refuses a peer that none of the voters it knows vouches for"
+	const what = "it refuses a peer that none of the voters it knows has confirmed"
 	if !r.opts.StrictMembership {
 		return what + ", and will believe it unless they answer soon"
 	}

@@ -12,5 +12,5 @@ func (r *Replica) Settled() bool {
 		r.Sound() == nil && !r.ledger.Blank()
 }
 
-// SeemsDown reports whether the beat misses the Host of a peer, or knows that it is stalled.
+// SeemsDown reports whether the Host of a peer sends no heartbeats, or says that it is stalled.
 func (h *Host) SeemsDown(peer raft.PeerID) bool { return h.liveness.table.Down(peer) }

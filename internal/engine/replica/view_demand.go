@@ -9,15 +9,15 @@ import (
 )
 
 // A view costs more than a command. So a member among thousands publishes one only when its
-// [core.Summary] changes, or is not calm: that is when there may be an event, or something to log.
-// After any other turn it marks the view as outdated, and the next reader builds a new one.
+// [core.Summary] changes, or is not stable: that is when there may be an event, or something to
+// log. After any other turn it marks the view as outdated, and the next reader builds a new one.
 
 // memberLock lets a reader look at the member between two turns. A reader waits for a turn, which
 // waits for nothing. A turn never waits for a reader: the shard goes on with the other members.
 type memberLock struct {
 	mu       sync.Mutex
 	putOff   atomic.Bool // a turn has found it locked
-	outdated atomic.Bool // the member has had a calm turn since its view; changed under mu
+	outdated atomic.Bool // the member has had a turn since its view was built; changed under mu
 }
 
 // beginTurn reports whether the member may have its turn. If not, it is woken again.

@@ -31,7 +31,7 @@ const maxTurn = 256
 type Member interface {
 	// Turn feeds, ticks and dispatches the member, and returns its next deadline. The output is
 	// scratch space that all members share. The member reads the clock itself, after it has taken its
-	// inputs: the promise for a lease must not count from before the heartbeat was sent.
+	// inputs: a lease promise must not count from before the heartbeat was sent.
 	Turn(out *core.Output) (deadline time.Duration, err error)
 	// Left says that the member has lost its seat, because Turn returned err or panicked.
 	Left(err error)

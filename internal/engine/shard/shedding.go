@@ -53,7 +53,7 @@ func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.G
 	maps.DeleteFunc(s.asked, func(_ raft.GroupID, r request) bool { return now >= r.again })
 }
 
-// Done notes that a group has shed what it could. If the log keeps naming it, as it does while a
+// Done records that a group has shed what it could. If the log keeps naming it, as it does while a
 // follower needs its entries, it spends at most a fifth of its time on snapshots.
 func (s *Shedding) Done(now time.Duration, group raft.GroupID) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool { return g == group })

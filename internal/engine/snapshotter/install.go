@@ -141,7 +141,7 @@ type install struct {
 	sentAt    atomic.Int64             // the time of the last request
 }
 
-// work is a turn of an install, in which it calls the store, or waits for a budget or a limit.
+// work is a step of an install, in which it calls the store, or waits for a budget or a limit.
 type work struct{ since time.Duration }
 
 // reminder is the request with the smallest reply so far, usually that for the manifest.
@@ -287,7 +287,7 @@ const (
 	holdInterval = 15 * time.Second
 )
 
-// workedFor reports whether the present turn has lasted for d.
+// workedFor reports whether the present step has lasted for d.
 func (i *install) workedFor(d time.Duration) bool {
 	w := i.work.Load()
 	return w != nil && i.snapshotter.o.Now()-w.since >= d

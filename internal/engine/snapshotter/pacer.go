@@ -37,7 +37,7 @@ type window struct {
 	paused  bool // the rate has held them back
 }
 
-// synced notes a write to the log.
+// synced records a write to the log.
 func (p *pacer) synced(now time.Time, took time.Duration) {
 	if took <= 0 {
 		return // virtual time, where a Save that pauses with a lock held would stop the clock
@@ -61,7 +61,7 @@ func (p *pacer) synced(now time.Time, took time.Duration) {
 	*w = window{end: now.Add(paceWindow)}
 }
 
-// pause notes bytes that a snapshot has sent to the disk, and returns how long it waits before it
+// pause records bytes that a snapshot has sent to the disk, and returns how long it waits before it
 // sends more. One that is pressed for time does not wait, and leaves no debt to the others.
 func (p *pacer) pause(now time.Time, bytes int, pressed bool) time.Duration {
 	p.mu.Lock()

@@ -111,7 +111,7 @@ func (s *Snapshotter) replaceDamaged() {
 	}
 }
 
-// covered notes that a snapshot is durable, see [member.SaveSchedule.Covered].
+// covered records that a snapshot is durable, see [member.SaveSchedule.Covered].
 func (v *saver) covered(newest raft.SnapshotMeta, bytes int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	busyBytes = 1 << 20
 )
 
-// save takes one snapshot of everything that is applied, when it is this member's turn.
+// save takes one snapshot of everything that is applied, once the Host's budget allows it.
 func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	s.saver.savesState.Store(withState)
 	defer s.saver.savesState.Store(false)

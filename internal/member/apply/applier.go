@@ -21,7 +21,7 @@ type Waiter interface {
 
 const (
 	batchCommands = 1024    // the limit for one ApplyBatch
-	batchBytes    = 1 << 20 // likewise; a larger command is a batch of its own
+	batchBytes    = 1 << 20 // the limit for one ApplyBatch; a larger command is a batch of its own
 )
 
 // Applier applies committed entries to a state machine, in log order and each once. Only one
@@ -30,9 +30,9 @@ const (
 type Applier struct {
 	machine fsm.StateMachine
 	durable fsm.Durable              // nil: not implemented
-	batcher fsm.BatchApplier         // likewise
-	leader  fsm.LeaderWatcher        // likewise
-	watcher fsm.ConfigurationWatcher // likewise
+	batcher fsm.BatchApplier         // nil: not implemented
+	leader  fsm.LeaderWatcher        // nil: not implemented
+	watcher fsm.ConfigurationWatcher // nil: not implemented
 
 	// Progress, if set, is called for every entry, before its waiter is notified.
 	Progress func(applied raft.Index)
@@ -206,7 +206,7 @@ func (a *Applier) one(e *raft.Entry) (value any, ok bool) {
 	return nil, true
 }
 
-// configure notes a committed configuration.
+// configure records a committed configuration.
 func (a *Applier) configure(c raft.Configuration) {
 	a.members = c
 	if a.watcher != nil {

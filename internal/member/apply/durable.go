@@ -32,11 +32,12 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 	return a.kept, err
 }
 
-// Lacks reports whether a snapshot is only a mark, and the state machine has lost the state that
-// belongs to it.
+// Lacks reports whether a snapshot contains no state (see [Cut].Mark), and the state machine has
+// lost the state that the snapshot stands for.
 func (a *Applier) Lacks(meta raft.SnapshotMeta) bool { return meta.Mark && meta.State > a.kept }
 
-// NeedsState reports whether Restore reads the state in a snapshot, not only what belongs to it.
+// NeedsState reports whether Restore would read the state in a snapshot, and not only its
+// configuration and sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
 	// No command has an index between these two, so the state may be that of a [Trial].
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index

@@ -87,7 +87,7 @@ func (h *history) begin(r run) {
 	h.runs = append(h.runs, r)
 }
 
-// jump notes that a snapshot has replaced the entries from next up to last.
+// jump records that a snapshot has replaced the entries from next up to last.
 func (h *history) jump(next raft.Index, last raft.LogID) {
 	if h.keeping {
 		h.keep(false)

@@ -43,7 +43,7 @@ func (l *Ledger) note(i raft.Index) {
 	l.listed = append(l.listed, i)
 }
 
-// restart notes that the entries up to an index came as a snapshot.
+// restart records that the entries up to an index came as a snapshot.
 func (l *Ledger) restart(after raft.Index) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

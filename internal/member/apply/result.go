@@ -35,8 +35,8 @@ const (
 	resultFalse  = 1
 	resultTrue   = 2
 	resultInt    = 3 // 8 bytes, little endian
-	resultInt64  = 4 // likewise
-	resultUint64 = 5 // likewise
+	resultInt64  = 4 // 8 bytes, little endian
+	resultUint64 = 5 // 8 bytes, little endian
 	resultString = 6
 	resultBytes  = 7
 	resultGob    = 8 // an interface value in the encoding of encoding/gob

@@ -145,7 +145,7 @@ func (a *answer) again() *settled {
 	return &settled{at: a.at, value: value}
 }
 
-// applied notes the result of a command.
+// applied records the result of a command.
 func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	e := t.byID[c.ID]
 	if e == nil {
@@ -154,7 +154,7 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	s := e.Value.(*session)
 	i, found := s.find(c.Number)
 	if !found {
-		return // likewise, another command has said that this one won't be repeated
+		return // a command in the same batch has said that this one won't be repeated
 	}
 	a := &s.answers[i]
 	a.at, a.result = at, r

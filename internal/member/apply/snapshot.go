@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Cut is the pinned state of the state machine between two entries.
+// Cut is a point-in-time view of the state machine between two entries, from which a snapshot is
+// written while later entries are applied. To make one is to pin the state.
 type Cut struct {
 	Last          raft.LogID         // the last entry that was applied
 	Configuration raft.Configuration // at that entry
@@ -19,7 +20,7 @@ type Cut struct {
 	Sessions      []byte             // the sessions of the group, for [Snapshot]; empty: none
 	State         raft.Index         // the last entry that the state machine was given
 	Saver         fsm.Saver          // the receiver of the cut releases it
-	Mark          bool               // the state machine keeps the state, and Saver writes nothing
+	Mark          bool               // Saver writes nothing: a durable state machine has the state
 }
 
 // Meta describes the snapshot that begins with the cut.
@@ -42,12 +43,12 @@ type Restoration struct {
 	Done func()
 }
 
-// Pin makes the state machine pin its state. If its Snapshot returns an error, so does Pin, and the
-// member continues; a panic fails the member. While a backup is being staged the error is a
-// [*RestoringError].
+// Pin makes a [Cut]: it asks the state machine for a view of its present state. If Snapshot of the
+// state machine returns an error, so does Pin, and the member continues; a panic fails the member.
+// While a backup is being staged the error is a [*RestoringError].
 //
-// A [fsm.Durable] state machine keeps its state itself. It only makes that durable, and pins it if
-// withState is true.
+// A [fsm.Durable] state machine keeps its state itself. Unless withState is true, it only makes
+// that state durable, and the cut is a mark: it names an index, and contains no state.
 func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	switch {
 	case a.fault != nil:

@@ -71,7 +71,7 @@ func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	return nil
 }
 
-// CanReturnTo reports whether a snapshot is one that was pinned during the trial.
+// CanReturnTo reports whether a snapshot was taken during the trial, so that it can undo the trial.
 func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 	return own.Last == t.a.applied && own.State == own.Last.Index && !own.Mark
 }

@@ -25,7 +25,7 @@ const (
 	ForeignPace                      // I33: a run need only keep the bound, not the usual pace
 	LostResult                       // I42: a repeated command may get no result
 	LateVerdict                      // I50: it may be wrong for a while
-	LateBeat                         // I34: beats don't count as heartbeats for two election timeouts
+	LateBeat                         // I34: Host heartbeats don't count for two election timeouts
 	NoSleep                          // I93: the group need not fall silent
 	EarlyCopy                        // I74: the copy starts when all voters know of the move
 	OldMajority                      // I75: one of an earlier release need not stop

@@ -27,7 +27,7 @@ func (h *History) Hears(m *Member, msg *raft.Message) {
 	}
 }
 
-// HearsHost records a beat that stands in for a heartbeat of the member's leader.
+// HearsHost records a Host heartbeat that stands in for a heartbeat of the member's leader.
 func (h *History) HearsHost(m *Member) { m.heartbeat.at = h.Now }
 
 // Disconnected records that a member was told of a broken stream.

@@ -99,7 +99,8 @@ func (w *world) awaitCommitAmong(side []*machine) {
 }
 
 // meetOlder lets the old majority go on with an earlier release, which does not stop. The recovered
-// group has no leader for longer than any doubt lasts, and must not follow the other side.
+// group has no leader for longer than any check on an unknown peer lasts, and must not follow the
+// other side.
 func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
 	for _, m := range lost {
 		m.older = true

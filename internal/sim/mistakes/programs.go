@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The invariants about the notes in a configuration, as docs/internals/INVARIANTS.md has them.
+// The invariants about the metadata in a configuration, as docs/internals/INVARIANTS.md has them.
 const (
 	described  = "I70 descriptions are true"
 	understood = "I71 no member is given what it does not understand"

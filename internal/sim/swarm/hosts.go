@@ -11,7 +11,7 @@ import (
 // Hosts is what a seed draws for its machines with several groups.
 type Hosts struct {
 	Groups    []Swarm       // they agree in all that belongs to machines and links
-	Sleepless uint          // the machines that exchange no beats, as bits
+	Sleepless uint          // the machines that exchange no Host heartbeats, as bits
 	Fills     bool          // the first group fills segments, so that the others are moved
 	Gap       time.Duration // mean time between the faults that only hosts have
 }
