@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// placement is a member's place on a host.
-type placement struct {
+// hosting is a member's place on a host.
+type hosting struct {
 	host  *host        // nil: the member has a machine of its own
 	label raft.GroupID // its group, for the trace
 	seat  *shard.Seat[*member]
@@ -65,7 +65,7 @@ func (m *member) leaveSeat() {
 	if m.links != nil {
 		m.links.Close()
 	}
-	m.placement = tenancy{host: m.host, label: m.label}
+	m.hosting = hosting{host: m.host, label: m.label}
 }
 
 // Turn implements shard.Member.

@@ -22,7 +22,7 @@ type member struct {
 	*checkers.Member
 	c    *Cluster
 	draw *swarm.Stream
-	tenancy
+	hosting
 
 	machine *decide.Member[*op] // nil while it is down
 	turn

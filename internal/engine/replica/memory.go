@@ -37,10 +37,10 @@ func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
 
 // manageMemory ends a turn. It returns when the member needs another one, to free its buffers.
 func (l *loop) manageMemory(now time.Duration) time.Duration {
-	m, tenancy := &l.memory, l.replica.host.mode
-	defer tenancy.trimCache(l)
+	m, mode := &l.memory, l.replica.host.mode
+	defer mode.trimCache(l)
 	if m.shrinkAt == 0 { // even an idle turn leaves lists behind, see core.Core.Take
-		m.shrinkAt = now + tenancy.settings().shrinkAfter
+		m.shrinkAt = now + mode.settings().shrinkAfter
 	}
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
