@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 
 	"github.com/jraft-go/jraft/node"
@@ -24,6 +25,8 @@ func newBulkMember(o memberOptions) (system, error) { return &bulkMember{addr: o
 
 func (m *bulkMember) listen(id, dir string) (addr string, err error) {
 	m.id, m.state.dir = raft.PeerID(id), dir
+	// Members are killed here, so warnings are normal.
+	slog.SetLogLoggerLevel(slog.LevelError)
 	if m.transport, err = m.wire.listen(m.addr, id); err != nil {
 		return "", err
 	}

@@ -25,13 +25,18 @@ const members = 3
 
 // startCluster starts the processes and waits for a leader.
 func startCluster(system string, o options) (*cluster, error) {
-	c, err := launchCluster(system, o)
-	if err != nil {
-		return nil, err
+	c := &cluster{system: system, network: netproxy.New()}
+	for range members {
+		p, err := c.launch(o, o.delay/2, o.delay/2)
+		if err != nil {
+			return nil, errors.Join(err, c.stop())
+		}
+		c.peers = append(c.peers, p)
 	}
+	var err error
 	// All members listen by now. The first member of ideal connects to the others when it starts.
 	for i := 0; err == nil && i < members; i++ {
-		err = c.start(i, request{Leases: o.leases})
+		err = c.start(i, o)
 	}
 	if err == nil {
 		_, err = c.leader()
@@ -45,35 +50,22 @@ func startCluster(system string, o options) (*cluster, error) {
 	return c, nil
 }
 
-// launchCluster starts the processes, but not the members in them.
-func launchCluster(system string, o options) (*cluster, error) {
-	c := &cluster{system: system, network: netproxy.New()}
-	for range members {
-		p, err := c.launch(o, o.delay/2, o.delay/2)
-		if err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-		c.peers = append(c.peers, p)
-	}
-	return c, nil
-}
-
-// start starts a member in its process, with the settings in r.
-func (c *cluster) start(member int, r request) error {
-	r.Op, r.Peers = opStart, c.peers
+// start starts a member in its process.
+func (c *cluster) start(member int, o options) error {
+	r := request{Op: opStart, Peers: c.peers, Leases: o.leases, Bytes: o.limit}
 	_, err := c.members[member].ask(r)
 	return err
 }
 
 // relaunch starts a member that has ended in a new process, at the same address.
-func (c *cluster) relaunch(member int, o options, r request) error {
+func (c *cluster) relaunch(member int, o options) error {
 	old := c.members[member]
 	p, err := startMember(c.system, old.id, o, "-addr", old.addr)
 	if err != nil {
 		return err
 	}
 	c.members[member] = p
-	return c.start(member, r)
+	return c.start(member, o)
 }
 
 // launch starts the process of one more member. Connections to it get the delays, in their two

@@ -26,8 +26,7 @@ type installer struct {
 	size    int64
 	entries int
 	saves   int
-	third   string  // the directory above the third member's
-	begin   request // what members are started with
+	third   string // the directory above the third member's
 	load    request
 }
 
@@ -49,13 +48,13 @@ func parseInstall(args []string, usage io.Writer) (*installer, error) {
 	limit := f.String("limit", "", "of the transfer in a second; 0MiB: none; default: the library's")
 	err := f.Parse(args)
 	if err == nil {
-		g.begin.Bytes, err = parseSize(cmp.Or(*limit, "0MiB"))
+		g.o.limit, err = parseSize(cmp.Or(*limit, "0MiB"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if *limit != "" && g.begin.Bytes == 0 {
-		g.begin.Bytes = -1
+	if *limit != "" && g.o.limit == 0 {
+		g.o.limit = -1
 	}
 	g.size, err = parseSize(*size)
 	return g, err
@@ -85,7 +84,7 @@ func runInstall(args []string, out, usage io.Writer) error {
 	return err
 }
 
-// inNewGroup runs steps in a group whose third member has never run, and removes its data.
+// inNewGroup runs steps in a group whose third member is down, and removes its data.
 func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error) (err error) {
 	third := cmp.Or(g.third, g.o.dir)
 	if g.o.dir, err = os.MkdirTemp(g.o.dir, "jraft-bench-"); err != nil {
@@ -96,12 +95,11 @@ func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(g.third)) }()
-	if g.cluster, err = launchCluster(nameBulk, g.o); err != nil {
+	if g.cluster, err = startCluster(nameBulk, g.o); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.stop()) }()
-	err = errors.Join(g.members[late].kill(), g.start(0, g.begin), g.start(1, g.begin))
-	if err != nil {
+	if err := g.members[late].kill(); err != nil {
 		return err
 	}
 	leader, err := g.leader()
@@ -115,12 +113,15 @@ func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error
 
 func (g *installer) say(format string, args ...any) { fmt.Fprintf(g.out, format+"\n", args...) }
 
-func (g *installer) startLate() error { return g.relaunch(late, options{dir: g.third}, g.begin) }
+// startLate starts the third member in the directory for installs, which is empty at first.
+func (g *installer) startLate() error {
+	return g.relaunch(late, options{dir: g.third, limit: g.o.limit})
+}
 
 // catchUp writes while one member is down, and measures how it catches up.
 func (g *installer) catchUp(leader *process) error {
 	target, err := leader.askEach(request{Op: opFill, Count: g.entries}, request{Op: opStatus})
-	if err = cmp.Or(err, g.startLate()); err != nil {
+	if err = cmp.Or(err, g.relaunch(late, g.o)); err != nil {
 		return err
 	}
 	began := time.Now()

@@ -160,7 +160,7 @@ func (l *large) restart(empty bool) error {
 		err = os.RemoveAll(memberDir(l.system, l.peers[l.follower].ID, l.o))
 	}
 	if err == nil {
-		err = l.relaunch(l.follower, l.o, request{})
+		err = l.relaunch(l.follower, l.o)
 	}
 	if err == nil {
 		err = l.catchUp(l.follower)
@@ -210,7 +210,7 @@ func (l *large) restore() error {
 		return err
 	}
 	began := time.Now()
-	if err := l.relaunch(l.follower, l.o, request{}); err != nil {
+	if err := l.relaunch(l.follower, l.o); err != nil {
 		return err
 	}
 	p := l.members[l.follower]

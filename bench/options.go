@@ -25,6 +25,7 @@ type options struct {
 	delay      time.Duration // of a round trip between two members
 	follower   bool          // the clients are in a follower's process
 	leases     bool
+	limit      int64 // see request.Bytes
 	regions    bool
 	overload   bool
 	peers      bool
