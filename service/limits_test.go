@@ -71,19 +71,24 @@ func overPipes(t *testing.T, test func(*testing.T, func(Config, http.HandlerFunc
 }
 
 func TestAClientThatDoesNotReadIsDropped(t *testing.T) {
-	overPipes(t, func(t *testing.T, serve func(Config, http.HandlerFunc) *http.Client) {
-		begun, ended := time.Now(), make(chan error, 1)
-		client := serve(Config{RequestTimeout: 10 * time.Second},
-			func(w http.ResponseWriter, _ *http.Request) {
-				_, err := w.Write(make([]byte, 8*pieceBytes))
-				ended <- err
-			})
-		response, err := client.Get("http://q/")
-		require.NoError(t, err)
-		defer response.Body.Close()
-		require.Error(t, <-ended)
-		require.Equal(t, time.Minute, time.Since(begun))
-	})
+	for _, size := range []int{8 * pieceBytes, bufferedBytes, 100} {
+		overPipes(t, func(t *testing.T, serve func(Config, http.HandlerFunc) *http.Client) {
+			begun, ended := time.Now(), make(chan error, 1)
+			client := serve(Config{RequestTimeout: 10 * time.Second},
+				func(w http.ResponseWriter, _ *http.Request) {
+					var err error
+					for written := 0; written < 8*pieceBytes && err == nil; written += size {
+						_, err = w.Write(make([]byte, size))
+					}
+					ended <- err
+				})
+			response, err := client.Get("http://q/")
+			require.NoError(t, err)
+			defer response.Body.Close()
+			require.Error(t, <-ended)
+			require.Equal(t, time.Minute, time.Since(begun))
+		})
+	}
 }
 
 func TestAResponseLastsWhileItsClientReads(t *testing.T) {

@@ -17,6 +17,10 @@ const (
 	leastPieceTime   = 5 * time.Second
 )
 
+// bufferedBytes of a response fit into the buffer of net/http, so writing them can't wait for the
+// client. Most responses are that short, and in HTTP/2 each deadline is a message to a goroutine.
+const bufferedBytes = 1 << 10
+
 // pieceTime returns 0 for no limit.
 func (c *Config) pieceTime() time.Duration {
 	if c.RequestTimeout == 0 {
@@ -32,6 +36,7 @@ type response struct {
 	control   http.ResponseController
 	pieceTime time.Duration
 	unpaced   atomic.Bool // there is no limit, or the handler sets its own
+	length    int64       // of what the handler has written
 
 	body     *requestBody // nil: it has no limit
 	replaced bool         // the handler's response is dropped
@@ -80,6 +85,9 @@ func (r *response) WriteHeader(status int) {
 func (r *response) Write(p []byte) (written int, err error) {
 	if r.replaced {
 		return len(p), nil
+	}
+	if r.length += int64(len(p)); r.length <= bufferedBytes {
+		return r.ResponseWriter.Write(p)
 	}
 	defer r.end()
 	for {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,10 +152,22 @@ func (s *Server) handler() http.Handler {
 		if s.draining.Load() { // a client that keeps its connection would stay until the end
 			w.Header().Set("Connection", "close")
 		}
+		if r.ProtoMajor > 1 {
+			growStack()
+		}
 		paced := newResponse(w, s.config.pieceTime())
 		mux.ServeHTTP(paced, r)
 		paced.begin() // for what is still in the buffers
 	})
+}
+
+// growStack makes room for a command or a query. In HTTP/2 each request has a new goroutine, and
+// its stack costs far less to move now than when it is full of frames.
+//
+//go:noinline
+func growStack() {
+	var frame [8 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
