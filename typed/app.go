@@ -98,6 +98,7 @@ func (a *App[S]) NewMachine() fsm.StateMachine {
 	}
 	a.mu.Unlock()
 	m := &machine[S]{app: a, state: a.state.empty(), version: unknownVersion}
+	a.state.setReadOnly(m.state, true)
 	m.actor = actor{app: &a.registry, view: m.view, readers: make([]readers, len(a.feeds))}
 	if a.state.digests {
 		return digester[S]{m}

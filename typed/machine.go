@@ -70,6 +70,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.torn = true
+	m.app.state.setReadOnly(m.state, false)
 	for i := range b.Entries {
 		e := &b.Entries[i]
 		if m.ends(e) {
@@ -88,6 +89,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 		b.SetResult(i, reply)
 	}
 	m.torn = false
+	m.app.state.setReadOnly(m.state, true)
 	m.pressure.note(&m.keys, m.app.limits)
 	m.inspectEarly(len(b.Entries))
 	m.feedsChanged(m.state)

@@ -1,7 +1,6 @@
 package typed
 
 import (
-	"cmp"
 	"iter"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -17,12 +16,17 @@ import (
 // A Map must be a field of the state, or of a struct that is one. [New] and [Command] panic for a
 // Map anywhere else, and for one in a state that has a [Codec] or saves itself. Like a Go map, a
 // copy of such a field refers to the same entries, and must not be used once its command or query
-// has returned. To clear a Map, assign the zero value.
+// has returned. To clear a Map, assign the zero value. In a query, Set and Delete panic.
 //
 // It is stored exactly like a map[K]V, so a release may replace either by the other.
-type Map[K cmp.Ordered, V any] struct {
+type Map[K mapKey, V any] struct {
 	_     [0]func(K) V // see pack.Table
 	table pack.Table
+}
+
+// mapKey leaves out the floats, of which NaN has no place in an order.
+type mapKey interface {
+	~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
 // Len returns the number of entries.

@@ -190,6 +190,82 @@ func TestACopyOfAMapIsTheSameMap(t *testing.T) {
 	require.Contains(t, fmt.Sprint(losses()), "state.Old and state.Open share memory")
 }
 
+func TestOnlyCommandsChangeAMap(t *testing.T) {
+	app := typed.New[section]()
+	count := func(s *section, key string) (int, error) {
+		if copied := s.Counts; key == "" {
+			copied.Delete("a")
+		} else {
+			s.Counts.Set(key, 1)
+		}
+		return s.Counts.Len(), nil
+	}
+	query := typed.Query(app, "count", count)
+	command := typed.Command(app, "count", func(s *section, _ raft.Entry, key string) (int, error) {
+		return count(s, key)
+	})
+	bubble.Test(t, func(t *testing.T) {
+		ctx, g := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet)
+		for i, before := range []func(){func() {}, func() {}, func() {
+			must(g.Node("n1").Snapshot(ctx))
+			g.Restart("n1")
+		}} {
+			before()
+			for _, key := range []string{"", "new"} {
+				require.Contains(t, panicOf(func() { _, _ = query.Do(ctx, leaderOf(g), key) }),
+					"a query must change nothing")
+			}
+			require.Equal(t, i+1, must(command.Do(ctx, leaderOf(g), string(rune('a'+i)))))
+		}
+	})
+}
+
+// What has gone wrong with the trees and in-memory databases of other systems: a value is changed
+// in place, a loop deletes what it visits, nodes are merged, and a snapshot is released early.
+func TestNothingThatACommandDoesToAMapReachesASnapshot(t *testing.T) {
+	type (
+		value struct {
+			List  []int
+			Set   map[int]bool
+			Count *int
+		}
+		state struct{ Values typed.Map[int, *value] }
+	)
+	const keys = 3000
+	app := typed.New[state]()
+	fill := typed.Command(app, "fill", func(s *state, _ raft.Entry, _ none) (_ none, _ error) {
+		v := &value{[]int{0}, map[int]bool{}, new(0)}
+		for key := range keys {
+			v.List[0], *v.Count = key, key // after Set has got it
+			s.Values.Set(key-keys/2, v)
+		}
+		return
+	})
+	drain := typed.Command(app, "drain", func(s *state, _ raft.Entry, _ none) (seen int, _ error) {
+		for key, v := range s.Values.All() {
+			if v.List[0] == seen && *v.Count == seen && len(v.Set) == 0 {
+				seen++
+			}
+			v.List[0], v.Set[key], *v.Count = -1, true, -1
+			s.Values.Delete(key)
+		}
+		return seen - s.Values.Len(), nil
+	})
+	d := newDirect(t, app.NewMachine())
+	must(fill.Do(t.Context(), d, none{}))
+	want := snapshotOf(d.machines[0])
+	d.machines = append(d.machines, restored(app.NewMachine(), d.machines[0]))
+	var pinned []fsm.Saver
+	for _, m := range d.machines {
+		pinned = append(pinned, must(m.Snapshot()))
+		must(m.Snapshot()).Release()
+	}
+	require.Equal(t, keys, must(drain.Do(t.Context(), d, none{})))
+	for _, saver := range pinned {
+		require.Equal(t, want, written(saver, nil))
+	}
+}
+
 type (
 	counts     = typed.Map[string, int]
 	section    struct{ Counts counts }
@@ -208,7 +284,7 @@ func TestAMapIsRefusedWhereItWouldNotWork(t *testing.T) {
 			Others map[string]section
 		}
 		inPointer struct{ Counts *counts }
-		floats    struct{ Counts typed.Map[float64, int] }
+		ownKeys   struct{ Counts typed.Map[picky, int] }
 		hidden    struct {
 			Counts typed.Map[int, struct{ n int }]
 		}
@@ -218,7 +294,7 @@ func TestAMapIsRefusedWhereItWouldNotWork(t *testing.T) {
 		"[]" + misplaced:                       func() { typed.New[[]counts]() },
 		"inPointer.Counts" + misplaced:         func() { typed.New[inPointer]() },
 		"nestedMaps.Inner[].Inner" + misplaced: func() { typed.New[nestedMaps]() },
-		"floats.Counts has keys of the type":   func() { typed.New[floats]() },
+		"ownKeys.Counts has keys of the type":  func() { typed.New[ownKeys]() },
 		"hidden.Counts[].n is not exported":    func() { typed.New[hidden]() },
 		"saves itself can't pin a typed.Map":   func() { typed.New[savedMap]() },
 		"remove the option typed.Codec": func() {

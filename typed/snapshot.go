@@ -137,6 +137,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 		return err
 	}
 	m.app.state.derive(state)
+	m.app.state.setReadOnly(state, true)
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()

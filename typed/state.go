@@ -131,6 +131,15 @@ func (t *stateType[S]) makeMaps(s *S) {
 	}
 }
 
+// setReadOnly lets only commands change the Maps of a state.
+func (t *stateType[S]) setReadOnly(s *S, readOnly bool) {
+	for _, index := range t.maps {
+		if m := fieldOf(s, index); m.Kind() != reflect.Map {
+			pack.TableIn(m).SetReadOnly(readOnly)
+		}
+	}
+}
+
 // draft begins to encode s. It leaves out the maps that makeMaps brings back, so that an earlier
 // release can read a state that has new ones, until they are used.
 func (t *stateType[S]) draft(s *S, z pack.Zeros) (state encodedState, err error) {

@@ -17,7 +17,10 @@ import (
 //
 // A typed.Map is recognized by its two fields: a [0]func(K) V, and a Table. The methods take
 // pointers to a K and a V, and panic for a value that would not survive.
-type Table struct{ tree *btree.Tree } // nil: empty
+type Table struct {
+	tree     *btree.Tree // nil: empty
+	readOnly bool
+}
 
 // IsTable reports whether t is a typed.Map.
 func IsTable(t reflect.Type) bool {
@@ -32,6 +35,16 @@ func TableIn(v reflect.Value) *Table { return (*Table)(v.Field(1).Addr().UnsafeP
 func (t *Table) Make() {
 	if t.tree == nil {
 		t.tree = new(btree.Tree)
+	}
+}
+
+// SetReadOnly makes Set and Delete panic, or work again. Queries run at the same time as each other,
+// so their changes would damage the tree, and the snapshots that share its nodes.
+func (t *Table) SetReadOnly(readOnly bool) { t.readOnly = readOnly }
+
+func (t *Table) mustBeWritable() {
+	if t.readOnly {
+		panic("typed: a Map of the state is changed outside a command; a query must change nothing")
 	}
 }
 
@@ -57,6 +70,7 @@ func (t *Table) Get(key, value any) (ok bool) {
 
 // Set adds an entry, or replaces its value.
 func (t *Table) Set(key, value any) {
+	t.mustBeWritable()
 	b, _, err := valueTypeOf(value).stored(make([]byte, 0, 256), reflect.ValueOf(value).Elem())
 	must(err)
 	t.Make()
@@ -65,7 +79,7 @@ func (t *Table) Set(key, value any) {
 
 // Delete removes an entry, if there is one.
 func (t *Table) Delete(key any) {
-	if t.tree != nil {
+	if t.mustBeWritable(); t.tree != nil {
 		t.tree.Delete(treeKey(reflect.ValueOf(key).Elem()))
 	}
 }
@@ -115,10 +129,8 @@ func treeKey(key reflect.Value) string {
 		return key.String()
 	case key.CanInt():
 		be.PutUint64(b[:], uint64(key.Int())^signBit)
-	case key.CanUint():
-		be.PutUint64(b[:], key.Uint())
 	default:
-		panic(fmt.Sprintf("typed: the keys of a Map are strings or integers, not %v", key.Type()))
+		be.PutUint64(b[:], key.Uint())
 	}
 	return string(b[:])
 }
