@@ -3,12 +3,12 @@ package typed_test
 import (
 	"context"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -134,23 +134,34 @@ func TestAReaderMissesNothingThatItsMemberGetsInASnapshot(t *testing.T) {
 	})
 }
 
+// The deliveries are new, and one entry after the other exceeds the limit before a receipt can come.
+// One of them is also slower than the other.
 func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a, r := newLeases(), &receiver{}
-		a.changes.Deliver("hook", r.send)
-		g := rafttest.New(t, 3, a.NewMachine, quiet)
+		a, quick, slow := newLeases(), &receiver{}, &receiver{refuse: func(int) bool { return true }}
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return a.NewMachine() }, quiet)
 		g.Apply(a.limit.Encode(300))
-		time.Sleep(100 * time.Millisecond)
-		var writers sync.WaitGroup
+		g.Crash("n1")
+		a = newLeases()
+		a.changes.Deliver("quick", quick.send)
+		a.changes.Deliver("slow", slow.send)
+		g.Restart("n1")
 		n := leaderOf(g)
-		for i := range 20 {
-			writers.Go(func() { must(a.grant.Do(t.Context(), n, Grant{fmt.Sprint(i), time.Hour})) })
-		}
-		writers.Wait()
+		last := n.Status().Last
 		time.Sleep(time.Second)
-		got, gap := r.got()
-		require.NoError(t, gap)
-		require.Len(t, got, 20)
+		require.Equal(t, last, n.Status().Last, "a member of an earlier release would stop at a receipt")
+
+		g.SlowDisk(50 * time.Millisecond)
+		for i := range 20 {
+			n.Submit(a.grant.Encode(Grant{fmt.Sprint(i), time.Hour}), func(node.Result, error) {})
+		}
+		time.Sleep(time.Second)
+		slow.setRefusal(nil)
+		time.Sleep(10 * time.Second)
+		for _, r := range []*receiver{quick, slow} {
+			require.Len(t, must(r.got()), 20)
+		}
+		requireEnds(t, a.follow(t.Context(), n, "", "0-0"), typed.ErrCursor, "were dropped")
 	})
 }
 

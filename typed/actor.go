@@ -61,12 +61,6 @@ func (a *actor) now() time.Time {
 	return a.member.Now()
 }
 
-// upgraded reports whether the group has the version of this program. Until then, a command that
-// nothing has called for could stop a member of an earlier release, or rule out a rollback.
-func (a *actor) upgraded() bool {
-	return a.member.Node().Status().Configuration.Version >= a.app.version
-}
-
 // SetGroupName implements bridge.Named.
 func (a *actor) SetGroupName(name func() string) { a.name = name }
 

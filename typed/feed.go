@@ -58,7 +58,8 @@ type feed struct {
 //	var news = typed.Feed(app, "news", func(s *Store) *typed.Log[Change] { return &s.News })
 //
 // The name must never change. Events may be read long after they were written, so T may change only
-// as the state may. The options are those of the [Command] by which deliveries note their progress.
+// as the state may. The options are those of the [Command] by which the leader drops old events,
+// and notes the progress of deliveries.
 //
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].

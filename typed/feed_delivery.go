@@ -19,20 +19,31 @@ const sendTimeout = time.Minute
 // sendGrace is how long a member that stops waits for a sender that ignores its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the command by which a leader notes the progress of a delivery.
+// receipt is the command by which a leader notes the progress of its deliveries, and drops old
+// events. It names all of them, so none can miss an event for not having begun yet. And there is
+// none before the first event, so an unused feed can stop no member of an earlier release.
 type receipt struct {
-	Delivery string
-	UpTo     Cursor // empty: the delivery only begins
-	Ended    bool   // the program no longer has it
+	Deliveries map[string]Cursor // up to where each has sent; empty: no news
+	Ended      []string          // those that the program no longer has
+}
+
+func (f *feed) newReceipt() receipt {
+	r := receipt{Deliveries: map[string]Cursor{}}
+	for _, name := range f.deliveries {
+		r.Deliveries[name] = ""
+	}
+	return r
 }
 
 func (r receipt) apply(l *eventLog) {
-	if r.Ended {
-		l.forget(r.Delivery)
-		return
+	for name, cursor := range r.Deliveries { // order: the log keeps them sorted
+		upTo, _ := cursor.position()
+		l.delivered(name, upTo)
 	}
-	upTo, _ := r.UpTo.position()
-	l.delivered(r.Delivery, upTo)
+	for _, name := range r.Ended {
+		l.forget(name)
+	}
+	l.trim(l.maxBytes())
 }
 
 func (f *feed) addDelivery(app *registry, name string, send sender) error {
@@ -81,29 +92,21 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	var (
 		events []Event[[]byte]
 		upTo   position
-		begun  bool
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
 		l := d.feed.log(s)
-		var p progress
-		p, begun = l.progressOf(d.name)
+		p, _ := l.progressOf(d.name)
 		events, upTo = l.read(l.at(p.count), "", d.most)
 		d.report(l, p)
 	})
 	switch {
 	case err != nil:
 		return 0, err
-	case len(events) == 0 && (begun || !d.actor.upgraded()):
+	case len(events) == 0:
 		return untilChange, nil
 	case !d.current:
 		_, err = d.worker.member.Node().Read(ctx)
 		d.current = err == nil
-		return 0, err
-	case !begun: // have the log keep the events, if possible before a burst of them exceeds its limit
-		err = apply(ctx, d.worker, d.feed.receipt, receipt{Delivery: d.name})
-		if len(events) == 0 && errors.Is(err, raft.ErrVersion) { // some member lacks the feed
-			return untilChange, nil
-		}
 		return 0, err
 	}
 	// A sender that handles one event at a time, and fails now and then, must still get through. So
@@ -113,7 +116,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	if err := d.call(ctx, events); err != nil {
 		return 0, err
 	}
-	d.most, d.owed = more, &receipt{Delivery: d.name, UpTo: upTo.cursor()}
+	d.most, d.owed = more, new(d.feed.newReceipt())
+	d.owed.Deliveries[d.name] = upTo.cursor()
 	return 0, nil
 }
 
@@ -157,35 +161,54 @@ func (d *delivery) report(l *eventLog, p progress) {
 		oldest.Format(time.RFC3339), 100*share))
 }
 
-// cleaning returns the duty that ends the deliveries which the program no longer has. It waits
-// until their room is used up, because the next leader's program may still have them.
+// cleaning returns the duty that sends the receipts which no delivery owes.
 func (f *feed) cleaning() duty {
 	begin := func(a *actor, w *worker) step {
 		return func(ctx context.Context) (time.Duration, error) {
-			var ended *receipt
-			err := a.view(func(s any) {
-				l := f.log(s)
-				for _, p := range l.deliveries {
-					if !slices.Contains(f.deliveries, p.name) && l.backlogShare(p) >= 1 {
-						ended = &receipt{Delivery: p.name, Ended: true}
-					}
-				}
-			})
-			if w.caughtUp(); err != nil || ended == nil {
+			var ended []string
+			var due bool
+			err := a.view(func(s any) { ended, due = f.needsCleaning(f.log(s)) })
+			if err != nil || !due {
+				w.caughtUp()
 				return untilChange, err
 			}
-			w.member.Logger().Warn("typed: this program lacks a delivery that an earlier one had; its "+
-				"events are no longer kept", "feed", f.name, "delivery", ended.Delivery)
-			return 0, apply(ctx, w, f.receipt, *ended)
+			r := f.newReceipt()
+			r.Ended = ended
+			if err = apply(ctx, w, f.receipt, r); err != nil {
+				return 0, err
+			}
+			for _, name := range ended {
+				w.member.Logger().Warn("typed: this program lacks a delivery that an earlier one had; its "+
+					"events are no longer kept", "feed", f.name, "delivery", name)
+			}
+			return 0, nil
 		}
 	}
 	return duty{fmt.Sprintf("the cleaning of the feed %q", f.name), warnDelivery, begin}
 }
 
+// needsCleaning reports whether a log has enough events to drop, or does not have the program's
+// deliveries. The next leader's program may have others. So a new one is noted with the first event,
+// and one that this program lacks is ended only when its room is used up.
+func (f *feed) needsCleaning(l *eventLog) (ended []string, due bool) {
+	for _, p := range l.deliveries {
+		if !slices.Contains(f.deliveries, p.name) && l.backlogShare(p) >= 1 {
+			ended = append(ended, p.name)
+		}
+	}
+	for _, name := range f.deliveries {
+		if _, begun := l.findDelivery(name); !begun && len(l.events) > 0 {
+			due = true
+		}
+	}
+	surplus := l.bytesUpTo(l.surplus(l.maxBytes())) - l.droppedBytes
+	return ended, due || ended != nil || surplus > l.maxBytes()/4
+}
+
 // fullBacklog returns why the group takes no commands, if a delivery has used up its room.
 func (f *feed) fullBacklog(l *eventLog) error {
-	for _, p := range l.deliveries {
-		if l.backlogShare(p) >= 1 && slices.Contains(f.deliveries, p.name) {
+	for _, name := range f.deliveries {
+		if p, _ := l.progressOf(name); l.backlogShare(p) >= 1 {
 			return fmt.Errorf("%w: %d events of the feed %q wait for the delivery %q, and there is no "+
 				"room for more; commands work again once it succeeds", raft.ErrBusy, l.count()-p.count,
 				f.name, p.name)
@@ -200,7 +223,7 @@ func (a *actor) feedsChanged(state any) {
 	for i, f := range a.app.feeds {
 		l := f.log(state)
 		a.readers[i].notify(l)
-		if err := f.fullBacklog(l); err != nil {
+		if err := f.fullBacklog(l); err != nil && a.member != nil { // a simulation delivers nothing
 			refusal = new(err)
 		}
 	}

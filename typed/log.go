@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,8 +20,9 @@ import (
 // Log is a field of a state that holds its latest events, for a [Feed]. Commands append to it, and
 // the oldest events make room. The zero value is an empty log.
 //
-// It keeps 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded value and
-// 64 bytes. Events that a delivery still needs are never dropped, see [FeedOf.Deliver].
+// It keeps the latest 8 MiB, or what [Log.SetLimit] says. An event counts with its key, its encoded
+// value and 64 bytes. The leader drops older events when they take a quarter as much, but none that
+// a delivery still needs, see [FeedOf.Deliver].
 type Log[T any] struct{ events eventLog }
 
 // Append adds an event. Call it from a command or an alarm, with their entry. Readers can ask for
@@ -98,6 +101,9 @@ const (
 	// backlogFactor is by how much events that are not delivered may exceed the limit. From then on,
 	// commands are refused.
 	backlogFactor = 8
+	// untendedFactor bounds a log that no leader trims, because it has no feed or no member. It lies
+	// far beyond the point from which commands are refused for a delivery's sake.
+	untendedFactor = 4 * backlogFactor
 )
 
 // eventLog is a [Log] of any type. Nothing in its slices is changed, so a copy is a snapshot.
@@ -164,9 +170,11 @@ func (l *eventLog) backlogShare(p progress) float64 {
 	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
 }
 
+// add leaves it to a [receipt] to keep the limit. Only a leader's program knows which deliveries
+// there are, and members must drop the same events whatever their own programs have.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
-	l.trim()
+	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
 }
 
 func (l *eventLog) push(e storedEvent) {
@@ -174,19 +182,26 @@ func (l *eventLog) push(e storedEvent) {
 	l.events = append(l.events, e)
 }
 
-// trim drops the oldest events until the others fit. It keeps those of the last entry, which no
-// reader has had a chance to see, and those that are not delivered.
-func (l *eventLog) trim() {
+// surplus returns up to where events must be dropped for the others to fit into so many bytes. That
+// spares those of the last entry, which no reader has had a chance to see, and those that are not
+// delivered.
+func (l *eventLog) surplus(bytes uint64) (count uint64) {
+	if l.bytesAfter(l.dropped.count) <= bytes {
+		return l.dropped.count
+	}
 	needed := l.count()
 	for _, p := range l.deliveries {
 		needed = min(needed, p.count)
 	}
-	count := l.dropped.count
-	for count < needed && l.bytesAfter(count) > l.maxBytes() &&
-		l.after(count)[0].index != l.events[len(l.events)-1].index {
-		count++
-	}
-	before := l.droppedBytes
+	return l.dropped.count + uint64(sort.Search(int(needed-l.dropped.count), func(i int) bool {
+		return l.bytesAfter(l.dropped.count+uint64(i)) <= bytes ||
+			l.events[i].index == l.events[len(l.events)-1].index
+	}))
+}
+
+// trim drops the surplus.
+func (l *eventLog) trim(bytes uint64) {
+	count, before := l.surplus(bytes), l.droppedBytes
 	l.dropped, l.droppedBytes, l.events = l.at(count), l.bytesUpTo(count), l.after(count)
 	// The array still holds what was dropped. Replace it before that takes much memory.
 	if part := l.maxBytes()/4 + 1; before/part != l.droppedBytes/part {
@@ -221,15 +236,21 @@ func (l *eventLog) delivered(name string, upTo position) {
 		l.deliveries = slices.Insert(l.deliveries, i, p)
 	}
 	l.deliveries[i] = p
-	l.trim()
 }
 
 // forget ends a delivery.
 func (l *eventLog) forget(name string) {
 	if i, begun := l.findDelivery(name); begun {
 		l.deliveries = append([]progress(nil), slices.Concat(l.deliveries[:i], l.deliveries[i+1:])...)
-		l.trim()
 	}
+}
+
+// Pin implements [pack.Pinner].
+func (l *eventLog) Pin() (least uint64, encode func() []byte) {
+	const leastOverhead = 4 // of an encoded event
+	pinned := *l
+	return l.bytesAfter(l.dropped.count) - uint64(len(l.events))*(eventOverhead-leastOverhead),
+		pinned.encode
 }
 
 // logVersion begins the encoding of a log, which is in docs/internals/FORMAT.md.

@@ -1,9 +1,11 @@
 package typed
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // The log is compared with a list of all events, under appends, receipts and waiting readers.
@@ -47,6 +50,7 @@ func TestLogAndItsReadersAgreeWithAList(t *testing.T) {
 					l.add(storedEvent{index: index, time: int64(index), key: keys[len(keys)-1]})
 				}
 			}
+			receipt{}.apply(&l)
 			readers.notify(&l)
 
 			needed := l.count()
@@ -88,13 +92,53 @@ func TestReceiptFromBeforeARestoreSkipsNothing(t *testing.T) {
 	require.Equal(t, []progress{{"d", 0}}, after.deliveries)
 }
 
+func TestALogThatNoLeaderTrimsIsBounded(t *testing.T) {
+	var l eventLog
+	value := strings.Repeat("v", defaultLogBytes-eventOverhead)
+	for index := range raft.Index(untendedFactor + 5) {
+		l.add(storedEvent{index: index, value: value})
+	}
+	require.Len(t, l.events, untendedFactor)
+}
+
+func TestADraftOnlyPinsALargeLog(t *testing.T) {
+	type state struct{ Logs map[string]*Log[string] }
+	typ := New[state]().state
+	for _, events := range []int{0, 1, 600, 650, 20_000} { // around a length of two bytes, and beyond
+		s := state{map[string]*Log[string]{"a": {}, "b": {}}}
+		add := func() {
+			for _, l := range s.Logs {
+				l.Append(raft.Entry{Index: 1, Time: time.Unix(1, 0)}, "key", strings.Repeat("v", 95))
+			}
+		}
+		for range events {
+			add()
+		}
+		want, err := typ.coder.append(nil, &s)
+		require.NoError(t, err)
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		drafted, err := typ.draft(&s, pack.OmitZero)
+		runtime.ReadMemStats(&after)
+		require.NoError(t, err)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(2<<20), "%d events", events)
+		require.Nil(t, drafted.check, "a log need not be read back")
+
+		add()
+		var got bytes.Buffer
+		require.NoError(t, drafted.draft.Save(t.Context(), &got))
+		require.True(t, bytes.Equal(want, got.Bytes()), "%d events", events)
+	}
+}
+
 func sampleLog() []byte {
 	var l Log[string]
 	l.SetLimit(150)
 	for i, key := range []string{"a", "b", "c"} {
 		l.Append(raft.Entry{Index: raft.Index(7 + i), Time: time.Unix(1e9, 0)}, key, "v")
 	}
-	l.events.delivered("hook", l.events.at(2))
+	receipt{Deliveries: map[string]Cursor{"hook": l.events.at(2).cursor()}}.apply(&l.events)
 	return l.events.encode()
 }
 

@@ -19,8 +19,8 @@ var typedMutants = []mutant{
 		{"\t\t}\n\t\tr.at = position{r.at.count + 1, events[i].stamp()}", "}"}}},
 	{"a feed drops an event that is not delivered", "typed/log.go", [][2]string{
 		{"needed = min(needed, p.count)", "_ = p"}}},
-	{"a delivery begins only with its first event", "typed/feed_delivery.go", [][2]string{
-		{"begun || !d.actor.upgraded()", "true"}}},
+	{"a receipt names only one of the deliveries", "typed/feed_delivery.go", [][2]string{
+		{`r.Deliveries[name] = ""`, "_ = name"}}},
 }
 
 // failing names the test that each of them must fail.
@@ -29,7 +29,7 @@ var failing = map[string]string{
 	"an alarm that keeps up is not paced":         "TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate",
 	"a reader that is woken skips an event":       "TestFollow",
 	"a feed drops an event that is not delivered": "TestDeliveryThatIsBehindWarnsAndLosesNothing",
-	"a delivery begins only with its first event": "TestDeliveryGetsAllOfALargeFirstBurst",
+	"a receipt names only one of the deliveries":  "TestDeliveryGetsAllOfALargeFirstBurst",
 }
 
 // failAll runs the tests of package typed with those of the mutants that they must find.

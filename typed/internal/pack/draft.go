@@ -15,7 +15,7 @@ import (
 // Draft is a value on its way to being encoded. It no longer depends on that value, and has taken
 // as little time as that allows. Its methods do the rest, one call at a time:
 //
-//   - A [Table] was only frozen.
+//   - A [Table] was only frozen, and a large [Pinner] pinned.
 //   - A large map is not sorted yet.
 //   - The keys and elements of a large map or slice were only copied, if they are flat. Any others
 //     were encoded, which is the fastest way to copy all that they refer to.
@@ -169,7 +169,7 @@ func (w *writer) expand(p piece, from int) {
 }
 
 // between returns the holes of the value in a range of bytes. No hole begins a value there: a
-// collection has its length before it, and a table is not inside of one.
+// collection has its length before it, a pinner its first byte, and a table is not inside of one.
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -17,6 +18,19 @@ type ownType struct {
 	zeroDiffers bool   // UnmarshalBinary makes something else of that, which commands may rely on
 	wrapsTime   bool   // it is a time.Time by another name, and is encoded as one
 	hides       bool   // another codec needs its methods to reach all of it
+	pins        bool   // its one field is a Pinner
+}
+
+// Pinner is the content of a typed.Log, which can be marshaled later, and can always be read back.
+type Pinner interface {
+	// Pin returns what MarshalBinary would return now as a function, and a lower bound of its length.
+	Pin() (least uint64, encode func() []byte)
+}
+
+// holdsPinner reports whether t is a typed.Log.
+func holdsPinner(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && t.NumField() == 1 &&
+		reflect.PointerTo(t.Field(0).Type).Implements(reflect.TypeFor[Pinner]())
 }
 
 // foreignMethods are those with which another codec may write a value.
@@ -43,7 +57,7 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 			}
 		}
 	}
-	if c.trusts = true; !c.Foreign {
+	if c.trusts = c.trusts || c.Foreign || !holdsPinner(t); !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
 	} else { // which method the codec calls is not known, so nothing is refused
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
@@ -66,7 +80,7 @@ func probe(t reflect.Type) (own ownType) {
 		own.zeroReturns = !own.zeroFails && v.IsZero()
 		own.zeroDiffers = !own.zeroFails && !own.zeroReturns && (hasMap(v) || !printsAsZero(v))
 	}
-	if isOnlyTime(t) {
+	if own.pins = holdsPinner(t); isOnlyTime(t) {
 		sample := time.Unix(1e9, 1).In(time.FixedZone("", 3600))
 		*timeIn(v) = sample
 		want, _ := sample.MarshalBinary()
@@ -154,12 +168,35 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 
 // marshaled writes a value that marshals itself, and reports whether it counts as zero.
 func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
+	if own.pins && w.draft != nil && w.pinned(v) {
+		return false
+	}
 	b, err := marshal(v)
 	if err != nil {
 		w.fail(fmt.Errorf("MarshalBinary of %v: %w", v.Type(), err))
 	}
 	w.bytes(b)
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
+}
+
+// pinned leaves a hole for a value that holds a [Pinner], if that is so long that its first byte is
+// known.
+func (w *writer) pinned(v reflect.Value) bool {
+	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
+	least, encode := content.Interface().(Pinner).Pin()
+	if least <= math.MaxUint16 {
+		return false
+	}
+	w.b = append(w.b, codeBytes8+2)
+	w.later(func(w *writer) {
+		var head writer
+		b := encode()
+		head.sized(codeBytes8, uint64(len(b)))
+		if w.fail(head.err); w.err == nil {
+			w.b = append(append(w.b, head.b[1:]...), b...)
+		}
+	})
+	return true
 }
 
 func (o *ownType) isZero(data []byte) bool { return o.zero != nil && bytes.Equal(data, o.zero) }
