@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 
 // The second release has an alarm that is due at once, and must wait for the last upgrade.
 func (s *Store) nextAnnouncement() time.Time {
-	if _, done := s.Items["upgraded"]; done {
+	if _, done := s.Items.Get("upgraded"); done {
 		return time.Time{}
 	}
 	return time.Unix(1, 0)

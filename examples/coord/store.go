@@ -1,9 +1,8 @@
 package main
 
 import (
-	"maps"
+	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,9 +14,12 @@ import (
 // Store is the replicated state: all of it, or that of one tenant.
 type Store struct {
 	Rev     uint64 // counts the changes
-	Items   map[string]Item
-	Leases  map[uint64]Lease
+	Items   typed.Map[string, Item]
 	Changes typed.Log[Item]
+
+	Leases    typed.Map[uint64, Lease]
+	Deadlines typed.Map[string, Lease]    // the same, in the order of their ends
+	Held      typed.Map[string, struct{}] // "ID/KEY" for each key with a lease
 }
 
 // Item is what a key holds, or a change of that.
@@ -30,10 +32,9 @@ type Item struct {
 
 // Lease deletes its keys when it ends.
 type Lease struct {
-	ID   uint64          `json:"id"`
-	Ends time.Time       `json:"ends"`
-	TTL  time.Duration   `json:"-"`
-	Keys map[string]bool `json:"-"`
+	ID   uint64        `json:"id"`
+	Ends time.Time     `json:"ends"`
+	TTL  time.Duration `json:"-"`
 }
 
 // Write sets or deletes a key. With a Lease and an If of 0 it takes a lock, and the revision that
@@ -70,7 +71,8 @@ var (
 
 // Write changes a key, if its conditions hold.
 func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
-	old, exists := s.Items[w.Key]
+	old, exists := s.Items.Get(w.Key)
+	lease, _ := s.Leases.Get(w.Lease)
 	switch {
 	case w.If != nil && *w.If != old.Rev:
 		return Item{}, errRevision
@@ -78,7 +80,7 @@ func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
 		return Item{}, errNoKey
 	case w.Delete:
 		return s.change(e, w.Key, Item{Deleted: true}), nil
-	case w.Lease != 0 && !s.Leases[w.Lease].liveAt(e.Time):
+	case w.Lease != 0 && !lease.liveAt(e.Time):
 		return Item{}, errNoLease
 	}
 	return s.change(e, w.Key, Item{Value: w.Value, Lease: w.Lease}), nil
@@ -88,68 +90,88 @@ func (s *Store) Write(e raft.Entry, w Write) (Item, error) {
 func (s *Store) change(e raft.Entry, key string, item Item) Item {
 	s.Rev++
 	item.Rev = s.Rev
-	delete(s.Leases[s.Items[key].Lease].Keys, key)
+	if old, _ := s.Items.Get(key); old.Lease != 0 {
+		s.Held.Delete(heldBy(old.Lease) + key)
+	}
 	if item.Lease != 0 {
-		s.Leases[item.Lease].Keys[key] = true
+		s.Held.Set(heldBy(item.Lease)+key, struct{}{})
 	}
 	if item.Deleted {
-		delete(s.Items, key)
+		s.Items.Delete(key)
 	} else {
-		s.Items[key] = item
+		s.Items.Set(key, item)
 	}
 	s.Changes.Append(e, key, item)
 	return item
 }
+
+// heldBy returns the prefix of a lease's keys in Held.
+func heldBy(id uint64) string { return fmt.Sprint(id, "/") }
 
 // Grant begins a lease.
 func (s *Store) Grant(e raft.Entry, ttl time.Duration) (Lease, error) {
 	if ttl <= 0 {
 		return Lease{}, errTTL
 	}
-	lease := Lease{ID: uint64(e.Index), Ends: e.Time.Add(ttl), TTL: ttl, Keys: map[string]bool{}}
-	s.Leases[lease.ID] = lease
-	return lease, nil
+	return s.prolong(e, Lease{ID: uint64(e.Index), TTL: ttl}), nil
 }
 
 // Renew gives a lease its whole time again. One that is overdue is lost, even before Expire runs.
 func (s *Store) Renew(e raft.Entry, id uint64) (Lease, error) {
-	lease := s.Leases[id]
+	lease, _ := s.Leases.Get(id)
 	if !lease.liveAt(e.Time) {
 		return Lease{}, errNoLease
 	}
+	s.Deadlines.Delete(lease.deadline())
+	return s.prolong(e, lease), nil
+}
+
+func (s *Store) prolong(e raft.Entry, lease Lease) Lease {
 	lease.Ends = e.Time.Add(lease.TTL)
-	s.Leases[id] = lease
-	return lease, nil
+	s.Leases.Set(lease.ID, lease)
+	s.Deadlines.Set(lease.deadline(), lease)
+	return lease
 }
 
 func (l Lease) liveAt(t time.Time) bool { return t.Before(l.Ends) }
 
-// NextExpiry returns when the first lease ends, or the zero time.
-func (s *Store) NextExpiry() (next time.Time) {
-	for _, lease := range s.Leases {
-		if next.IsZero() || lease.Ends.Before(next) {
-			next = lease.Ends
-		}
-	}
-	return next
+// deadline returns a key that sorts leases by their ends.
+func (l Lease) deadline() string {
+	return fmt.Sprint(l.Ends.Format("20060102150405.000000000/"), l.ID)
 }
 
-// Expire removes the leases that have ended, and their keys. It sorts them, since all members must
-// make the changes in the same order.
+// NextExpiry returns when the first lease ends, or the zero time.
+func (s *Store) NextExpiry() time.Time {
+	for _, first := range s.Deadlines.All() {
+		return first.Ends
+	}
+	return time.Time{}
+}
+
+// Expire removes the leases that have ended, and their keys. If there are many, it leaves the rest
+// to the next ring of the alarm, so that other commands get their turn.
 func (s *Store) Expire(e raft.Entry) {
-	for _, id := range slices.Sorted(maps.Keys(s.Leases)) {
-		if lease := s.Leases[id]; !lease.liveAt(e.Time) {
-			for _, key := range slices.Sorted(maps.Keys(lease.Keys)) {
-				s.change(e, key, Item{Deleted: true})
-			}
-			delete(s.Leases, id)
+	left := 1000
+	for deadline, lease := range s.Deadlines.All() {
+		if left--; left < 0 || lease.liveAt(e.Time) {
+			return
 		}
+		prefix := heldBy(lease.ID)
+		for held := range s.Held.From(prefix) {
+			key, ok := strings.CutPrefix(held, prefix)
+			if !ok {
+				break
+			}
+			s.change(e, key, Item{Deleted: true})
+		}
+		s.Leases.Delete(lease.ID)
+		s.Deadlines.Delete(deadline)
 	}
 }
 
 // Get returns what a key holds.
 func (s *Store) Get(key string) (Item, error) {
-	item, ok := s.Items[key]
+	item, ok := s.Items.Get(key)
 	if !ok {
 		return Item{}, errNoKey
 	}
@@ -159,10 +181,11 @@ func (s *Store) Get(key string) (Item, error) {
 // List returns the keys with a prefix.
 func (s *Store) List(prefix string) (Listing, error) {
 	listing := Listing{Items: map[string]Item{}, Cursor: s.Changes.End()}
-	for key, item := range s.Items {
-		if strings.HasPrefix(key, prefix) {
-			listing.Items[key] = item
+	for key, item := range s.Items.From(prefix) {
+		if !strings.HasPrefix(key, prefix) {
+			break
 		}
+		listing.Items[key] = item
 	}
 	return listing, nil
 }

@@ -2,13 +2,16 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
 
@@ -48,4 +51,30 @@ func TestMembersAgreeThroughFaults(t *testing.T) {
 		}
 		return commands[r.IntN(len(commands))]
 	}))
+}
+
+func TestALeaseTakesOnlyItsOwnKeysAlong(t *testing.T) {
+	var s Store
+	at := func(index raft.Index, seconds int64) raft.Entry {
+		return raft.Entry{Index: index, Time: time.Unix(seconds, 0).UTC()}
+	}
+	for id, ttl := range map[raft.Index]time.Duration{1: time.Second, 10: time.Hour, 2: time.Second} {
+		_, err := s.Grant(at(id, 0), ttl)
+		require.NoError(t, err)
+	}
+	for _, w := range []Write{
+		{Key: "ends", Lease: 1}, {Key: "too", Lease: 2}, {Key: "stays", Lease: 10},
+		{Key: "moved", Lease: 1}, {Key: "moved", Lease: 10}, {Key: "freed", Lease: 2}, {Key: "freed"},
+	} {
+		_, err := s.Write(at(11, 0), w)
+		require.NoError(t, err)
+	}
+	s.Expire(at(12, 1))
+	all, err := s.List("")
+	require.NoError(t, err)
+	require.Equal(t, []string{"freed", "moved", "stays"}, slices.Sorted(maps.Keys(all.Items)))
+	require.Equal(t, at(0, 3600).Time, s.NextExpiry())
+
+	s.Expire(at(13, 3600))
+	require.Zero(t, s.Leases.Len()+s.Deadlines.Len()+s.Held.Len())
 }
