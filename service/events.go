@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/jraft-go/jraft/typed"
 )
@@ -19,7 +20,8 @@ import (
 // The data of each event is a [typed.Event] as JSON, and its id is the cursor. The stream begins
 // after the cursor in the header Last-Event-ID, or else in the parameter "after", or else at the
 // end of the feed. So a client that reconnects to any member misses nothing. While nothing happens,
-// a bare id comes every few seconds.
+// a bare id comes every few seconds. An event whose value JSON can't encode, such as NaN, has "error"
+// instead of "value".
 //
 // A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later
 // one ends the stream with an event of the type "error", whose data is that same JSON.
@@ -29,10 +31,6 @@ func Events[T any](
 	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after")))
 	ctx, begun := StreamContext(r), false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
-		var text []byte
-		if err == nil {
-			text, err = eventsText(batch)
-		}
 		switch {
 		case err != nil && !begun:
 			fail(w, err)
@@ -53,7 +51,8 @@ func Events[T any](
 		if r.Method == http.MethodHead {
 			return
 		}
-		if _, err := w.Write(text); err != nil || http.NewResponseController(w).Flush() != nil {
+		if _, err := w.Write(eventsText(batch)); err != nil ||
+			http.NewResponseController(w).Flush() != nil {
 			return // the client has gone
 		}
 	}
@@ -61,18 +60,26 @@ func Events[T any](
 
 // eventsText returns a batch as a part of a stream. JSON has no line breaks, so no value can end
 // its event early.
-func eventsText[T any](batch typed.Batch[T]) (text []byte, err error) {
+func eventsText[T any](batch typed.Batch[T]) (text []byte) {
 	var last typed.Cursor
 	for _, e := range batch.Events {
 		data, err := json.Marshal(e)
-		if err != nil {
-			// Not wrapped, or it could pass for a mistake in the request's JSON.
-			return nil, fmt.Errorf("service: event %s can't be written as JSON: %v", e.Cursor, err)
+		if err != nil { // to end the stream would keep every client from all later events
+			data, _ = json.Marshal(unwrittenEvent{e.Cursor, e.Time, e.Key, // these can always be encoded
+				"its value can't be written as JSON: " + err.Error()})
 		}
 		text, last = fmt.Appendf(text, "id: %s\ndata: %s\n\n", e.Cursor, data), e.Cursor
 	}
 	if last != batch.Cursor {
 		text = fmt.Appendf(text, "id: %s\n\n", batch.Cursor)
 	}
-	return text, nil
+	return text
+}
+
+// unwrittenEvent stands in for a [typed.Event] whose value JSON can't encode.
+type unwrittenEvent struct {
+	Cursor typed.Cursor `json:"cursor"`
+	Time   time.Time    `json:"time"`
+	Key    string       `json:"key"`
+	Error  string       `json:"error"`
 }

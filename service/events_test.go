@@ -2,6 +2,7 @@ package service_test
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -70,5 +71,28 @@ func TestEvents(t *testing.T) {
 		require.NotContains(t, second.Body.String(), "error")
 		require.Len(t, values(get("n3", "/?after=0-0", "", func() {})), 3)
 		require.Equal(t, http.StatusGone, get("n3", "/", "9-9", func() {}).Code)
+	})
+}
+
+func TestAnEventThatIsNoJSONBlocksNoOther(t *testing.T) {
+	type Sensor struct{ Readings typed.Log[float64] }
+	app := typed.New[Sensor]()
+	read := typed.Command(app, "read", func(s *Sensor, e raft.Entry, f float64) (struct{}, error) {
+		s.Readings.Append(e, "k", f)
+		return struct{}{}, nil
+	})
+	feed := typed.Feed(app, "readings", func(s *Sensor) *typed.Log[float64] { return &s.Readings })
+
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, app.NewMachine)
+		for _, f := range []float64{1, math.NaN(), 3} {
+			g.Apply(read.Encode(f))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/?after=0-0", nil)
+		service.Events(w, r, feed, g.Node("n1"), "")
+		require.Regexp(t, `"value":1}\n\nid: 2-.*\ndata: {"cursor":"2-.*"key":"k","error":".*NaN"}\n\n`+
+			`id: 3-.*\n.*"value":3}`, w.Body.String())
 	})
 }
