@@ -65,6 +65,9 @@ type Config struct {
 	// *cluster.Cluster or the Backend of [Server.Serve]. The function Handler of the module
 	// contrib/prometheus fits.
 	Metrics func(Backend) http.Handler
+	// MetricsPassword opens /raft/metrics, too, and nothing else. Give it to a scraper in place of
+	// Password, with which it could read and replace all data.
+	MetricsPassword string
 
 	// RequestTimeout limits a request to the program's own routes, through its context. So a request
 	// ends with an error when the group has no quorum. For a stream, use [StreamContext]. With 0 there

@@ -32,7 +32,7 @@ func TestAWrongSettingHasItsOwnExitCode(t *testing.T) {
 
 func TestThePasswordMayBeInAFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
-	t.Setenv(passwordFileVariable, file)
+	t.Setenv("JRAFT_PASSWORD_FILE", file)
 	require.ErrorIs(t, parse(t).complete(), os.ErrNotExist)
 	require.NoError(t, os.WriteFile(file, []byte("\n"), 0o600))
 	require.ErrorContains(t, parse(t).complete(), "is empty")

@@ -43,7 +43,8 @@ import (
 // Each flag may also be given by an environment variable that begins with the Name: for the service
 // "queue", --dead-after is QUEUE_DEAD_AFTER. The command line wins, and an empty variable counts as
 // unset. The password has no flag, because other users can see command lines: it is QUEUE_PASSWORD,
-// or else in the file that JRAFT_PASSWORD_FILE names, whatever the service is called.
+// or else in the file that JRAFT_PASSWORD_FILE names, whatever the service is called. The
+// one for metrics is QUEUE_METRICS_PASSWORD, or in JRAFT_METRICS_PASSWORD_FILE.
 // Spaces, line ends and quotes around a value are dropped. If a variable can't be read, or a stray
 // word has kept flags from being parsed, [Run] and the methods of Config fail.
 //
@@ -51,7 +52,8 @@ import (
 func Flags(set *flag.FlagSet, defaults Config) *Config {
 	c := &defaults
 	c.Node.Labels = maps.Clone(c.Node.Labels)
-	c.readPassword()
+	c.Password = cmp.Or(c.readSecret("password"), c.Password)
+	c.MetricsPassword = cmp.Or(c.readSecret("metrics-password"), c.MetricsPassword)
 	c.Autopilot.Expect = cmp.Or(c.Autopilot.Expect, 3)
 	if c.Autopilot.Admit == nil {
 		c.Autopilot.Admit = autopilot.AdmitAll
@@ -76,20 +78,21 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 	return c
 }
 
-const passwordFileVariable = "JRAFT_PASSWORD_FILE"
-
-func (c *Config) readPassword() {
-	password, file := os.Getenv(c.variable("password")), clean(os.Getenv(passwordFileVariable))
-	if password == "" && file != "" {
-		text, err := os.ReadFile(file)
-		if password = string(text); err == nil && clean(password) == "" {
-			err = fmt.Errorf("%s is empty", file)
-		}
-		if err != nil {
-			c.environment = fmt.Errorf("service: %s: %w", passwordFileVariable, err)
-		}
+// readSecret returns the value of a variable, or else the text of the file that another one names.
+func (c *Config) readSecret(name string) string {
+	fileVariable := variableName("jraft_" + name + "_file")
+	secret, file := os.Getenv(c.variable(name)), clean(os.Getenv(fileVariable))
+	if secret != "" || file == "" {
+		return secret
 	}
-	c.Password = cmp.Or(password, c.Password)
+	text, err := os.ReadFile(file)
+	if err == nil && clean(string(text)) == "" {
+		err = fmt.Errorf("%s is empty", file)
+	}
+	if err != nil {
+		c.environment = errors.Join(c.environment, fmt.Errorf("service: %s: %w", fileVariable, err))
+	}
+	return string(text)
 }
 
 func (c *Config) defineProcess(f *flag.FlagSet) {
@@ -189,6 +192,8 @@ func (c *Config) setHoldVersion(text string) error {
 var notInVariable = regexp.MustCompile(`[^A-Z0-9]`)
 
 // variable returns the name of the environment variable for a flag.
-func (c *Config) variable(flagName string) string {
-	return notInVariable.ReplaceAllString(strings.ToUpper(c.Name+"_"+flagName), "_")
+func (c *Config) variable(flagName string) string { return variableName(c.Name + "_" + flagName) }
+
+func variableName(words string) string {
+	return notInVariable.ReplaceAllString(strings.ToUpper(words), "_")
 }

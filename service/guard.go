@@ -48,21 +48,25 @@ func (s *Server) newGuard() guard {
 	return guard{authorize: check, local: true}
 }
 
-// checkPassword also takes the password without the newline or the quotes that a file has added.
 func (c *Config) checkPassword(r *http.Request) error {
+	if !hasPassword(r, c.Password) {
+		return admin.ErrPassword
+	}
+	return nil
+}
+
+// hasPassword also takes the password without the newline or the quotes that a file has added.
+func hasPassword(r *http.Request, password string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		_, given, _ = r.BasicAuth()
 	}
 	got, matches := sha256.Sum256([]byte(given)), 0 // hashes are of equal length
-	for _, form := range []string{c.Password, trim(c.Password), clean(c.Password)} {
+	for _, form := range []string{password, trim(password), clean(password)} {
 		want := sha256.Sum256([]byte(form))
 		matches |= subtle.ConstantTimeCompare(got[:], want[:])
 	}
-	if matches == 0 || given == "" {
-		return admin.ErrPassword
-	}
-	return nil
+	return matches == 1 && given != ""
 }
 
 // checkLocal refuses requests that come from another machine, also if a proxy on this one says so.

@@ -16,7 +16,11 @@ func (s *Server) handleMetrics(b Backend) {
 	}
 	metrics := s.config.Metrics(b)
 	guarded := func(w http.ResponseWriter, r *http.Request) {
-		switch err := s.guard().authorize(r); {
+		var err error
+		if !hasPassword(r, s.config.MetricsPassword) {
+			err = s.guard().authorize(r)
+		}
+		switch {
 		case errors.Is(err, admin.ErrPassword):
 			w.Header().Set("WWW-Authenticate", `Basic realm="raft"`)
 			fail(w, Error(http.StatusUnauthorized, err.Error()))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +34,22 @@ func TestMetricsAreGuardedAndAnswerFromTheStart(t *testing.T) {
 	require.Equal(t, 401, ask("GET", url+"/raft/metrics").status)
 	cancel()
 	require.NoError(t, <-ended)
+}
+
+func TestTheScrapersPasswordOpensOnlyTheMetrics(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "metrics")
+	require.NoError(t, os.WriteFile(file, []byte("scraper\n"), 0o600))
+	t.Setenv("JRAFT_METRICS_PASSWORD_FILE", file)
+	s, url := listen(t, Config{Password: "secret", MetricsPassword: parse(t).MetricsPassword,
+		Metrics: func(Backend) http.Handler {
+			return http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+		}})
+	mountHost(t, s)
+	for password, want := range map[string][2]int{
+		"scraper": {200, 401}, "secret": {200, 200}, "": {401, 401}, "other": {401, 401},
+	} {
+		header := "Authorization: Bearer " + password
+		require.Equal(t, want, [2]int{ask("GET", url+"/raft/metrics", header).status,
+			ask("GET", url+"/raft/status", header).status}, password)
+	}
 }
