@@ -28,7 +28,8 @@ func runProcess(process *cluster.Cluster, dir string) *running {
 		pilot: c.Pilot(),
 		wait:  func() (Backend, error) { return process, nil },
 		leave: func(ctx context.Context) error {
-			if endUndrain(); c.Pilot().Node() == nil {
+			endUndrain()
+			if _, seeking := c.Pilot().Member(); seeking && countStored(c) == 0 {
 				return nil // it has never joined
 			}
 			if err := drainSelf(ctx, c, dir); err != nil {
@@ -49,24 +50,26 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 			return err
 		}
 	}
-	if err := c.Drain(ctx, self, false); err != nil {
-		return err
+	// The directory refuses a process that it does not list yet.
+	for err := c.Drain(ctx, self, false); err != nil; err = c.Drain(ctx, self, false) {
+		if !pause(ctx, askPause) {
+			return err
+		}
 	}
 	for {
 		// A group that is being created is listed before it is stored.
 		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
-		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), 0
-		for range c.Host().Stored() {
-			stored++
-		}
+		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), countStored(c)
 		if !placed && stored == 0 {
 			return nil
 		}
-		if !pause(ctx) {
+		if !pause(ctx, askPause) {
 			return fmt.Errorf("the process still has %d replicas", stored)
 		}
 	}
 }
+
+func countStored(c clusterhealth.Cluster) int { return len(slices.Collect(c.Host().Stored())) }
 
 // undrainSelf undoes drainSelf, once the process has joined again.
 func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
@@ -74,7 +77,7 @@ func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	if _, err := os.Stat(file); err != nil {
 		return
 	}
-	for pause(ctx) {
+	for pause(ctx, askPause) {
 		if c.Undrain(ctx, c.Host().ID()) == nil {
 			_ = os.Remove(file) // if it stays, the next start repeats this
 			return

@@ -28,8 +28,11 @@ const (
 
 	// askPause is the time before each question to Kubernetes. See statefulset.Facts for its minimum.
 	askPause = time.Second
-	// blindTime is for how long a stop waits for the first answer of Kubernetes.
+	// blindTime is for how long a stop waits for the first answer of Kubernetes, or for the end of
+	// statefulset.ErrGone.
 	blindTime = 15 * time.Second
+	// permitPause is the time between two looks at the permit, once the group exists.
+	permitPause = 20 * time.Second
 )
 
 // kubernetes is the part of a statefulset.Set that a pod needs while it runs.
@@ -49,6 +52,7 @@ type pod struct {
 	// Only the goroutine that stops the process uses these.
 	facts statefulset.Facts
 	told  time.Time // to stop
+	there time.Time // when the StatefulSet was last not said to be gone
 }
 
 // openPod returns nil outside a StatefulSet. Otherwise it also returns options for the transport.
@@ -81,15 +85,21 @@ func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	}
 }
 
-// bootstrap has the first pod order the bootstrap, if it has the permit or can claim it.
+// bootstrap has the first pod order the bootstrap, if it has the permit or can claim it. Once its
+// member runs, it uses up any new permit: a tool that replaces the ConfigMap makes one.
 func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	for logged := false; ; logged = true {
 		err := p.tryBootstrap(ctx, pilot.Bootstrap)
-		if err == nil || !pause(ctx) {
-			return
+		if err == nil || !pause(ctx, askPause) {
+			break
 		}
 		if !logged {
 			p.log.Warn("service: can't tell yet whether the group is to be bootstrapped", "error", err)
+		}
+	}
+	for pause(ctx, permitPause) {
+		if pilot.Node() != nil {
+			_ = p.tryBootstrap(ctx, pilot.Bootstrap) // the next look repeats it
 		}
 	}
 }
@@ -106,7 +116,7 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 		case statefulset.Join:
 			return nil
 		case statefulset.Bootstrap:
-			p.log.Info("service: this is the first installation, so this pod orders the bootstrap")
+			p.log.Info("service: this pod has the permit, and bootstraps the group unless that exists")
 			if err := order(ctx); err != nil {
 				return err
 			}
@@ -129,7 +139,7 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 
 // awaitTurn returns when a pod that was told to stop is to shut down, or ctx ends.
 func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
-	p.told = time.Now()
+	p.told, p.there = time.Now(), time.Now()
 	action := p.decideWhile(ctx, statefulset.Wait, pilot)
 	p.facts.Leaving = action == statefulset.Leave
 }
@@ -162,15 +172,19 @@ func (p *pod) leave(r *running) {
 func (p *pod) decideWhile(
 	ctx context.Context, same statefulset.Action, pilot *autopilot.Pilot,
 ) statefulset.Action {
-	for logged := ""; pause(ctx); {
+	for logged := ""; pause(ctx, askPause); {
 		f := &p.facts
 		view, err := p.View(ctx)
+		if !errors.Is(err, statefulset.ErrGone) {
+			p.there = time.Now()
+		}
 		switch {
 		case ctx.Err() != nil:
 			continue
 		case err == nil:
-			f.View, f.Trouble = view, trouble(pilot.Node())
-		case f.Pods != nil:
+			f.See(view, time.Now())
+			f.Members, f.Trouble = look(pilot.Node())
+		case f.Pods != nil && time.Since(p.there) < blindTime:
 			f.Trouble = err.Error()
 		case time.Since(p.told) < blindTime:
 			continue
@@ -192,27 +206,28 @@ func (p *pod) decideWhile(
 	return statefulset.Stop
 }
 
-// trouble returns a reason for which a member can't count on another one, or "".
-func trouble(n *node.Node) string {
+// look counts the members, and returns a reason for which this one can't count on another, or "".
+func look(n *node.Node) (members int, trouble string) {
 	if n == nil {
-		return ""
+		return 0, ""
 	}
-	h, self := n.Health(), n.Status().ID
+	h, s := n.Health(), n.Status()
+	members = len(s.Configuration.Members())
 	for _, f := range h.Problems {
-		if f.Member != self && f.Kind != health.Certificate && f.Kind != health.Mismatched {
-			return f.String()
+		if f.Member != s.ID && f.Kind != health.Certificate && f.Kind != health.Mismatched {
+			return members, f.String()
 		}
 	}
 	if len(h.Unconfirmed) > 0 {
-		return fmt.Sprint(h.Unconfirmed[0], " has not been seen to work yet")
+		return members, fmt.Sprint(h.Unconfirmed[0], " has not been seen to work yet")
 	}
-	return ""
+	return members, ""
 }
 
-// pause reports whether askPause has passed before ctx has ended.
-func pause(ctx context.Context) bool {
+// pause reports whether a time has passed before ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
 	select {
-	case <-time.After(askPause):
+	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false

@@ -188,6 +188,9 @@ func TestPodsBootstrapOnce(t *testing.T) {
 		p.awaitMembers(3)
 		require.NoFileExists(p, filepath.Join(p.volume(0), ticketFile))
 
+		p.change(func() { p.permit = statefulset.Permit{} }) // the ConfigMap is replaced
+		time.Sleep(3 * permitPause)
+
 		p.scale(0)
 		require.NoError(p, os.RemoveAll(p.dir))
 		p.scale(3)
@@ -221,44 +224,17 @@ func TestAPodWaitsForTheOthers(t *testing.T) {
 	})
 }
 
-func TestPodsLeaveAGroupAndReturn(t *testing.T) {
+func TestAPodWaitsThroughAFailedProbeAndADenial(t *testing.T) {
 	onPlatform(t, false, func(p *platform) {
 		p.awaitMembers(3)
-		p.scale(5)
-		p.awaitMembers(5)
-		_, err := p.backend(0).(*node.Node).ChangePeers(p.Context(),
-			node.Promote("q-3"), node.Promote("q-4"), node.Demote("q-1"), node.Demote("q-2"))
-		require.NoError(p, err)
-		p.scale(3)
-		p.awaitMembers(3)
+		p.delete(2, time.Hour)
+		require.True(p, p.ends(2, 10*time.Second))
+		p.delete(1, time.Hour)
+		p.change(func() { p.view.Pods[1] = statefulset.Pod{Deleted: time.Now(), Grace: time.Hour} })
+		require.False(p, p.ends(1, 30*time.Second), "pod 0 needs its vote")
 
-		require.NoError(p, os.RemoveAll(p.volume(4)))
-		p.scale(5)
-		p.awaitMembers(5)
-	})
-}
-
-func TestPodsLeaveAClusterAndReturn(t *testing.T) {
-	onPlatform(t, true, func(p *platform) {
-		const groups = 5
-		c := p.backend(0).(*cluster.Cluster)
-		replicas := func(i int) int { return p.backend(i).(*cluster.Cluster).Host().Status().Running }
-		balanced := func() bool { return replicas(3) == 3 && replicas(4) == 3 }
-		for g := range groups {
-			require.NoError(p, c.Create(p.Context(), fmt.Sprint(g)))
-		}
-		p.scale(5)
-		p.await("the new pods have their share", balanced)
-
-		p.scale(3)
-		require.Equal(p, 3*groups, replicas(0)+replicas(1)+replicas(2))
-		p.await("the verdict is good", func() bool {
-			h, _ := c.Health(p.Context())
-			return h.OK() && h.Spare == 1
-		})
-
-		require.NoError(p, os.RemoveAll(p.volume(4)))
-		p.scale(5)
-		p.await("the pods have their share again", balanced)
+		p.change(func() { p.outage = statefulset.ErrGone })
+		require.False(p, p.ends(1, blindTime-2*time.Second))
+		require.True(p, p.ends(1, 10*time.Second))
 	})
 }

@@ -27,8 +27,8 @@ import (
 // returns an error if the member can't start, or fails; see [ExitCode]. It ignores SIGHUP.
 //
 // Under systemd, Run reports readiness and feeds the watchdog. In a pod of the Helm chart, it waits
-// for the other pods before it stops, and leaves the group when the pods are scaled down. See
-// docs/PRODUCTION.md.
+// for the other pods before it stops, whatever further signals come, and leaves the group when the
+// pods are scaled down. See docs/PRODUCTION.md.
 //
 // When the member runs, Run calls routes, which registers the program's handlers and returns. Until
 // then they answer 503. Paths below /raft/ belong to package admin.
@@ -76,7 +76,9 @@ func (c *Config) run(
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
-	context.AfterFunc(ctx, release)
+	if pod == nil { // a kubelet that restarts repeats its signal, and kills when the time is up
+		context.AfterFunc(ctx, release)
+	}
 	hangups := make(chan os.Signal, 1) // unlike signal.Ignore, this leaves the program's handler
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)

@@ -33,7 +33,7 @@ const (
 // TestMutants proves that the simulator, the exhaustive search and the histories can fail: each
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants)
+	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -59,6 +59,7 @@ func TestMutants(t *testing.T) {
 	t.Run("search", func(t *testing.T) { searchAll(t, list) })
 	t.Run("histories", func(t *testing.T) { catchAll(t, list) })
 	t.Run("typed", func(t *testing.T) { failAll(t, list) })
+	t.Run("pods", func(t *testing.T) { failPods(t, list) })
 	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }

@@ -164,7 +164,8 @@ func build(t *testing.T, pkg string, files map[string]string) (program string) {
 // become stale.
 func TestMutantsFit(t *testing.T) {
 	named := map[string]bool{}
-	for _, m := range slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants) {
+	all := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants)
+	for _, m := range all {
 		require.False(t, named[m.name], "two mutants are called %q", m.name)
 		named[m.name] = true
 		t.Run(m.name, func(t *testing.T) { m.patch(t) })

@@ -11,6 +11,10 @@ import (
 	"time"
 )
 
+// patience is for how long the pods' readiness must stay the same before a pod that is not ready
+// acts on it. That outlasts an election, and the time that a probe needs to see a pod stop.
+const patience = 20 * time.Second
+
 // Pod is what Kubernetes says about a pod.
 type Pod struct {
 	Ready   bool
@@ -18,7 +22,7 @@ type Pod struct {
 	Grace   time.Duration // from then until it is killed
 }
 
-// View is a StatefulSet at one moment. The zero View is of one that does not exist.
+// View is a StatefulSet at one moment.
 type View struct {
 	Replicas int
 	Pods     map[int]Pod // by ordinal
@@ -28,14 +32,32 @@ type View struct {
 // later, so that it has all pods that were deleted in the same second.
 type Facts struct {
 	View
-	Self   int
-	Voters int // that each group has
+	Steady  time.Duration // for how long the same pods have been seen to be ready
+	changed time.Time
+
+	Self    int
+	Voters  int // that each group has
+	Members int // of the group, or of the cluster's directory
 	// Trouble is a problem that the member sees in another one. It may know before Kubernetes does.
 	Trouble string
 	// Needs is the time since the signal, plus what a graceful shutdown may take.
 	Needs time.Duration
 	// Leaving: it has begun to leave. It finishes that, even if the set has grown again.
 	Leaving bool
+}
+
+// See takes in a new view.
+func (f *Facts) See(v View, now time.Time) {
+	if f.changed.IsZero() || !slices.Equal(f.ready(), v.ready()) {
+		f.changed = now
+	}
+	f.View, f.Steady = v, now.Sub(f.changed)
+}
+
+// ready returns the ordinals of the pods that are ready, in order.
+func (v View) ready() []int {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Pods)),
+		func(i int) bool { return !v.Pods[i].Ready })
 }
 
 // Action is what a pod does next.
@@ -52,20 +74,23 @@ const (
 //
 // Pods that stay members stop one at a time, in the order of their deletion, and only while all
 // others are ready. Pods that leave go first, and all at once: to hand over is safe at any time.
+//
+// A pod that is not ready may still have a vote that the others need, so it waits for them, too.
+// But since they all wait for it, it goes before those that were deleted earlier.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
 	stay := max(f.Replicas, f.Voters) // fewer could not take over
 	switch {
 	case f.Replicas == 0:
-		return Stop, "the StatefulSet is scaled to zero or deleted, or this pod may not read it"
+		return Stop, "the StatefulSet is scaled to zero"
 	case self.Deleted.IsZero():
 		return Stop, "Kubernetes does not wait for this pod"
 	case f.Needs >= self.Grace:
 		return Stop, "the grace period is about to end"
 	case f.Self >= stay || f.Leaving:
 		return Leave, "the StatefulSet is scaled down"
-	case !self.Ready:
-		return Stop, "this pod is not ready, and a restart may mend it"
+	case len(f.ready()) == 0 && f.Steady >= patience:
+		return Stop, "no pod is ready, and a restart may mend that"
 	}
 	for i := range stay {
 		if _, exists := f.Pods[i]; !exists {
@@ -74,15 +99,21 @@ func Decide(f *Facts) (_ Action, why string) {
 	}
 	for _, i := range slices.Sorted(maps.Keys(f.Pods)) {
 		switch p := f.Pods[i]; {
+		case i == f.Self:
 		case i >= stay:
 			return Wait, fmt.Sprintf("pod %d is leaving", i)
 		case !p.Ready:
 			return Wait, fmt.Sprintf("pod %d is not ready", i)
-		case !p.Deleted.IsZero() && cmp.Or(p.Deleted.Compare(self.Deleted), f.Self-i) < 0:
+		case self.Ready && !p.Deleted.IsZero() && cmp.Or(p.Deleted.Compare(self.Deleted), f.Self-i) < 0:
 			return Wait, fmt.Sprintf("pod %d stops first", i)
 		}
 	}
-	if f.Trouble != "" {
+	switch {
+	case f.Members > len(f.Pods):
+		return Wait, "a pod is gone without a handover, and has not been replaced yet"
+	case !self.Ready && f.Steady < patience:
+		return Wait, "this pod is not ready, and another one may have begun to stop"
+	case self.Ready && f.Trouble != "": // otherwise the trouble is probably its own
 		return Wait, f.Trouble
 	}
 	return Stop, "all other pods are ready"
@@ -93,7 +124,7 @@ func Decide(f *Facts) (_ Action, why string) {
 // exists. So a group is founded once, whatever is lost later.
 type Permit struct {
 	Ticket   string // that has claimed it; empty: none has
-	Withheld bool   // the chart was installed beside existing volumes
+	Withheld bool   // from further claims: the chart has seen volumes or a ticket
 	version  string // of the ConfigMap
 }
 
@@ -110,11 +141,9 @@ const (
 // Next returns the step of a pod whose volume holds that ticket, or none.
 func (p Permit) Next(ticket string) Step {
 	switch {
-	case p.Withheld:
-		return Join
-	case p.Ticket == "":
+	case p.Ticket == "" && !p.Withheld:
 		return Claim
-	case p.Ticket == ticket:
+	case p.Ticket != "" && p.Ticket == ticket:
 		return Bootstrap
 	}
 	return Join

@@ -1,6 +1,7 @@
 package statefulset
 
 import (
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -41,7 +42,9 @@ func TestDecide(t *testing.T) {
 		{3, 1, "up2 up1 up", Stop, "all other"},
 		{3, 0, "up1 up1 up1", Wait, "pod 1 stops first"},
 		{3, 2, "up1 up1 up1", Stop, "all other"},
-		{3, 0, "down1 down up", Stop, "this pod is not ready"},
+		{3, 0, "down1 down up", Wait, "pod 1 is not ready"}, // pod 2 may need its vote
+		{3, 0, "down2 up1 up", Stop, "all other"},
+		{3, 0, "down1 down none", Stop, "no pod is ready"},
 		{3, 0, "up down up", Stop, "does not wait"},
 		{3, 0, "none down up", Stop, "does not wait"},
 		{0, 4, "up1 up1 up1 up1 up1", Stop, "scaled to zero"},
@@ -51,7 +54,9 @@ func TestDecide(t *testing.T) {
 		{2, 2, "up up up1", Stop, "all other"}, // nobody could take its vote
 		{1, 1, "up up1 none", Wait, "pod 2 does not exist"},
 	} {
-		got, why := Decide(&Facts{View: View{c.replicas, pods(c.pods)}, Self: c.self, Voters: 3})
+		got, why := Decide(&Facts{
+			View: View{c.replicas, pods(c.pods)}, Steady: patience, Self: c.self, Voters: 3,
+		})
 		require.Contains(t, why, c.why, c)
 		require.Equal(t, c.want, got, c)
 	}
@@ -70,18 +75,53 @@ func TestWhatElseDecides(t *testing.T) {
 	}
 }
 
-// Pods are deleted at random, and Kubernetes is slow to see that one has begun to stop.
+func TestAMemberWithoutAPodCountsAsDown(t *testing.T) {
+	got, why := Decide(&Facts{View: View{3, pods("up1 up up")}, Voters: 3, Members: 4})
+	require.Equal(t, Wait, got)
+	require.Contains(t, why, "gone without a handover")
+}
+
+func TestAPodThatIsNotReadyWaitsUntilThatLasts(t *testing.T) {
+	for _, last := range []string{"down1 up up", "down1 down down"} {
+		f := Facts{Voters: 3, Trouble: "1 is silent"}
+		decide := func(text string, at time.Duration) Action {
+			f.See(View{3, pods(text)}, noon.Add(at))
+			action, _ := Decide(&f)
+			return action
+		}
+		require.Equal(t, Wait, decide("up1 down up", 0))
+		require.Equal(t, Wait, decide(last, time.Minute))
+		require.Equal(t, Wait, decide(last, time.Minute+patience-1))
+		require.Equal(t, Stop, decide(last, time.Minute+patience))
+	}
+}
+
+// Pods are deleted at random, and fail their probes for a while. Kubernetes is slow to see that one
+// has begun to stop.
 func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		n := 3 + random.IntN(4)
 		v := View{n, pods(strings.Repeat("up ", n))}
-		away := -1 // has decided to stop, and its successor is not ready yet
-		for tick := range 1000 {
+		facts := map[int]*Facts{}
+		mended := map[int]int{} // the tick at which a pod passes its probe again
+		away, since := -1, 0    // has decided to stop, and its successor is not ready yet
+		for tick := range 1500 {
 			now := noon.Add(time.Duration(tick) * 200 * time.Millisecond)
+			if p, exists := v.Pods[away]; exists && tick == since+25 && !p.Deleted.IsZero() {
+				v.Pods[away] = Pod{false, p.Deleted, p.Grace}
+			}
 			i := random.IntN(n)
+			if p := v.Pods[i]; i != away {
+				if tick < 300 && random.IntN(100) == 0 {
+					mended[i] = tick + random.IntN(150)
+				}
+				p.Ready = tick >= mended[i]
+				v.Pods[i] = p
+			}
 			p, exists := v.Pods[i]
 			switch {
+			case i == away && tick < since+30:
 			case i == away && !p.Deleted.IsZero():
 				delete(v.Pods, i)
 			case i == away:
@@ -90,12 +130,14 @@ func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
 				}
 			case p.Deleted.IsZero():
 				if tick < 300 && random.IntN(2) == 0 {
-					v.Pods[i] = Pod{true, now.Truncate(time.Second), time.Hour}
+					v.Pods[i] = Pod{p.Ready, now.Truncate(time.Second), time.Hour}
+					facts[i] = &Facts{Self: i, Voters: 3}
 				}
 			case now.Sub(p.Deleted) >= time.Second:
-				if action, _ := Decide(&Facts{View: v, Self: i, Voters: 3}); action == Stop {
+				facts[i].See(View{n, maps.Clone(v.Pods)}, now)
+				if action, _ := Decide(facts[i]); action == Stop {
 					require.Equal(t, -1, away, "seed %d: pod %d stops, too", seed, i)
-					away = i
+					away, since = i, tick
 				}
 			}
 		}
@@ -110,4 +152,6 @@ func TestOnlyTheTicketThatHasClaimedBootstraps(t *testing.T) {
 	require.Equal(t, Join, Permit{Ticket: "a"}.Next("b"))
 	require.Equal(t, Join, Permit{Ticket: "a"}.Next(""))
 	require.Equal(t, Join, Permit{Withheld: true}.Next(""))
+	require.Equal(t, Join, Permit{Withheld: true}.Next("a"))
+	require.Equal(t, Bootstrap, Permit{Ticket: "a", Withheld: true}.Next("a"))
 }

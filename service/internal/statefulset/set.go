@@ -30,6 +30,10 @@ const (
 	maxAnswerBytes = 32 << 20
 )
 
+// ErrGone says that the StatefulSet is deleted, or that the pod may not read it: its rights are
+// deleted together with the set. An API server that is starting may deny them for a moment, too.
+var ErrGone = errors.New("the StatefulSet is deleted, or this pod may not read it")
+
 var (
 	errNotFound = errors.New("not found")
 	errDenied   = errors.New("denied")
@@ -132,14 +136,14 @@ type (
 	}
 )
 
-// View returns the present state of the set. A denial counts as its end, because the pod's rights
-// are deleted together with it.
+// View returns the present state of the set, or [ErrGone].
 func (s *Set) View(ctx context.Context) (View, error) {
 	set, err := call[statefulSet](ctx, s, http.MethodGet, "apis/apps", "statefulsets/"+s.name, nil)
-	if errors.Is(err, errNotFound) || errors.Is(err, errDenied) {
-		return View{}, nil
+	if errors.Is(err, errNotFound) || errors.Is(err, errDenied) ||
+		!set.Metadata.DeletionTimestamp.IsZero() {
+		return View{}, ErrGone
 	}
-	if err != nil || !set.Metadata.DeletionTimestamp.IsZero() {
+	if err != nil {
 		return View{}, err
 	}
 	var labels []string

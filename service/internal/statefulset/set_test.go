@@ -76,7 +76,8 @@ func TestASetThatIsGoneIsNotAnOutage(t *testing.T) {
 		s := open(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		v, err := s.View(t.Context())
 		require.Zero(t, v)
-		require.Equal(t, gone, err == nil, status)
+		require.Error(t, err)
+		require.Equal(t, gone, errors.Is(err, ErrGone), status)
 	}
 }
 

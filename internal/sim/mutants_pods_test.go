@@ -1,0 +1,43 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const decideFile = "service/internal/statefulset/decide.go"
+
+// podMutants are defects of pods that stop, leave or bootstrap. The tests of package service that
+// run pods in virtual time must find them.
+var podMutants = []mutant{
+	{"a pod that is scaled away hands nothing over", decideFile, [][2]string{
+		{"return Leave, ", "return Stop, "}}},
+	{"a pod leaves before its replicas have moved", "service/cluster_leave.go", [][2]string{
+		{"if !placed && stored == 0 {", "if placed || true {"}}},
+	{"a pod leaves before its vote has moved", "autopilot/autopilot.go", [][2]string{
+		{"s.Removed || s.Configuration.Index == 0", "s.Removed || true"}}},
+	{"a pod gives up its handover at the first denial", "service/kubernetes.go", [][2]string{
+		{"time.Since(p.there) < blindTime", "time.Since(p.there) < askPause/2"}}},
+	{"a pod that has left stays drained", "service/cluster_leave.go", [][2]string{
+		{"if _, err := os.Stat(file); err != nil {", "if true {"}}},
+	{"a pod that is not ready stops at once", decideFile, [][2]string{
+		{"len(f.ready()) == 0 && f.Steady >= patience", "!self.Ready"}}},
+	{"a pod leaves a new permit to bootstrap open", "service/kubernetes.go", [][2]string{
+		{"if pilot.Node() != nil {", "if false {"}}},
+}
+
+// failPods runs those tests with the mutants that they must find.
+func failPods(t *testing.T, list []mutant) {
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(podMutants) })
+	t.Setenv("JRAFT_LONG", "1")
+	args := []string{"-test.run", "Pod", "-test.failfast", "-test.timeout", "5m"}
+	programs := plant(t, "../../service", list, args...)
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			out, _ := runPlanted(programs[m.name](t), m.name, args...)
+			require.Regexp(t, `--- FAIL: Test\w*Pod`, out)
+		})
+	}
+}
