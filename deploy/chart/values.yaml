@@ -5,14 +5,14 @@ imagePullSecrets: []
 # The number of pods. Change it at any time, but keep it at or above voters.
 replicas: 3
 # The number of voters of each group: 3 tolerate the loss of one pod, and 5 the loss of two.
-# It can be raised later, but not lowered.
+# It can be raised later, but not lowered, and not by helm rollback either.
 voters: 3
 
 # More flags, such as --verify=1h, and more variables.
 args: []
 env: []
 
-# Each pod's volume. Kubernetes does not let these change later.
+# Each pod's volume. If you change these later, the chart says what else to do.
 storage:
   size: 10Gi
   className: "" # the cluster's default
@@ -27,7 +27,8 @@ terminationGracePeriodSeconds: 1800
 # needs the usages server and client, and the name *.RELEASE-members.NAMESPACE.svc.
 # Without it, the chart makes an authority, and signs a certificate at each upgrade.
 tlsSecret: ""
-# An existing Secret whose key "password" guards the routes below /raft/. Without it, the chart makes one.
+# An existing Secret whose key "password" guards the routes below /raft/. For monitoring.scrape it also
+# needs the key "metrics", a password that opens only /raft/metrics. Without it, the chart makes one.
 passwordSecret: ""
 
 # These need the Prometheus Operator, and a program that sets Config.Metrics.

@@ -41,12 +41,14 @@ func TestChart(t *testing.T) {
 	const own = "image=q:1,tlsSecret=own,passwordSecret=own"
 	out, err := run(t, "helm", "lint", "--strict", "deploy/chart", "--set", "image=q:1")
 	require.NoError(t, err, out)
+	require.Contains(t, out, "0 chart(s) failed")
 
 	out, err = run(t, "helm", "template", "q", "deploy/chart", "--set",
 		own+",monitoring.scrape=true,monitoring.alerts=true")
 	require.NoError(t, err, out)
 	require.NotContains(t, out, "kind: Secret")
 	require.Contains(t, out, "kind: PodMonitor")
+	require.Contains(t, out, "credentials: {name: own, key: metrics}")
 	require.Contains(t, out, "alert: RaftAllMembersGone")
 
 	for values, why := range map[string]string{
@@ -55,6 +57,8 @@ func TestChart(t *testing.T) {
 		"voters=2":          "voters",
 		"replica=5":         "replica",
 		"args={--voters=1}": "which the chart sets itself",
+		"tlsSecret=":        "each rendering would replace the authority",
+		"passwordSecret=":   "each rendering would replace the authority",
 	} {
 		out, err := run(t, "helm", "template", "q", "deploy/chart", "--set", own, "--set", values)
 		require.Error(t, err, values)

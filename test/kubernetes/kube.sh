@@ -78,6 +78,7 @@ configure() {
 		address: $node
 		port: 27250
 		healthzPort: 0
+		syncFrequency: 10s # a renewed Secret reaches the pods sooner
 		cgroupDriver: cgroupfs
 		failCgroupV1: false
 		failSwapOn: false
@@ -129,6 +130,9 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 	ip link add cni0 address 02:00:00:00:00:01 type bridge && ip addr add $node/24 dev cni0 && ip link set cni0 up
 	ip route add 10.96.0.0/24 dev cni0
 	echo 1 >/proc/sys/net/ipv4/ip_forward && echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables
+	# The kernel may take a connection that was reset for an open one, for five minutes. A new connection from the same port then goes to
+	# the same pod, even if that is gone. That would fail about one request in 5,000, whatever the pods do.
+	for s in unacknowledged max_retrans; do echo 5 >/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_$s; done
 
 	start() { "$@" >"log/$1.log" 2>&1 & }
 	local c=--kubeconfig=$K/kubeconfig

@@ -48,6 +48,9 @@ func TestChart(t *testing.T) {
 			defer r.report()
 			r.install(queues)
 			r.operate()
+			if len(queues) == 1 { // these don't depend on the program
+				r.makeMistakes()
+			}
 			r.reinstall()
 		})
 	}
@@ -115,10 +118,30 @@ func (r *release) operate() {
 
 const killed = "all pods are killed"
 
-// reinstall checks what the chart refuses, and that nothing founds a second group.
-func (r *release) reinstall() {
+// makeMistakes checks what the chart refuses, and that its advice works.
+func (r *release) makeMistakes() {
 	r.refuse(upgrade+" --set replicas=2", "must be at least voters")
 	r.refuse(upgrade+" --set voters=1", "can't lose any")
+
+	const orphan = "kubectl delete statefulset --namespace default queue --cascade=orphan"
+	r.loaded("another size for new volumes", 5, func() {
+		r.refuse(upgrade+" --set storage.size=9Gi", orphan)
+		r.run(orphan)
+		r.run(upgrade + " --set storage.size=9Gi --wait")
+	})
+
+	r.run(upgrade + " --set image=queue:crash")
+	r.run("kubectl delete pod queue-3 --grace-period=1")
+	r.await("the chart sees that two pods are down", func() bool {
+		out, _ := r.try(upgrade + " --set replicas=3 --dry-run=server")
+		return strings.Contains(out, "queue-3 and queue-4 don't run")
+	})
+	r.run("helm rollback queue") // with --wait, Helm gives up on the pod that is not replaced yet
+	r.run("kubectl rollout status statefulset queue --timeout=15m")
+}
+
+// reinstall checks that nothing founds a second group.
+func (r *release) reinstall() {
 	r.follow("helm uninstall queue --wait")
 	r.run("kubectl wait --for=delete pods " + pods + " --timeout=2m")
 	r.refuse(install, "start with replicas=5")
@@ -132,10 +155,13 @@ func (r *release) reinstall() {
 
 	r.loseAllVolumes()
 	r.run("helm uninstall queue --wait")
+	r.run("kubectl delete pvc " + pods)
+	r.refuse(install, "its volumes are gone")
 	r.follow("kubectl delete pvc,secret,configmap " + pods)
 	r.run(install)
+	r.run(upgrade + " --force-replace --server-side=false") // it drops the ticket
 	r.loseAllVolumes()
-	r.run("helm uninstall queue --wait")
+	r.run("helm uninstall queue")
 }
 
 func (r *release) loseAllVolumes() {

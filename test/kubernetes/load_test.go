@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"sync"
 	"testing"
@@ -43,14 +44,20 @@ func newLoad(t *testing.T, url string, config *tls.Config, queues []string) *loa
 }
 
 func (l *load) try(client int, method, path, key string) ([]byte, error) {
-	r, err := http.NewRequestWithContext(l.Context(), method, l.url+path, nil)
+	connection := "no connection"
+	ctx := httptrace.WithClientTrace(l.Context(), &httptrace.ClientTrace{
+		GotConn: func(c httptrace.GotConnInfo) {
+			connection = fmt.Sprintf("from %v, idle for %v", c.Conn.LocalAddr(), c.IdleTime)
+		},
+	})
+	r, err := http.NewRequestWithContext(ctx, method, l.url+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("Idempotency-Key", key)
 	response, err := l.clients[client].Do(r)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w (%s)", err, connection)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)

@@ -14,7 +14,7 @@ spec:
       scheme: https
       path: /raft/metrics
       authorization:
-        credentials: {name: {{ include "jraft.passwordSecret" . }}, key: password}
+        credentials: {name: {{ include "jraft.passwordSecret" . }}, key: metrics}
       tlsConfig:
         serverName: {{ .Release.Name }}-0.{{ include "jraft.domain" . }}
         ca:

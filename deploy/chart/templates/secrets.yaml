@@ -11,6 +11,7 @@ metadata:
   annotations: {helm.sh/resource-policy: keep}
 data:
   password: {{ dig "data" "password" (randAlphaNum 32 | b64enc) $before }}
+  metrics: {{ dig "data" "metrics" (randAlphaNum 32 | b64enc) $before }}
 {{- end }}
 {{- if not .Values.tlsSecret }}
 {{- $authority := dict }}
@@ -41,6 +42,7 @@ type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-tls
   labels: {{ include "jraft.labels" . }}
+  annotations: {helm.sh/resource-policy: keep} # after a change to tlsSecret, old pods still mount it
 data:
   ca.crt: {{ $authority.Cert | b64enc }}
   tls.crt: {{ $certificate.Cert | b64enc }}

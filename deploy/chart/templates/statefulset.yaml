@@ -20,6 +20,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ include "jraft.labels" . }}
+  annotations: {jraft/storage: {{ include "jraft.storage" . | quote }}}
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ .Values.replicas }}
@@ -72,6 +73,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: JRAFT_STATEFULSET, value: "true"}
             - {name: JRAFT_PASSWORD_FILE, value: /secrets/password/password}
+            {{- if or .Values.monitoring.scrape (not .Values.passwordSecret) }}
+            - {name: JRAFT_METRICS_PASSWORD_FILE, value: /secrets/password/metrics}
+            {{- end }}
             # For: kubectl exec POD -- raftctl
             - name: RAFTCTL_PASSWORD
               valueFrom: {secretKeyRef: {name: {{ include "jraft.passwordSecret" . }}, key: password}}
