@@ -288,6 +288,7 @@ func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
 	for i, addr := range to {
 		if errs[i] == nil {
 			replies[addr] = cards[i]
+			bridge.Met(j.drains, cards[i].ID)
 		}
 	}
 	j.mu.Lock()
@@ -341,7 +342,7 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 			return discovery.Card{}, fmt.Errorf("%s does not admit %s: %w", j.member.ID, c.ID, err)
 		}
 	}
-	if leads {
+	if bridge.Met(j.drains, c.ID); leads {
 		_, _ = j.observe() // the next round reports an error
 	}
 	j.mu.Lock()

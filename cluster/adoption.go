@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
@@ -44,16 +45,11 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	if n == nil {
 		return nil
 	}
-	attempt, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
-	defer cancel()
-	if _, err := n.Read(attempt); err != nil {
+	if err := c.checkServes(ctx, n); err != nil {
 		return err
 	}
 	if hasEnded(n) {
 		return c.reportEnded(ctx, id)
-	}
-	if c.awaitsBackup(n) {
-		return errRestoring
 	}
 	describe()
 	// Otherwise this cluster would take the group away from the one that they belong to.
@@ -102,6 +98,40 @@ func (c *Cluster) awaitClaims() {
 	}
 }
 
+// metProcesses are those that this one has met while it looked for the directory. Any of them may
+// store groups.
+type metProcesses struct {
+	mu  sync.Mutex
+	ids []raft.PeerID
+}
+
+func (m *metProcesses) add(id raft.PeerID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.ids) < directory.MaxProcesses && !slices.Contains(m.ids, id) {
+		m.ids = append(m.ids, id)
+	}
+}
+
+func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
+}
+
+// awaitMet keeps this process from joining a new directory before those that it has met are
+// members, for a limited time. The directory waits until its members have joined. So it waits for
+// all that run: its founders have met the seeds, and the seeds have met everybody.
+func (c *Cluster) awaitMet() {
+	for c.dir.age() < trustTimeouts*c.timeout && !c.met.allAmong(c.members()) {
+		var isNew bool
+		c.dir.read(func(s *directory.State) { isNew = s.IsNew() })
+		if !isNew || !sleep(c.life, c.timeout/retriesPerTimeout) {
+			return
+		}
+	}
+}
+
 // lookUp returns the current record of a name. A new directory says that there is none only when
 // the processes have had time to claim their groups.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
@@ -131,9 +161,8 @@ func (c *Cluster) whyIncomplete() (why error) {
 	if age >= max(settling, c.opts.DeadAfter) {
 		return nil
 	}
-	members := c.members()
 	c.dir.read(func(s *directory.State) {
-		switch awaited, inherits := s.Awaited(members); {
+		switch awaited, inherits := s.Awaited(c.members()); { // those are no older than the state
 		case len(awaited) > 0 && (inherits || age < settling):
 			why = fmt.Errorf("the directory is new, and the processes %v may have groups that it lacks; "+
 				"start them, or wait for Options.DeadAfter", awaited)

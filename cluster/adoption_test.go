@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // loseDirectory ends all processes, deletes every copy of the directory, and starts some again.
@@ -97,5 +98,24 @@ func TestWhatADeletionHasLeftGivesWayToTheGroupThatWorks(t *testing.T) {
 		require.NoError(t, c.Delete(r.minute(), "gone"))
 		require.NoError(t, c.Create(r.minute(), "gone"))
 		require.Zero(t, r.routedSum("n3", "gone"))
+	})
+}
+
+func TestFoundersWithoutGroupsWaitForTheProcessesThatHaveThem(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r, _ := newSplitRig(t, slowBeats)
+		require.NoError(t, r.leader().Delete(r.minute(), "ballast"))
+		time.Sleep(time.Second)
+		r.loseDirectory(r.ids()...)
+		slow := transport.Link{DelayMin: 200 * time.Millisecond, DelayMax: 200 * time.Millisecond}
+		for _, from := range offTheDirectory {
+			for _, to := range r.ids() {
+				r.net.SetLink(rigAddr(from), rigAddr(to), slow)
+			}
+		}
+		require.NoError(t, r.up["n1"].pilot.Bootstrap(r.minute()))
+
+		require.NoError(t, r.up["n1"].Create(r.minute(), "acme"))
+		require.Equal(t, 7, r.routedSum("n1", "acme"))
 	})
 }

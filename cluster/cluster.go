@@ -43,6 +43,7 @@ type Cluster struct {
 	rpc      *rpc.Endpoint
 	fetcher  fetcher
 	replicas replicas
+	met      metProcesses
 
 	router  router
 	mender  *repair.Loop

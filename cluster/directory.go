@@ -62,6 +62,7 @@ func (c *Cluster) launchDirectory() error {
 	}
 	c.pilot = pilot
 	bridge.SetNeedsLeader(pilot, c.needsLeader)
+	bridge.SetMet(pilot, c.met.add)
 	c.spawn(func() {
 		n, err := pilot.Wait()
 		member.Store(n)
@@ -255,6 +256,7 @@ func (c *Cluster) keepRegistered() {
 		return
 	}
 	c.awaitClaims()
+	c.awaitMet()
 	for warned := false; c.await(c.life, missing) == nil; {
 		self.State = keeper.Board().State(self.ID) // a drain outlasts the directory's record
 		empty, upgraded := c.isNew(), c.upgraded()

@@ -188,8 +188,6 @@ func TestANewDirectoryDoesNotServeAGroupWithAPartOfItsBackup(t *testing.T) {
 		d := r.deskAt("n1")
 		d.restoreSeven(d.stage("acme", 10))
 		r.requireSum("acme", 7)
-		r.eventually("it takes snapshots again",
-			func() bool { return r.replica("acme").Tuning().Snapshot.Every > 0 })
 	})
 }
 

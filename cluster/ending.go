@@ -82,14 +82,13 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 		calls.Go(func() { _, errs[i] = c.rpc.Call(ctx, p.Peer(), appliedService, request) })
 	}
 	calls.Wait()
-	repair := c.mender.Status()
+	silent := c.mender.Status().Silent
 	for i, p := range processes {
 		if errs[i] != nil {
 			poll.Behind = append(poll.Behind, p.ID)
 		}
-		// Many that are silent may be behind a partition, and serve there.
-		dead := slices.Contains(repair.Dead, p.ID) && (!repair.Blind || c.drained(p.ID))
-		if dead || p.State == notice.Retired && slices.Contains(repair.Silent, p.ID) {
+		// A process that only counts as dead may be behind a partition, and serve there.
+		if p.State == notice.Retired && slices.Contains(silent, p.ID) {
 			poll.Lost = append(poll.Lost, p.ID)
 		}
 	}

@@ -143,9 +143,6 @@ func TestAGroupServesNothingAfterItsLastEntry(t *testing.T) {
 		require.NoError(t, err)
 		_, err = r.member("n1", id).Snapshot(r.minute())
 		require.ErrorContains(t, err, "it was deleted", "a snapshot would lose that entry")
-		r.kill("n1")
-		r.start("n1")
-		r.awaitRegistered("n1")
 
 		for _, target := range []typed.Target{r.member("n1", id), r.up["n2"].Group("acme")} {
 			_, err = tallyAdd.Do(r.minute(), target, 1)
@@ -154,5 +151,26 @@ func TestAGroupServesNothingAfterItsLastEntry(t *testing.T) {
 			_, err = tallySum.Do(r.minute(), target, struct{}{})
 			require.ErrorIs(t, err, ErrNoGroup)
 		}
+		r.eventually("the directory has learned it", func() bool { return len(r.holders(id)) == 0 })
+	})
+}
+
+// Drained processes are not taken for a partition, so repair goes on, and would forget them.
+func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r, _ := newSplitRig(t, slowBeats, quickDeaths)
+		c := operated{r.leader()}
+		r.kill(offTheDirectory...)
+		for _, p := range offTheDirectory {
+			require.NoError(t, c.Drain(r.minute(), p, false))
+		}
+		require.NoError(t, c.Pause(r.minute(), false))
+		require.ErrorContains(t, c.Delete(r.within(2*deadAfter), "acme"), "drain ID --retire")
+		require.ElementsMatch(t, offTheDirectory, c.mender.Status().Dead)
+
+		for _, p := range offTheDirectory {
+			require.NoError(t, c.Drain(r.minute(), p, true))
+		}
+		require.NoError(t, c.Delete(r.within(5*time.Second), "acme"))
 	})
 }

@@ -42,7 +42,7 @@ type routeHandle = bridge.Handle[node.ReadOption]
 //
 // Calls fail with [ErrNoGroup] if there is no such group. Like an open file, the target stays with
 // the group that its first call has found. After that was deleted, calls fail even if the name is
-// in use again, so no retry reaches a later group.
+// in use again, so no retry reaches a later group. The target does follow a restore of its group.
 func (c *Cluster) Group(name string) *Group {
 	g := &Group{route: route{c: c, name: name}}
 	g.routeHandle = bridge.NewHandle(&g.route)
@@ -69,13 +69,13 @@ func (g *Group) Apply(
 	return node.Result{Index: answer.index, Term: answer.term, Value: answer.value()}, err
 }
 
-// route leads to one group, by its name until the first call, and then by its id.
+// route leads to one group, by its name until the first call, and then by its lineage.
 type route struct {
 	c    *Cluster
 	name string
 
-	mu sync.Mutex
-	id raft.GroupID
+	mu      sync.Mutex
+	lineage raft.GroupID // see [directory.Group.Lineage]
 }
 
 // StateMachine implements bridge.Router.
@@ -95,41 +95,39 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the record of the group that calls go to, which is Ready or Deleting. A name from
-// a copy that is not trusted is only a place to try: it may belong to a later group by now.
+// record returns the record of the group that calls go to: Ready, Deleting or Restoring. A name
+// from a copy that is not trusted is only a place to try: it may belong to a later group by now.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if r.pinned() == "" {
 		trusted := r.c.upgraded() && r.c.trusted() // version 1 does not reserve names
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
 		}
-		r.pin(g.ID)
+		r.pin(g.Lineage())
 	}
-	id := r.pinned()
-	r.c.dir.read(func(s *directory.State) { g, _ = s.GroupByID(id) })
-	if g.Phase != directory.Ready && g.Phase != directory.Deleting {
+	if g = r.c.dir.group(r.name); g.Lineage() != r.pinned() {
 		return g, errDeleted
 	}
 	return g, nil
 }
 
-// noGroup is the id of a route whose concurrent calls have met two groups of its name.
+// noGroup is the lineage of a route whose concurrent calls have met two groups of its name.
 const noGroup raft.GroupID = "/"
 
 // pin makes all later calls go to a group.
-func (r *route) pin(id raft.GroupID) {
+func (r *route) pin(lineage raft.GroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.id != "" && r.id != id {
-		id = noGroup
+	if r.lineage != "" && r.lineage != lineage {
+		lineage = noGroup
 	}
-	r.id = id
+	r.lineage = lineage
 }
 
 func (r *route) pinned() raft.GroupID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.id
+	return r.lineage
 }
 
 func (r *route) fail(call *groupCall, outcome raft.Outcome, cause error) error {

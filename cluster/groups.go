@@ -154,9 +154,9 @@ func whyNotAdopted(g directory.Group) string {
 }
 
 func whyNotDeleted(g directory.Group) string {
-	return fmt.Sprintf("the group has not ended, and its replicas on %v may still serve; it waits "+
-		"until the silent processes return or count as dead, so retire those that are gone for good",
-		g.Replicas)
+	return fmt.Sprintf("the group has not ended, and its replicas on %v may still serve. Start "+
+		"the processes that raftctl members shows as silent or dead, or run raftctl drain ID --retire "+
+		"for those that are gone for good", g.Replicas)
 }
 
 // Delete deletes a group for good, with all its data. It returns when the group has ended: no
@@ -165,9 +165,10 @@ func whyNotDeleted(g directory.Group) string {
 // that is no error.
 //
 // Delete waits until ctx ends for the directory, and for a majority of the group. A group that
-// has none, or hangs, ends when every process has learned of the deletion or counts as dead. If
-// [raft.OutcomeOf] the error is Committed, the deletion has begun, and the cluster completes it by
-// itself. It is safe to call again, unless the name has been created again since.
+// has none, or hangs, ends when every process that may have a replica has learned of the deletion,
+// or an operator has retired it. If [raft.OutcomeOf] the error is Committed, the deletion has
+// begun, and the cluster completes it by itself. It is safe to call again, unless the name has been
+// created again since.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()

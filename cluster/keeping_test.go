@@ -54,8 +54,8 @@ func (r *rig) rollBack(name string) {
 var offTheDirectory = []raft.PeerID{"n4", "n5", "n6"}
 
 // newSplitRig returns a cluster with the group "acme" on learners of the directory.
-func newSplitRig(t *testing.T) (*rig, raft.GroupID) {
-	r := newRig(t, 3)
+func newSplitRig(t *testing.T, adjust ...func(*node.HostOptions, *Options)) (*rig, raft.GroupID) {
+	r := newRig(t, 3, adjust...)
 	require.NoError(t, operated{r.leader()}.Pause(r.minute(), true))
 	require.NoError(t, r.leader().Create(r.minute(), "ballast"))
 	for _, p := range offTheDirectory {

@@ -86,6 +86,13 @@ func (c operated) Intent() clusterhealth.Intent {
 		}
 		for g := range s.Groups() {
 			out.Groups = append(out.Groups, intended(g))
+			if !g.Staged() {
+				continue
+			}
+			named := s.Resolve(directory.RealName(g.Name))
+			if named.Phase != directory.Deleting && named.Created > g.Created {
+				out.Returned = append(out.Returned, named.Name)
+			}
 		}
 	})
 	return out
@@ -93,11 +100,9 @@ func (c operated) Intent() clusterhealth.Intent {
 
 func intended(g directory.Group) adminjson.ClusterGroup {
 	out := adminjson.ClusterGroup{Name: g.Name, Group: g.ID, Replicas: slices.Clone(g.Replicas)}
-	if g.Staged() {
-		out.State, out.Problems = adminjson.Creating, []adminjson.Finding{restoringProblem}
-	} else if g.Phase == directory.Deleting {
+	if g.Phase == directory.Deleting {
 		out.State = adminjson.Deleting
-	} else if g.Phase == directory.Placing || g.Phase == directory.Founding {
+	} else if g.Phase == directory.Placing || g.Phase == directory.Founding || g.Staged() {
 		out.State = adminjson.Creating
 	}
 	return out

@@ -24,7 +24,6 @@ const maxTending = 32
 type replicas struct {
 	wake      chan struct{}
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
-	policies  sync.Map // by id, the node.SnapshotPolicy that holdSnapshots has replaced
 
 	mu        sync.Mutex
 	all       bool // look at every group
@@ -74,9 +73,7 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
 	}
 	n, err := c.runReplica(o)
-	c.replicas.mu.Lock()
-	defer c.replicas.mu.Unlock()
-	c.replicas.add(o.Group) // it may have been deleted meanwhile
+	c.replicas.enqueue(o.Group) // it may have been deleted meanwhile
 	return n, err
 }
 
@@ -95,6 +92,9 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 		StateMachine: c.newMachine(), Version: c.version,
 	}
 	bridge.Find[bridge.Named](all.StateMachine).SetGroupName(name)
+	if o.FirstIndex > 1 {
+		bridge.Find[bridge.Staged](all.StateMachine).AwaitBackup()
+	}
 	if c.opts.Configure != nil {
 		if c.opts.Configure(name(), &all); all.Version < c.version {
 			c.dir.HoldVersion() // the stored replicas start before the directory's member
@@ -125,7 +125,13 @@ func (c *Cluster) noteChanges(ch directory.Changes) {
 	r.add(ch.Groups...)
 }
 
-// add needs the lock.
+func (r *replicas) enqueue(ids ...raft.GroupID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.add(ids...)
+}
+
+// add is enqueue for a caller that has the lock.
 func (r *replicas) add(ids ...raft.GroupID) {
 	for _, id := range ids {
 		if !r.due[id] && !r.busy[id] {
@@ -152,10 +158,7 @@ func (c *Cluster) dispatch() {
 		}
 		r.mu.Unlock()
 		if all {
-			ids := c.ownGroups()
-			r.mu.Lock()
-			r.add(ids...)
-			r.mu.Unlock()
+			r.enqueue(c.ownGroups()...)
 		}
 		if moved {
 			addresses = c.locateAll(addresses)
@@ -205,8 +208,6 @@ func (c *Cluster) finishTending(id raft.GroupID, err error) {
 		pause *= foundingTimeouts
 	}
 	if !again && sleep(c.life, pause) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.add(id)
+		r.enqueue(id)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -13,16 +14,12 @@ import (
 )
 
 // A group that is missing or does not work is restored in three steps: the cluster founds a staged
-// group, that gets the backup like any other group, and then it takes over the name.
+// group, that gets the backup like any other group, and then it takes over the name. The group's
+// own state says whether it has the backup. If so, its replicas take the last step, too, so that a
+// directory which has gone back in time takes it again.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
-
-// restoringProblem is what the verdict says about a staged group.
-var restoringProblem = adminjson.Finding{Kind: adminjson.Restoring,
-	Text: "a restore is unfinished: unless raftctl restore still runs, repeat it, or give it up " +
-		"with raftctl delete-group " + directory.StagedName("NAME") + "; but if the directory was " +
-		"recovered since, that group may have newer writes: first copy its processes' directories"}
 
 // Stages implements [clusterhealth.Cluster].
 func (c operated) Stages() bool { return c.upgraded() }
@@ -38,7 +35,8 @@ func (c operated) Stage(
 ) (adminjson.ClusterGroup, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: last + 1})
+	// Only a log that begins after index 1 has a first snapshot, which carries the mark.
+	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
 	}
@@ -143,27 +141,35 @@ func (c operated) Delete(ctx context.Context, name string) error {
 	return c.Cluster.Delete(ctx, name)
 }
 
-// awaitsBackup reports whether a replica is of a group that was founded for a backup, and has not
-// got all of it. It takes the place of the record when the directory is lost.
-func (c *Cluster) awaitsBackup(n *node.Node) bool {
-	if n.Status().First <= 1 {
-		return false
-	}
-	used, err := c.hasData(n)
-	return !used || err != nil
+// AwaitsBackup implements [clusterhealth.Cluster].
+func (operated) AwaitsBackup(n *node.Node) bool { return awaitsBackup(n) }
+
+// awaitsBackup reports whether a replica has the state of a group that was founded for a backup,
+// and has not applied that.
+func awaitsBackup(n *node.Node) bool {
+	m := bridge.Find[bridge.Staged](n.StateMachine())
+	return m == nil || m.AwaitsBackup()
 }
 
-// holdSnapshots keeps a replica from taking snapshots by itself until its group serves. One of the
-// empty state would pass for the backup.
-func (c *Cluster) holdSnapshots(id raft.GroupID, n *node.Node, g directory.Group) {
-	tuning := n.Tuning()
-	if g.Staged() || g.Phase != directory.Ready && c.awaitsBackup(n) {
-		c.replicas.policies.LoadOrStore(id, tuning.Snapshot)
-		tuning.Snapshot.Bytes, tuning.Snapshot.Entries, tuning.Snapshot.Every = -1, 0, 0
-	} else if policy, held := c.replicas.policies.LoadAndDelete(id); held {
-		tuning.Snapshot = policy.(node.SnapshotPolicy)
-	} else {
-		return
+// checkServes returns nil if a group answers a linearizable query, and waits for no backup.
+func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
+	if awaitsBackup(n) {
+		return errRestoring // without waking the group
 	}
-	_ = n.Tune(tuning) // it fails only if the replica has ended
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
+	defer cancel()
+	// A replica may have applied nothing so far, or only be trying the backup.
+	awaits, err := node.Query(ctx, n, func() (bool, error) { return awaitsBackup(n), nil })
+	if awaits {
+		return errRestoring
+	}
+	return err
+}
+
+// reportRestored gives a staged group its name, if it has its backup.
+func (c *Cluster) reportRestored(ctx context.Context, id raft.GroupID, n *node.Node) error {
+	if err := c.checkServes(ctx, n); err != nil {
+		return err
+	}
+	return operated{c}.Restored(ctx, id)
 }

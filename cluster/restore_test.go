@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -25,13 +26,17 @@ func (r *rig) backupOfSeven(g raft.GroupID) []byte { return r.backupAfter(g, 0) 
 
 // backupAfter is backupOfSeven from a log that begins at an index.
 func (r *rig) backupAfter(g raft.GroupID, first raft.Index) []byte {
+	app := cmp.Or(r.app, tallyApp)
 	n, err := node.Start(node.Options{ID: "solo", Group: g, Dir: r.t.TempDir(), FirstIndex: first,
-		Peers: []raft.Peer{{ID: "solo", Addr: "solo:1"}}, StateMachine: tallyApp.NewMachine(),
+		Peers: []raft.Peer{{ID: "solo", Addr: "solo:1"}}, StateMachine: app.NewMachine(),
+		Version:   app.Version(),
 		Transport: transport.NewNetwork(1).Transport("solo:1"), Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(r.t, err)
 	defer n.Stop(r.minute())
-	_, err = tallyAdd.Do(r.minute(), n, 7)
+	_, err = n.Apply(r.minute(), tallyAdd.Encode(7))
 	require.NoError(r.t, err)
+	r.eventually("it has its version",
+		func() bool { return n.Status().Configuration.Version == app.Version() })
 	var backup bytes.Buffer
 	_, err = n.Backup(r.minute(), &backup)
 	require.NoError(r.t, err)
@@ -49,12 +54,13 @@ func (d desk) stage(name string, last raft.Index) adminjson.ClusterGroup {
 		fmt.Sprintf("POST /cluster/stage?name=%s&index=%d", name, last))
 }
 
-func (d desk) upload(code int, g adminjson.ClusterGroup, backup []byte) {
+func (d desk) upload(code int, g adminjson.ClusterGroup, backup []byte) (answer string) {
 	d.t.Helper()
 	w := httptest.NewRecorder()
 	d.handler.ServeHTTP(w, httptest.NewRequestWithContext(d.minute(), http.MethodPost,
 		"/restore?group="+string(g.Group), bytes.NewReader(backup)))
 	require.Equal(d.t, code, w.Code, w.Body)
+	return w.Body.String()
 }
 
 func (r *rig) requireSum(name string, want int) {
@@ -174,7 +180,7 @@ func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
 		staged := d.stage("a", 10)
 		answering := func() (count int) {
 			for _, c := range r.up {
-				if n, runs := c.host.Group(staged.Group); runs && c.router.host.Settled(n) {
+				if n, runs := c.host.Group(staged.Group); runs && c.readable(n) {
 					count++
 				}
 			}
@@ -190,5 +196,37 @@ func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
 		sum, err := tallySum.Do(r.minute(), r.start("n2").Group("a"), struct{}{}, node.Mode(node.Stale))
 		require.NoError(t, err)
 		require.Equal(t, 7, sum)
+	})
+}
+
+func TestATargetFollowsARestoreThatReplacesItsGroup(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats)
+		r.createWith("a", 8)
+		d, target, ctx := r.deskAt("n1"), r.up["n2"].Group("a"), r.minute()
+		staged := d.stage("a", 10)
+		r.kill("n3") // so the name stays reserved between the two groups
+		ended := make(chan error, 1)
+		go func() {
+			sum, err := 8, error(nil)
+			for ; err == nil && sum == 8; time.Sleep(100 * time.Millisecond) {
+				sum, err = tallySum.Do(ctx, target, struct{}{})
+			}
+			ended <- err
+		}()
+		time.Sleep(3 * time.Second)
+		d.restoreSeven(staged)
+		require.NoError(t, <-ended)
+
+		r.start("n3")
+		d.restoreSeven(d.stage("a", 10))
+		sum, err := tallyAdd.Do(r.minute(), target, 1)
+		require.NoError(t, err)
+		require.Equal(t, 8, sum)
+
+		require.NoError(t, r.up["n2"].Delete(r.minute(), "a"))
+		d.restoreSeven(d.stage("a", 10))
+		_, err = tallyAdd.Do(r.minute(), target, 1)
+		require.ErrorIs(t, err, ErrNoGroup)
 	})
 }

@@ -98,7 +98,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		attempt, begun := s.attempt(call, h), time.Now()
 		answer, err := c.sendSteps(ctx, &s, h, peer, &attempt)
 		if err == nil {
-			if r.pin(call.group); !call.anyVoter() && !attempt.followers {
+			if r.pin(call.lineage); !call.anyVoter() && !attempt.followers {
 				c.router.remember(call.group, h.to)
 			}
 			return answer, nil
@@ -108,10 +108,10 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		s.ended(call, err, begun, time.Now())
 		switch outcome, cause := call.judge(err); {
 		case outcome != raft.NotAppended:
-			r.pin(call.group)
+			r.pin(call.lineage)
 			return groupAnswer{}, r.fail(call, outcome, cause)
-		case errors.Is(err, ErrNoGroup) && r.pinned() == "":
-			s.refusal = cause // the name came from a stale copy, which is being brought up to date
+		case errors.Is(err, ErrNoGroup):
+			s.refusal = cause // only the directory knows whether a restore has replaced the group
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
 		default:
@@ -144,8 +144,10 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (hop, raft
 		if err != nil {
 			return hop{}, raft.Peer{}, err
 		}
-		if call.group = g.ID; g.Phase == directory.Deleting {
+		if call.group, call.lineage = g.ID, g.Lineage(); g.Phase == directory.Deleting {
 			s.refusal = errDeleting
+		} else if g.Phase == directory.Restoring {
+			s.refusal = errRestoring
 		} else if h, peer, ok := c.choose(call, g.Replicas, s); ok {
 			return h, peer, nil
 		}

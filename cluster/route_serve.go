@@ -99,15 +99,24 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	case !runs || st.namesake || st.givenUp: // it may have been adopted since
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
+	case hasEnded(n):
+		c.replicas.enqueue(call.group) // a directory that has gone back in time learns it that way
+		return nil, call.refuse(errDeleted)
 	}
 	leader := c.router.host.Leader(n)
 	if !call.anyVoter() && leader.ID == c.hostOpts.ID ||
-		(call.anyVoter() || call.followers && c.reaches(leader)) && c.router.host.Settled(n) {
+		(call.anyVoter() || call.followers && c.reaches(leader)) && c.readable(n) {
 		return n, nil
 	}
 	refusal := call.refuse(fmt.Errorf("process %s: %w", c.hostOpts.ID, raft.ErrNotLeader))
 	refusal.Leader = leader
 	return nil, refusal
+}
+
+// readable reports whether a replica's state may be read without its leader. After a restart it may
+// still have to apply the backup that its group began with.
+func (c *Cluster) readable(n *node.Node) bool {
+	return c.router.host.Settled(n) && !awaitsBackup(n)
 }
 
 func (call *groupCall) refuse(cause error) *raft.Error {

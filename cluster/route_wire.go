@@ -35,6 +35,8 @@ type groupCall struct {
 	group raft.GroupID
 	body  []byte // the command, or the argument of the query
 
+	lineage raft.GroupID // of the group; it is not sent
+
 	command bridge.Command
 
 	name     string // of the query

@@ -42,9 +42,6 @@ func (c *Cluster) tend(id raft.GroupID) error {
 		}
 		n, err = c.runReplica(o)
 	}
-	if n != nil {
-		c.holdSnapshots(id, n, g)
-	}
 	task := noErrand
 	switch {
 	case st.claimable && current && (n != nil || stored):
@@ -52,8 +49,10 @@ func (c *Cluster) tend(id raft.GroupID) error {
 	case n == nil || st.namesake:
 	case g.Phase == directory.Founding:
 		task = founding
-	case g.Phase == directory.Deleting:
+	case g.Phase == directory.Deleting, g.Phase == directory.Ready && hasEnded(n):
 		task = ending
+	case g.Staged():
+		task = restoring
 	}
 	if c.appoint(id, task, n); err != nil {
 		c.replicas.returnTicket(id, ticket)
@@ -73,7 +72,6 @@ func (c *Cluster) tend(id raft.GroupID) error {
 func (c *Cluster) remove(id raft.GroupID) error {
 	ctx, cancel := context.WithTimeout(c.life, c.timeout)
 	defer cancel()
-	c.replicas.policies.Delete(id)
 	err := c.host.Remove(ctx, id)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return node.ErrGroupInUse
@@ -142,10 +140,11 @@ func (r *replicas) returnTicket(id raft.GroupID, ticket []directory.Founder) {
 type errand int
 
 const (
-	noErrand errand = iota
-	founding        // it has committed an entry
-	claiming        // it exists, and then that it works
-	ending          // it has committed its last entry
+	noErrand  errand = iota
+	founding         // it has committed an entry
+	claiming         // it exists, and then that it works
+	restoring        // it has its backup
+	ending           // it has committed its last entry
 )
 
 // herald is a goroutine that waits for a group, and tells the directory.
@@ -170,7 +169,7 @@ func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
 		return
 	}
 	report := [...]func(context.Context, raft.GroupID, *node.Node) error{
-		founding: c.reportFounded, claiming: c.claim, ending: c.endGroup,
+		founding: c.reportFounded, claiming: c.claim, restoring: c.reportRestored, ending: c.endGroup,
 	}[e]
 	ctx, cancel := context.WithCancel(c.life)
 	r.heralds[id] = herald{e, n, cancel}

@@ -21,3 +21,9 @@ func (m *machine[S]) ends(e *raft.Entry) bool {
 
 // Ended implements bridge.Ending.
 func (m *machine[S]) Ended() bool { return m.ended.Load() }
+
+// AwaitBackup implements bridge.Staged.
+func (m *machine[S]) AwaitBackup() { m.staged.Store(true) }
+
+// AwaitsBackup implements bridge.Staged.
+func (m *machine[S]) AwaitsBackup() bool { return m.staged.Load() }

@@ -16,6 +16,7 @@ const (
 	flagOwnCodec    = 1 << 0
 	flagKey         = 1 << 1 // of a command
 	flagOwnSnapshot = 1 << 1 // of a snapshot
+	flagStaged      = 1 << 2 // of a snapshot, see bridge.Staged
 )
 
 // envelope is a command as it is in the log.

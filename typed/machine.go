@@ -35,7 +35,8 @@ type machine[S any] struct {
 	inspections
 	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
 
-	ended atomic.Bool // see errEnded
+	ended  atomic.Bool // see errEnded
+	staged atomic.Bool // see bridge.Staged
 
 	actor
 

@@ -76,7 +76,8 @@ func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
 }
 
 func (m *machine[S]) saver(state fsm.Saver) *saver {
-	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot)
+	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
+		flag(m.AwaitsBackup(), flagStaged)
 	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others,
 		inspections: &m.inspections}
 }
@@ -132,7 +133,7 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 
 // Restore implements [fsm.StateMachine]. After an error the state is as before.
 func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
-	state, keys, err := m.read(r, false)
+	state, keys, flags, err := m.read(r, false)
 	if err != nil {
 		return err
 	}
@@ -142,6 +143,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state, m.keys, m.torn = state, keys, false
+	m.staged.Store(flags&flagStaged != 0)
 	m.pressure.note(&m.keys, m.app.limits)
 	m.feedsChanged(m.state)
 	return nil
@@ -149,12 +151,15 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 
 // CheckBackup implements [fsm.BackupChecker]. It restores the backup into a state of its own.
 func (m *machine[S]) CheckBackup(r fsm.SnapshotReader) error {
-	_, _, err := m.read(r, true)
+	_, _, flags, err := m.read(r, true)
+	if err == nil && flags&flagStaged != 0 {
+		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
+	}
 	return err
 }
 
 // read reads a snapshot. With check, a state may only say whether it could.
-func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error) {
+func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, byte, error) {
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
@@ -175,7 +180,7 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 			restore = checker.CheckBackup
 		}
 		if err := restore(stateReader{r, rest}); err != nil {
-			return nil, keys, err
+			return nil, keys, flags, err
 		}
 	}
 	if _, checksItself := any(state).(fsm.BackupChecker); check && err == nil && !checksItself {
@@ -183,15 +188,15 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, error
 	}
 	switch {
 	case stream.err != nil:
-		return nil, keys, stream.err
+		return nil, keys, flags, stream.err
 	case err != nil:
-		return nil, keys, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; keep the "+
-			"data, and run a release that can", raft.ErrFormat, err)
+		return nil, keys, flags, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; "+
+			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
-		return nil, keys, m.others.checkBackup(flags, encoded.Bytes())
+		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes())
 	}
 	m.app.state.makeMaps(state)
-	return state, keys, nil
+	return state, keys, flags, nil
 }
 
 func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
@@ -200,7 +205,7 @@ func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:n]) != snapshotMagic {
 		return 0, keys, errors.New("it was not written by package typed")
 	}
-	if err := checkFormat(head[n], head[n+1]); err != nil {
+	if err := checkFormat(head[n], head[n+1]&^flagStaged); err != nil {
 		return 0, keys, err
 	}
 	keys, err = readKeys(r)

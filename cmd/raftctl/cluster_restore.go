@@ -31,6 +31,7 @@ type clusterRestore struct {
 	existing map[string]adminjson.ClusterGroup // by name
 	resumed  map[string]bool                   // the names whose restore is unfinished
 	stages   bool                              // see [adminjson.ClusterGroups]
+	quorum   bool                              // otherwise resumed may lack names
 }
 
 func (t *tool) restoreCluster(
@@ -140,7 +141,7 @@ func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 		time.Now().Before(end) && sleep(ctx, confirmPause); {
 		list, err = r.groups(ctx, url.Values{})
 	}
-	r.stages, r.existing = list.Stages, map[string]adminjson.ClusterGroup{}
+	r.stages, r.quorum, r.existing = list.Stages, list.Quorum, map[string]adminjson.ClusterGroup{}
 	r.resumed = map[string]bool{}
 	for _, g := range list.Groups {
 		if hasProblem(g, adminjson.Restoring) {
@@ -222,7 +223,8 @@ func (r *clusterRestore) target(
 		return g, false, err
 	}
 	old, exists := r.existing[name]
-	if exists && !r.resumed[name] && works(old) && last <= old.Applied+maxPadding {
+	// An unfinished restore may still replace the group, and with it what is restored in place.
+	if exists && r.quorum && !r.resumed[name] && works(old) && last <= old.Applied+maxPadding {
 		if g, err = r.lookup(ctx, name); !isAbsent(err) { // it may have moved since
 			return g, false, err
 		}

@@ -7,11 +7,12 @@ import (
 )
 
 // Drains tells the autopilot of a cluster's directory which members should not vote, and whether
-// its process needs the leader. The pilot embeds it, and it has no exported method, so it adds
-// nothing to the pilot's API.
+// its process needs the leader. It tells the cluster whom the autopilot meets. The pilot embeds it,
+// and it has no exported method, so it adds nothing to the pilot's API.
 type Drains struct {
 	drained     atomic.Pointer[func(raft.PeerID) bool]
 	needsLeader atomic.Pointer[func() bool]
+	met         atomic.Pointer[func(raft.PeerID)]
 }
 
 func (d *Drains) drains() *Drains { return d }
@@ -36,4 +37,14 @@ func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Stor
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil
+}
+
+// SetMet sets the function that [Met] calls. It must not block.
+func SetMet(h DrainsHolder, f func(raft.PeerID)) { h.drains().met.Store(&f) }
+
+// Met reports that discovery has exchanged a message with a machine.
+func Met(h DrainsHolder, id raft.PeerID) {
+	if f := h.drains().met.Load(); f != nil {
+		(*f)(id)
+	}
 }

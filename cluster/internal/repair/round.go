@@ -82,8 +82,14 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		goal.Voters[id] = r.Voters
 	}
 	plan := processes.Mend(goal)
-	plan.Skipped = append(plan.Skipped, unseen(groups, processes)...)
-	return plan, r.forget(ctx, processes)
+	seen := map[raft.GroupID]bool{}
+	for _, p := range processes {
+		for _, g := range p.Groups {
+			seen[g.ID] = true
+		}
+	}
+	plan.Skipped = append(plan.Skipped, unseen(groups, seen)...)
+	return plan, r.forget(ctx, processes, seen)
 }
 
 // strangers returns the members of groups that are no processes of the directory. Nobody watches
@@ -102,13 +108,7 @@ func (r *round) strangers() (ids []raft.PeerID) {
 }
 
 // unseen returns the groups of which no process that answers has a replica.
-func unseen(groups records, processes balance.Cluster) (skips []balance.Skip) {
-	seen := map[raft.GroupID]bool{}
-	for _, p := range processes {
-		for _, g := range p.Groups {
-			seen[g.ID] = true
-		}
-	}
+func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	for id := range groups {
 		if !seen[id] {
 			skips = append(skips, balance.Skip{Group: id, Reason: balance.ErrNoGroup.Error()})
@@ -127,12 +127,12 @@ func (r *round) answersOthers(ctx context.Context, id raft.PeerID) bool {
 
 // forget removes the dead processes on which no group counts. The routes speak for the groups that
 // no answer has shown. One that only the leader can't reach stays, or nobody would take its calls.
-func (r *round) forget(ctx context.Context, processes balance.Cluster) error {
+func (r *round) forget(
+	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
+) error {
 	for _, id := range r.decision.Dead {
 		needed := len(processes.Remaining(id)) > 0
-		for _, g := range r.readyGroups() {
-			needed = needed || g.Lists(id)
-		}
+		r.Read(func(s *directory.State) { needed = needed || s.Needs(id, seen) })
 		if needed || r.closing.Load() || r.answersOthers(ctx, id) {
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -18,13 +17,7 @@ type Ledger struct {
 	mu     sync.RWMutex
 	after  raft.Index   // nothing is known up to here
 	listed []raft.Index // skipped commands and completed restores, ascending
-
-	blank atomic.Bool
 }
-
-// Blank reports whether the state is still that of [message.EmptyStart]: the group was founded for
-// a backup, and this member has not applied that yet.
-func (l *Ledger) Blank() bool { return l.blank.Load() }
 
 // maxListed bounds a ledger to 1 MiB.
 const maxListed = 1 << 17

@@ -142,7 +142,6 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 				"can read it", e.Index, err)
 			return nil, false
 		}
-		a.ledger.blank.Store(false)
 		a.kept = e.Index
 	}
 	a.configure(a.members)

@@ -130,7 +130,6 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	a.sessions = known
 	a.history.jump(a.applied.Index+1, meta.Last)
 	a.ledger.restart(meta.Last.Index)
-	a.ledger.blank.Store(message.IsEmptyStart(meta))
 	a.applied, a.time = meta.Last, meta.Time
 	a.configure(meta.Configuration.Clone())
 	a.offerDigest(false)

@@ -46,12 +46,14 @@ type Cluster interface {
 	Create(ctx context.Context, name string) error
 	// Delete is cluster.Cluster.Delete.
 	Delete(ctx context.Context, name string) error
-	// Stages reports whether all processes know staged groups, which the next three methods are for.
+	// Stages reports whether all processes know staged groups, which the next four methods are for.
 	Stages() bool
 	// Reserve keeps names that have no group from getting an empty one, until they are restored.
 	Reserve(ctx context.Context, names []string) error
 	// Stage founds a group that serves nobody, for a backup that ends at an index.
 	Stage(ctx context.Context, name string, last raft.Index) (adminjson.ClusterGroup, error)
+	// AwaitsBackup reports whether a replica of such a group has yet to apply its backup.
+	AwaitsBackup(replica *node.Node) bool
 	// Restored follows the restore of a group. If that is staged, it takes over its name.
 	Restored(ctx context.Context, id raft.GroupID) error
 	// Adopt enters a running group in the directory, as its leader describes it.
@@ -73,6 +75,8 @@ type Intent struct {
 	Processes []adminjson.ClusterProcess // without State and the counts
 	// Groups have Name, Group and Replicas, and a State while they are created or deleted.
 	Groups []adminjson.ClusterGroup
+	// Returned are the names whose groups were taken in after a restore of that name had begun.
+	Returned []string
 }
 
 // Mending is the status of repair and balancing. Its moves name groups by id.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,9 +30,49 @@ func (j *judging) judgeGroups() {
 			j.judgeUnlisted(adminjson.ClusterGroup{Name: name, Group: id}, replicas)
 		}
 	}
+	j.judgeRestores()
 	slices.SortFunc(j.Groups, func(a, b adminjson.ClusterGroup) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Group, b.Group))
 	})
+}
+
+// judgeRestores advises to repeat a restore only if that loses nothing. The directory may have gone
+// back in time, and the staged group may have served since.
+func (j *judging) judgeRestores() {
+	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
+	for _, r := range j.reports {
+		for _, id := range r.Empty {
+			empty[id] = true
+		}
+	}
+	for _, name := range j.intent.Returned {
+		returned[name] = true
+	}
+	for _, g := range j.Groups {
+		if g.State == adminjson.Unlisted {
+			returned[g.Name] = true
+		}
+	}
+	giveUp := "give the restore up with raftctl delete-group " + directory.StagedName("NAME")
+	for i := range j.Groups {
+		g := &j.Groups[i]
+		name, text := directory.RealName(g.Name), ""
+		switch {
+		case name == g.Name:
+			continue
+		case returned[name]:
+			text = "a restore has met a group of that name which the directory lacked. That may be its " +
+				"result, with newer writes: to keep it, " + giveUp +
+				", and see raftctl adopt if it is unlisted"
+		case empty[g.Group]:
+			text = "a restore is unfinished: unless raftctl restore still runs, repeat it, or " + giveUp
+		default:
+			text = "a restore may have its backup, and newer writes: it then ends by itself. If this " +
+				"lasts, start the silent processes, or retire those that are gone for good. Repeat the " +
+				"restore only if most replicas of its new group are lost"
+		}
+		g.Problems = []adminjson.Finding{{Kind: adminjson.Restoring, Text: text}}
+	}
 }
 
 func (j *judging) judgeListed(g *adminjson.ClusterGroup, replicas []Replica) {

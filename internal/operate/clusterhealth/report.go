@@ -16,6 +16,9 @@ type report struct {
 	Directory *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
 	Mending   *Mending             `json:"mending,omitempty"`
 	Groups    []adminjson.GroupRow `json:"groups"`
+	// Empty are the groups that it leads, and whose whole logs have no backup, although they were
+	// founded for one.
+	Empty []raft.GroupID `json:"empty,omitempty"`
 }
 
 func (o *Monitor) report() *report {
@@ -30,7 +33,11 @@ func (o *Monitor) report() *report {
 	}
 	for g := range host.Stored() {
 		if n, ok := host.Group(g); ok {
-			r.Groups = append(r.Groups, Row(g, new(n.Status()), n.Health()))
+			s := n.Status()
+			r.Groups = append(r.Groups, Row(g, &s, n.Health()))
+			if s.Role == node.Leader && s.Applied == s.Last && o.AwaitsBackup(n) {
+				r.Empty = append(r.Empty, g)
+			}
 		} else {
 			r.Groups = append(r.Groups, Row(g, nil, Unstarted(r.ID)))
 		}

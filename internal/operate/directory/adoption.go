@@ -52,12 +52,14 @@ func (s *State) Claimable(id raft.GroupID) (name string, ok bool) {
 	return s.NameOf(id), !recorded && !ended && Made(id)
 }
 
+// IsNew reports whether the directory has yet to place a group.
+func (s *State) IsNew() bool { return len(s.series) == 0 }
+
 // Awaited returns the processes that may have groups which a new directory lacks: those of its
 // members, and of the members of its groups, that have not joined. A process claims its groups
-// before it joins. A directory is new until it has placed a group, and inherits if it has groups of
-// an earlier one.
+// before it joins. A directory inherits if it has groups of an earlier one.
 func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID, inherits bool) {
-	if len(s.series) > 0 {
+	if !s.IsNew() {
 		return nil, false
 	}
 	ids = slices.Clone(members)

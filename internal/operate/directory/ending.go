@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -59,7 +60,7 @@ type Collector struct {
 type Poll struct {
 	Index  raft.Index
 	Behind []raft.PeerID // they have not said yes
-	Lost   []raft.PeerID // the cluster has given them up
+	Lost   []raft.PeerID // they are silent, and an operator has said that they are gone for good
 }
 
 // Observe notes what the state waits for. It reports whether there is anything, and whether a poll
@@ -90,7 +91,8 @@ func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
 // Decide returns the commands that a poll justifies.
 //
 // A process whose copy says Deleting serves the group no more. Any process may be a voter by now,
-// so a group that does not end by itself waits for all, except those that are lost.
+// so a group that does not end by itself waits for all, except those that are lost. See also
+// [State.Needs].
 func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Command) {
 	older := func(i raft.Index, d time.Duration) bool {
 		at, known := c.since[i]
@@ -122,4 +124,18 @@ func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Comm
 func (p Poll) Awaited() []raft.PeerID {
 	return slices.DeleteFunc(slices.Clone(p.Behind),
 		func(id raft.PeerID) bool { return slices.Contains(p.Lost, id) })
+}
+
+// Needs reports whether a dead process must not be forgotten, because it may be a voter of a group.
+// Deletions don't wait for a process that is forgotten, so only a retirement releases it from a
+// group that is Deleting, or from one that is not seen, and may have moved there.
+func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
+	retired := s.processes[id].State == notice.Retired
+	for g := range s.Groups() {
+		if g.Phase == Ready && g.Lists(id) ||
+			!retired && (g.Phase == Ready || g.Phase == Deleting) && (g.Lists(id) || !seen[g.ID]) {
+			return true
+		}
+	}
+	return false
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -69,4 +70,21 @@ func TestTheCollectorWaitsForEveryProcessThatMayServe(t *testing.T) {
 		require.False(t, waits, "seed %d: a group or a name is left", seed)
 		require.Zero(t, d.Len(), seed)
 	}
+}
+
+func TestOnlyARetirementReleasesAProcessThatMayServeADeletedGroup(t *testing.T) {
+	d := newTester(t)
+	g := d.ready("g")
+	voter, seen := g.Replicas[0], map[raft.GroupID]bool{g.ID: true}
+	require.False(t, g.Lists("e"))
+	needed := func() []bool {
+		return []bool{d.Needs(voter, seen), d.Needs("e", seen), d.Needs("e", nil)}
+	}
+	require.Equal(t, []bool{true, false, true}, needed())
+	d.do(Command{Delete: &Delete{"g", g.Created, true}})
+	require.Equal(t, []bool{true, false, true}, needed())
+	for _, id := range (ids{voter, "e"}) {
+		d.do(Command{SetState: &SetState{id, notice.Retired}})
+	}
+	require.Equal(t, []bool{false, false, false}, needed())
 }

@@ -32,8 +32,8 @@ func (s *State) Resolve(name string) Group {
 	if g, exists := s.groups[name]; exists && !g.Staged() {
 		return g
 	}
-	if _, staged := s.groups[StagedName(name)]; staged {
-		return Group{Name: name, Phase: Restoring}
+	if g, staged := s.groups[StagedName(name)]; staged {
+		return Group{Name: name, Phase: Restoring, Origin: g.Origin}
 	}
 	return Group{}
 }
@@ -82,8 +82,9 @@ func (s *State) stage(c *Stage, ch *Changes) error {
 		} else if exists {
 			s.end(before, ch)
 		}
-		first := max(c.First, before.First) // only the earlier attempt may have seen the old group
-		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index, First: first}, ch)
+		// Only the earlier attempt may have seen the old group.
+		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index,
+			First: max(c.First, before.First), Origin: before.Origin}, ch)
 	}
 	return nil
 }
@@ -98,6 +99,10 @@ func (s *State) activate(id raft.GroupID, ch *Changes) error {
 		return nil
 	}
 	name := RealName(g.Name)
+	if old := s.groups[name]; old.Phase == Ready {
+		g.Origin = old.Lineage()
+		s.change(g, ch)
+	}
 	s.delete(&Delete{Name: name, Created: s.groups[name].Created, ByLog: true}, ch)
 	if !s.Free(name) {
 		return ErrDeleting

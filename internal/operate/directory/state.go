@@ -71,6 +71,9 @@ type Group struct {
 	Founders []Founder `json:"founders,omitempty"` // while Founding
 	// First is where the log of a staged group begins. It is not placed while that is 0.
 	First raft.Index `json:"first,omitempty"`
+	// Origin is the id of the first group that restores have replaced to arrive at this one. It is
+	// empty if they have replaced none.
+	Origin raft.GroupID `json:"origin,omitempty"`
 	// Life is that of the configuration of an adopted group. Other Hosts may have groups of its id.
 	Life uint64 `json:"life,string,omitempty"`
 
@@ -88,6 +91,9 @@ type Group struct {
 	// [Group.Counted].
 	ByLog bool `json:"by_log,omitempty"`
 }
+
+// Lineage identifies a group across restores. A name that is deleted and used again gets another.
+func (g Group) Lineage() raft.GroupID { return cmp.Or(g.Origin, g.ID) }
 
 // Lists reports whether a process is one of the Replicas.
 func (g Group) Lists(id raft.PeerID) bool { return slices.Contains(g.Replicas, id) }
