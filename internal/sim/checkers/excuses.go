@@ -33,7 +33,7 @@ const (
 	UnseenReplica                    // histories: a drain may miss a group
 	ManySilent                       // histories: an operator retires the machines that are gone
 	StaleAfterDeletion               // histories: a stale read may be served for a while
-	MissedDeletion                   // histories: what such a group answers does not count
+	MissedDeletion                   // histories: an operator retires; what the retired answer is void
 	OtherSide                        // histories: an operator removes such a replica
 	UpgradeUnderWay                  // histories: it is completed before a restore is repeated
 	Excuses                          // the number of excuses
@@ -67,7 +67,7 @@ func (e Excuse) String() string {
 		UnseenReplica:      "A drained Host has lost its disk",
 		ManySilent:         "Several processes of a cluster are silent",
 		StaleAfterDeletion: "A process misses a deletion",
-		MissedDeletion:     "A majority misses a deletion",
+		MissedDeletion:     "A group can't commit its deletion",
 		OtherSide:          "A recovery leaves a replica out",
 		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
 	}[e]

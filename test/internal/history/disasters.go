@@ -56,9 +56,7 @@ func (r *run) loseMajority(d dice) bool {
 	if d.oneIn(2) {
 		r.addMachine(d)
 	}
-	for _, m := range lost {
-		r.retire(m)
-	}
+	r.retireGone()
 	r.discardPassedOver(recovered)
 	for _, g := range filter(hit, func(g *group) bool { return !slices.Contains(recovered, g) }) {
 		r.replaceLostGroup(g, d)
@@ -139,9 +137,16 @@ func (r *run) discardPassedOver(recovered []*group) {
 	}
 }
 
-// retire does not wait until the command is done.
-func (r *run) retire(m *machine) {
-	c := r.begin(Command{Verb: Retire, From: m.ID})
+func (r *run) retireGone() {
+	gone := func(m *machine) bool { return m.gone && !m.retiredForSure }
+	for _, m := range filter(r.machines, gone) {
+		r.drainAside(Retire, m)
+	}
+}
+
+// drainAside does not wait until the command is done.
+func (r *run) drainAside(v Verb, m *machine) {
+	c := r.begin(Command{Verb: v, From: m.ID})
 	r.spawn(func() { _ = r.execute(c, 0) }) // it is checked there
 }
 

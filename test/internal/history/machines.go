@@ -49,9 +49,6 @@ func (r *run) address(d dice) string {
 }
 
 func (r *run) touch(m *machine) {
-	if !m.troubled && time.Since(m.changed) > lateness {
-		m.troubledSince = time.Now()
-	}
 	m.troubled = !m.up || m.cut || r.badLinks
 	m.changed, r.disturbed = time.Now(), time.Now()
 }

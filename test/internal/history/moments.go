@@ -106,6 +106,39 @@ func (r *run) missReuse(d dice) bool {
 	return true
 }
 
+// strandMajority cuts most voters of a group off from the directory until they count as dead, and
+// deletes the group. They are drained, or repair would suspect a partition.
+func (r *run) strandMajority(d dice) bool {
+	if !r.settle() {
+		return false
+	}
+	for len(filter(r.machines, (*machine).serves)) < r.Voters+2 {
+		r.add(pick(d, zones), d)
+	}
+	r.pause(DeadAfter + lateness) // so that they get replicas
+	r.observe()
+	for _, g := range r.live() {
+		for _, spared := range g.conf.Voters {
+			side := filter(r.machines,
+				func(m *machine) bool { return g.conf.IsVoter(m.ID) && m.ID != spared.ID })
+			if !r.bears(r.directory, true, side) {
+				continue
+			}
+			r.target = g
+			r.splitOff(side, d)
+			verb := pick(d, []Verb{Drain, Drain, Retire})
+			for _, m := range side {
+				r.drainAside(verb, m)
+			}
+			r.pause(DeadAfter + d.upTo(lateness))
+			r.insist(Command{Verb: Delete, Group: g.alias}, 2, d)
+			r.pause(clientPatience)
+			return true
+		}
+	}
+	return false
+}
+
 // failReplica lets one replica panic once, while its machine runs on.
 func (r *run) failReplica(d dice) bool {
 	g, m := r.aim(d)

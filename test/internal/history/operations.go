@@ -43,6 +43,7 @@ var operations = []operation{
 	{"create and delete at once", 0, 0, 2, (*run).createAndDelete},
 	{"reuse a name", 0, 0, 2, (*run).reuseName},
 	{"miss the reuse of a name", 0, 0, 2, (*run).missReuse},
+	{"strand a majority", 0, 0, 1, (*run).strandMajority},
 	{"restore a backup", 0, 0, 3, (*run).restoreBackup},
 	{"split the network", 0, 0, 3, (*run).split},
 	{"cut links one way", 0, 0, 3, (*run).cutOneWay},

@@ -107,7 +107,7 @@ func (s *processes) Do(ctx context.Context, c history.Command) error {
 		case history.Delete:
 			return p.Delete(ctx, string(c.Group))
 		case history.Restore:
-			return p.restore(ctx, string(c.Group), c.Backup)
+			return p.restore(ctx, string(c.Group), c.Backup, c.Seed%2 == 1)
 		case history.Discard:
 			return p.Host().Remove(ctx, c.Replica)
 		case history.Adopt:
@@ -179,8 +179,9 @@ func (s *processes) Backup(
 	return archive, err
 }
 
-// restore gives a group that works its backup in place. Any other is replaced by a staged one.
-func (p *process) restore(ctx context.Context, name string, archive []byte) error {
+// restore gives a group that works its backup in place. Any other is replaced by a staged one, and
+// so is one that is far behind its backup.
+func (p *process) restore(ctx context.Context, name string, archive []byte, farBehind bool) error {
 	b, err := backupfile.Open(bytes.NewReader(archive))
 	if err != nil {
 		return err
@@ -193,7 +194,7 @@ func (p *process) restore(ctx context.Context, name string, archive []byte) erro
 	if len(list.Groups) == 1 && list.Groups[0].Name == name { // no restore is unfinished
 		old = list.Groups[0]
 	}
-	if old.State == health.OK || old.State == health.Degraded {
+	if list.Quorum && !farBehind && (old.State == health.OK || old.State == health.Degraded) {
 		return p.upload(ctx, old, archive)
 	}
 	staged, err := ask[adminjson.ClusterGroup](ctx, p, http.MethodPost,

@@ -90,10 +90,8 @@ type machine struct {
 	changed       time.Time // when it last booted, halted, was cut off or reconnected
 
 	frozenUntil time.Time
-	// troubled: it is down, or its links may be. Short breaks don't interrupt that.
-	troubled      bool
-	troubledSince time.Time
-	holdings      map[*group]holding
+	troubled    bool // it is down, or its links may be
+	holdings    map[*group]holding
 
 	closed, retired bool      // a command to that end was given, whatever came of it
 	drained         bool      // that command is done, and none has been given that ends the drain
@@ -116,7 +114,7 @@ type group struct {
 	// or since its founding, restore or recovery, that it has a name.
 	doomed  bool
 	deleted bool // that command is done
-	missed  bool // most of its voters may have counted as dead then
+	missed  bool // most of its voters were retired, and out of reach then
 
 	writes         int
 	acknowledged   []string

@@ -46,9 +46,12 @@ func (r *run) awaitMending(quiet time.Duration) {
 	}
 	silent := filter(r.machines, func(m *machine) bool { return m.gone && !m.retiredForSure })
 	if r.Excuse(checkers.ManySilent, r.likePartition(silent) && !r.await(DeadAfter+lateness, mended)) {
-		for _, m := range silent {
-			r.retire(m)
-		}
+		r.retireGone()
+	}
+	ends := func(c Command) bool { return c.Verb != Create }
+	if r.Excuse(checkers.MissedDeletion, len(silent) > 0 && slices.ContainsFunc(r.owed, ends) &&
+		!r.await(DeadAfter+lateness, mended) && slices.ContainsFunc(r.owed, ends)) {
+		r.retireGone()
 	}
 	if !r.await(mendingLimit, mended) {
 		r.failf(everythingEnds, "without faults, %v are not done, the last change of members was %v "+

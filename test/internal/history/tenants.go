@@ -131,7 +131,7 @@ func (r *run) beginByName(c *command) {
 // endByName has every machine asked at once whether the command is done.
 func (r *run) endByName(c *command, err error) {
 	for _, g := range c.ends {
-		g.missed = g.missed || !g.deleted && r.mayCountAsDead(g)
+		g.missed = g.missed || !g.deleted && r.mostAreRetired(g)
 	}
 	if r.close(c.call, err); err != nil {
 		r.owed = append(r.owed, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
@@ -143,13 +143,11 @@ func (r *run) endByName(c *command, err error) {
 	r.askAll(write, filter(r.machines, (*machine).runs), c.Group)
 }
 
-// mayCountAsDead reports whether most voters of a group are out of reach, and are retired or have
-// been so for [DeadAfter].
-func (r *run) mayCountAsDead(g *group) bool {
+// mostAreRetired reports whether most voters of a group are retired, and out of reach.
+func (r *run) mostAreRetired(g *group) bool {
 	away := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
-		return (m.troubled || time.Since(m.changed) < lateness) &&
-			(m.retired || time.Since(m.troubledSince) >= DeadAfter)
+		return m.retired && (m.troubled || time.Since(m.changed) < lateness)
 	}
 	return slices.ContainsFunc(r.inForce(g),
 		func(c raft.Configuration) bool { return 2*len(filter(c.Voters, away)) > len(c.Voters) })
