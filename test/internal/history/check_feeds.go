@@ -52,10 +52,11 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 }
 
 // keepReading is a reader, mostly of the group that the faults are aimed at. It changes machines,
-// and takes breaks in which it may fall behind.
+// at once or after a break, so either the next replica or the reader may be behind.
 func (r *run) keepReading(ctx context.Context, d dice) {
 	var f *reader
-	for ; ctx.Err() == nil; r.pause(d.upTo(pick(d, []time.Duration{time.Second, lateness}))) {
+	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, lateness}
+	for ; ctx.Err() == nil; r.pause(d.upTo(pick(d, breaks))) {
 		m := r.anywhere(d)
 		if f == nil {
 			f = &reader{name: pick(d, names), prefix: pick(d, []string{"", "", "a", "r"}), since: r.now()}
@@ -66,7 +67,7 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 			if f.Tail, err = r.tail(f.name, m); err != nil {
 				f = nil
 			}
-		} else if m != nil && !r.follow(ctx, f, m, d.upTo(readerPatience)) {
+		} else if m != nil && !r.follow(ctx, f, m, d.upTo(2*lateness)) {
 			f = nil
 		}
 	}
