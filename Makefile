@@ -2,10 +2,14 @@
 
 SEEDS ?= 2000
 
-.PHONY: help quick verify nightly fmt vet staticcheck tidy test race sim fix bench
+.PHONY: help core quick verify nightly fmt vet staticcheck tidy test race sim fix bench
 
 help: ## show this
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
+
+core: ## the checks for an edit of internal/core, in under a minute
+	go test -vet=off ./internal/core/...
+	go test -vet=off ./internal/sim -run '^(TestMutantsFit|TestSeeds)$$' -from 2 -seeds 6
 
 quick: ## the checks for use while working
 	.ci/run quick
