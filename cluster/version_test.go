@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,5 +62,34 @@ func TestHoldingTheApplicationsVersionHoldsTheDirectorys(t *testing.T) {
 		require.False(t, rises(Options{HoldVersion: true, Configure: lower}))
 		require.False(t, rises(Options{Configure: lower}))
 		require.True(t, rises(Options{}))
+	})
+}
+
+func TestRepairPassesOverAProcessWhoseProgramIsTooOld(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats, quickDeaths)
+		r.app = typed.New[tally](typed.Since(1))
+		ids := r.ids()
+		r.stop(ids...)
+		for _, id := range ids {
+			r.start(id)
+		}
+		c := operated{r.leader()}
+		require.NoError(t, c.Create(r.minute(), "acme"))
+		n := r.replica("acme")
+		r.eventually("the group has the version",
+			func() bool { return n.Status().Configuration.Version == 1 })
+		r.start("n7")
+		r.app = nil
+		r.start("n4") // in the same zone as n1 and n7, and the first of equals
+		r.awaitRegistered("n4", "n7")
+
+		begun, id := time.Now(), n.Status().Group
+		require.NoError(t, c.Drain(r.minute(), "n1", false))
+		r.eventually("the replica has moved", func() bool {
+			require.NotContains(t, r.holders(id), raft.PeerID("n4"))
+			return slices.Equal(r.holders(id), []raft.PeerID{"n2", "n3", "n7"})
+		})
+		require.Less(t, time.Since(begun), 20*time.Second)
 	})
 }

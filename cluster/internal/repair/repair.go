@@ -31,10 +31,11 @@ type Options struct {
 	// Answers reports whether a process answers through another one.
 	Answers func(ctx context.Context, id, via raft.PeerID) bool
 
-	Host   *node.Host
-	Member func() *node.Node // of the directory; nil until it runs
-	Start  uint64            // the directory.Process.Run of this process
-	Empty  bool              // see [Readiness]
+	Host    *node.Host
+	Member  func() *node.Node // of the directory; nil until it runs
+	Start   uint64            // the directory.Process.Run of this process
+	Version uint32            // of its program
+	Empty   bool              // see [Readiness]
 
 	Endpoint        *rpc.Endpoint
 	Logger          *slog.Logger
@@ -122,7 +123,7 @@ func (m *Loop) Run(ctx context.Context) {
 		}
 		if r == nil && pace.Begin(s) {
 			begun := m.newRound(s.Decision, listed)
-			begun.now, begun.outages = now, outages
+			begun.now, begun.outages, begun.pulses = now, outages, s.Pulses
 			running.Go(func() { begun.ended <- begun.run(ctx) })
 			r = begun
 		}

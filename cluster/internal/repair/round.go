@@ -20,6 +20,7 @@ type round struct {
 	decision Decision
 	now      time.Duration // when it began, by the looks
 	outages  Outages
+	pulses   map[raft.PeerID]Pulse
 	states   map[raft.PeerID]notice.State // of the drained processes
 
 	client              // of the processes that are heard
@@ -63,6 +64,9 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	processes, err := r.survey(ctx, nil)
 	if err != nil {
 		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
+	}
+	for id, p := range processes {
+		p.Version = r.pulses[id].Version
 	}
 	processes.Heed(processes.Notices())
 	if err := r.reassign(ctx, processes.Settled()); err != nil {

@@ -35,6 +35,8 @@ type Process struct {
 
 	// State is what the notices of all processes say about this one, see [Cluster.Heed].
 	State notice.State `json:"-"`
+	// Version is that of its program, if the planner knows it.
+	Version *uint32 `json:"-"`
 }
 
 // closed reports whether an operator has said that the process takes no replicas.
@@ -48,6 +50,8 @@ type Group struct {
 	Life    uint64       `json:"life,omitempty,string"`
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
+	// Version is that of the configuration. Earlier releases don't say.
+	Version uint32 `json:"version,omitempty"`
 	// Recovery is the result of [RecoveryOf]. Earlier releases don't say.
 	Recovery string `json:"recovery,omitempty"`
 	// Changing: a membership change has begun, and is not committed yet.
@@ -245,6 +249,7 @@ var (
 	errDrained   = errors.New("the target is drained, until a rebalance names it")
 	errUndrain   = errors.New("the target is drained, until raftctl undrain") // in a cluster
 	errRetired   = errors.New("the target is retired")
+	errTooOld    = errors.New("the target's program is older than the group's version: upgrade it")
 	errFull      = errors.New("the target has HostOptions.MaxGroups groups")
 	errZone      = errors.New("the move would put more of the voters into one zone")
 	errNoZone    = errors.New("the zone of another voter is not known: name the addresses of all " +
@@ -301,6 +306,8 @@ func (c Cluster) checkTarget(g *Group, to raft.PeerID) error {
 		return errDrained
 	case c[to].State == notice.Retired:
 		return errRetired
+	case c[to].Version != nil && *c[to].Version < g.Version:
+		return errTooOld
 	case g.Recovered() && to != g.Incoming() && g.otherSide(c[to].view(g.ID)):
 		return errOtherTarget
 	}
