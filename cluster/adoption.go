@@ -54,10 +54,10 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	describe()
 	// Otherwise this cluster would take the group away from the one that they belong to.
 	members := c.members()
-	strangers := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
+	outsiders := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
 		return slices.Contains(members, id)
 	})
-	if claim.Works = 2*len(strangers) < claim.Voters; !claim.Works {
+	if claim.Works = 2*len(outsiders) < claim.Voters; !claim.Works {
 		return errForeign
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})

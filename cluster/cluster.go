@@ -45,9 +45,9 @@ type Cluster struct {
 	replicas replicas
 	met      metProcesses
 
-	router  router
-	mender  *repair.Loop
-	filling atomic.Bool // see beginFilling
+	router     router
+	repairLoop *repair.Loop
+	filling    atomic.Bool // see beginFilling
 
 	life    context.Context // ends when the process begins to stop
 	end     context.CancelFunc
@@ -106,7 +106,7 @@ func (c *Cluster) start() error {
 		return err
 	}
 	c.atStop(c.rpc.Close)
-	for _, start := range []func() error{c.startSync, c.startMender, c.startRouter, c.startOperator} {
+	for _, start := range []func() error{c.startSync, c.startRepair, c.startRouter, c.startOperator} {
 		if err := start(); err != nil {
 			return err
 		}

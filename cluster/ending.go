@@ -82,7 +82,7 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 		calls.Go(func() { _, errs[i] = c.rpc.Call(ctx, p.Peer(), appliedService, request) })
 	}
 	calls.Wait()
-	silent := c.mender.Status().Silent
+	silent := c.repairLoop.Status().Silent
 	for i, p := range processes {
 		if errs[i] != nil {
 			poll.Behind = append(poll.Behind, p.ID)

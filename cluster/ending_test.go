@@ -166,7 +166,7 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 		}
 		require.NoError(t, c.Pause(r.minute(), false))
 		require.ErrorContains(t, c.Delete(r.within(2*deadAfter), "acme"), "drain ID --retire")
-		require.ElementsMatch(t, offTheDirectory, c.mender.Status().Dead)
+		require.ElementsMatch(t, offTheDirectory, c.repairLoop.Status().Dead)
 
 		for _, p := range offTheDirectory {
 			require.NoError(t, c.Drain(r.minute(), p, true))

@@ -114,15 +114,16 @@ func (c operated) Lookup(name string) (adminjson.ClusterGroup, bool) {
 	return intended(g), g.Phase == directory.Ready
 }
 
-// Mending implements [clusterhealth.Cluster].
-func (c operated) Mending() *clusterhealth.Mending {
-	s := c.mender.Status()
+// RepairStatus implements [clusterhealth.Cluster].
+func (c operated) RepairStatus() *clusterhealth.RepairStatus {
+	s := c.repairLoop.Status()
 	if !s.Active {
 		return nil
 	}
-	out := &clusterhealth.Mending{Dead: s.Dead, Blind: s.Blind, Repair: adminjson.Repair{
+	out := &clusterhealth.RepairStatus{Dead: s.Dead, Partitioned: s.Partitioned}
+	out.Repair = adminjson.Repair{
 		Waiting: s.Waiting, Obstacle: s.Obstacle, Pending: max(0, s.Pending-len(s.Moves)),
-	}}
+	}
 	for _, m := range s.Moves {
 		out.Moves = append(out.Moves, adminjson.Move{
 			Group: string(m.Group), Kind: m.Kind, From: m.From, To: m.To, Phase: m.Phase,

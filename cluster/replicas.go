@@ -17,8 +17,8 @@ import (
 // a group only when that group's record has changed, and at all of them only after a start or a
 // snapshot. Moving and rebuilding replicas is left to package placement.
 
-// maxTending is how many groups a process tends at once.
-const maxTending = 32
+// maxReconciling is how many groups a process reconciles at once.
+const maxReconciling = 32
 
 // replicas is the queue of groups that a process has to look at. It has each group at most once.
 type replicas struct {
@@ -32,11 +32,11 @@ type replicas struct {
 	due       map[raft.GroupID]bool // in the queue, or to be put there when it is no longer busy
 	busy      map[raft.GroupID]bool
 	failed    map[raft.GroupID]bool // to be tried again, and logged already
-	// tickets are the groups that this process may bootstrap. It gets one by applying the entry that
+	// permits are the groups that this process may bootstrap. It gets one by applying the entry that
 	// names this very run as a founder, which happens once, and uses it up when the replica starts.
 	// So neither a replay, nor a restored directory, nor a lost disk can make it found a group again.
-	tickets map[raft.GroupID][]directory.Founder
-	heralds map[raft.GroupID]herald
+	permits   map[raft.GroupID][]directory.Founder
+	reporters map[raft.GroupID]reporter
 }
 
 // startReplicas starts the stored replicas, and then follows the directory.
@@ -44,12 +44,12 @@ func (c *Cluster) startReplicas() {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
 		due: map[raft.GroupID]bool{}, busy: map[raft.GroupID]bool{}, failed: map[raft.GroupID]bool{},
-		tickets: map[raft.GroupID][]directory.Founder{},
-		heralds: map[raft.GroupID]herald{},
+		permits:   map[raft.GroupID][]directory.Founder{},
+		reporters: map[raft.GroupID]reporter{},
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
-			c.replicas.unstarted.Store(id, true) // tend tries again, and reports
+			c.replicas.unstarted.Store(id, true) // reconcile tries again, and reports
 		}
 	}
 	c.dir.watch(c.noteChanges)
@@ -80,7 +80,7 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 // runReplica starts a replica with the application's state machine. In o, only Group, Peers,
 // Bootstrap and FirstIndex count. It refuses a group that the copy knows to be deleted.
 func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
-	if st := c.standingOf(o.Group); st.deleted() {
+	if st := c.recordOf(o.Group); st.deleted() {
 		return nil, fmt.Errorf("%w: %s was deleted", ErrNoGroup, o.Group)
 	}
 	name := func() (name string) {
@@ -119,7 +119,7 @@ func (c *Cluster) noteChanges(ch directory.Changes) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, g := range mine {
-		r.tickets[g.ID] = g.Founders
+		r.permits[g.ID] = g.Founders
 	}
 	r.all, r.addresses = r.all || ch.All, r.addresses || ch.All || ch.Processes
 	r.add(ch.Groups...)
@@ -150,11 +150,11 @@ func (c *Cluster) dispatch() {
 		r.mu.Lock()
 		all, moved := r.all, r.addresses
 		r.all, r.addresses = false, false
-		for len(r.queue) > 0 && len(r.busy) < maxTending {
+		for len(r.queue) > 0 && len(r.busy) < maxReconciling {
 			id := r.queue[0]
 			r.queue, r.busy[id] = r.queue[1:], true
 			delete(r.due, id)
-			c.spawn(func() { c.finishTending(id, c.tend(id)) })
+			c.spawn(func() { c.finishReconciling(id, c.reconcile(id)) })
 		}
 		r.mu.Unlock()
 		if all {
@@ -183,7 +183,7 @@ func (c *Cluster) ownGroups() []raft.GroupID {
 	return ids
 }
 
-func (c *Cluster) finishTending(id raft.GroupID, err error) {
+func (c *Cluster) finishReconciling(id raft.GroupID, err error) {
 	r := &c.replicas
 	r.mu.Lock()
 	again, known := r.due[id], r.failed[id]

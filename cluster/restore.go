@@ -86,7 +86,7 @@ func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err 
 func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	st := c.standingOf(id)
+	st := c.recordOf(id)
 	name := directory.RealName(st.Name)
 	if !st.Staged() && !st.dead {
 		return nil

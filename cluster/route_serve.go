@@ -89,14 +89,14 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 
 // replicaFor returns this process's replica, if that should serve the call.
 func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
-	st := c.standingOf(call.group)
+	st := c.recordOf(call.group)
 	n, runs := c.host.Group(call.group)
 	switch {
 	case st.dead:
 		return nil, call.refuse(errDeleted)
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
-	case !runs || st.namesake || st.givenUp: // it may have been adopted since
+	case !runs || st.otherLife || st.givenUp: // it may have been adopted since
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	case hasEnded(n):

@@ -148,7 +148,7 @@ var historyMutants = []mutant{
 		{"return Step{Why: pl.waiting()}", "return Step{}"}}},
 	{"the autopilot stores no new address", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.prune, pl.follow,", "pl.prune,"}}},
-	{"each founder founds a group of its own", "cluster/tend.go", [][2]string{
+	{"each founder founds a group of its own", "cluster/reconcile.go", [][2]string{
 		{"node.BootstrapIfEmpty, g.First", "node.BootstrapIfEmpty, g.First; " +
 			"o.Peers = []raft.Peer{{ID: c.hostOpts.ID, Addr: c.hostOpts.Transport.Addr()}}"}}},
 	{"a repeated creation starts over", "cluster/groups.go", [][2]string{
@@ -158,9 +158,9 @@ var historyMutants = []mutant{
 		{"now.Phase == directory.Ready ||", "now.Phase != directory.Placing ||"}}},
 	{"a routed command never has an open outcome", "cluster/route_search.go", [][2]string{
 		{"case call.op == opQuery, errors.Is(err, rpc.ErrNotServed):", "case true:"}}},
-	{"a cluster moves replicas without its zones", "cluster/mend.go", [][2]string{
+	{"a cluster moves replicas without its zones", "cluster/repair.go", [][2]string{
 		{", Zone: c.opts.Zone}", "}"}}},
-	{"a process that was down misses deletions", "cluster/tend.go", [][2]string{
+	{"a process that was down misses deletions", "cluster/reconcile.go", [][2]string{
 		{"case st.deleted():", "case st.deleted() && !st.dead:"}}},
 	{"a new directory leader drops old creations", "cluster/placing.go", [][2]string{
 		{"p := placer{Cluster: c, member: member}",
@@ -175,9 +175,9 @@ var historyMutants = []mutant{
 		{"o.MaxStale = limit", "_ = limit"}}},
 	{"a stale copy denies a group", "cluster/group.go", [][2]string{
 		{"r.c.upgraded() && r.c.trusted()", "true"}}},
-	{"a failed replica is not rebuilt", "internal/operate/balance/mend.go", [][2]string{
+	{"a failed replica is not rebuilt", "internal/operate/balance/repair.go", [][2]string{
 		{"case goal.Unusable[Voter{g.ID, m.ID}],", "case false,"}}},
-	{"a new directory takes in no groups", "cluster/tend.go", [][2]string{
+	{"a new directory takes in no groups", "cluster/reconcile.go", [][2]string{
 		{"case st.claimable &&", "case false &&"}}},
 	{"routes are ordered by index alone", "internal/operate/directory/command.go", [][2]string{
 		{"return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})", "return known.Index < a.Conf"}}},

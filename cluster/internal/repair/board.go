@@ -38,7 +38,7 @@ func (m *Loop) announce(d Decision, listed roster) {
 	b := &m.board
 	b.mu.Lock()
 	before := b.Status
-	b.Active, b.Paused, b.Blind, b.Waiting = true, listed.paused, d.Blind, d.Waiting
+	b.Active, b.Paused, b.Partitioned, b.Waiting = true, listed.paused, d.Partitioned, d.Waiting
 	b.Silent, b.Dead = silent, d.Dead
 	b.mu.Unlock()
 
@@ -50,7 +50,7 @@ func (m *Loop) announce(d Decision, listed roster) {
 	}
 	switch {
 	case d.Waiting == "" || d.Waiting == before.Waiting:
-	case d.Blind:
+	case d.Partitioned:
 		m.Logger.Warn("cluster: mending waits", "why", d.Waiting)
 	default:
 		m.Logger.Info("cluster: mending waits", "why", d.Waiting)

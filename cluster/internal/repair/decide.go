@@ -24,9 +24,9 @@ type Decision struct {
 	Dead      []raft.PeerID
 	NoLeaders []raft.PeerID
 
-	Repair bool // groups may be changed
-	Even   bool // also for the sake of balance
-	Blind  bool // much is silent, so nothing is changed
+	Repair      bool // groups may be changed
+	Even        bool // also for the sake of balance
+	Partitioned bool // much is silent, so nothing is changed
 	// Waiting says why something is held back. It names no elapsed time, so the text changes only
 	// when the reason does.
 	Waiting string
@@ -55,12 +55,12 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			unsteady = append(unsteady, q.ID)
 		}
 	}
-	blind := blindness(processes)
-	switch d.Blind = blind != ""; {
+	partition := suspectPartition(processes)
+	switch d.Partitioned = partition != ""; {
 	case paused:
 		d.Waiting = "mending is paused"
-	case d.Blind:
-		d.Waiting = blind + ", which may be a network partition, so nothing is moved; start the " +
+	case d.Partitioned:
+		d.Waiting = partition + ", which may be a network partition, so nothing is moved; start the " +
 			"silent processes, or drain those that are gone for good"
 	case len(silent) > 0:
 		d.Repair = true
@@ -83,10 +83,10 @@ func (d Decision) Same(other Decision) bool {
 		slices.Equal(d.NoLeaders, other.NoLeaders)
 }
 
-// blindness says what is silent, if that is too much for machines that fail one by one: several
-// processes that are a whole zone, or a third of the cluster. Drained processes don't count, so an
-// operator can end the wait.
-func blindness(processes []Process) string {
+// suspectPartition says what is silent, if that is too much for machines that fail one by one:
+// several processes that are a whole zone, or a third of the cluster. Drained processes don't
+// count, so an operator can end the wait.
+func suspectPartition(processes []Process) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}
 	for _, p := range processes {

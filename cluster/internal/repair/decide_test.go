@@ -83,7 +83,7 @@ func TestWaitsWhileMuchIsSilent(t *testing.T) {
 		"oX ox o":           "",
 	} {
 		d := after(&Watch{}, 100, picture)
-		require.Equal(t, why != "", d.Blind, picture)
+		require.Equal(t, why != "", d.Partitioned, picture)
 		require.Equal(t, why == "", d.Repair, picture)
 		require.Equal(t, why == "", len(d.Dead) > 0, picture)
 		require.Contains(t, d.Waiting, why, picture)

@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Situation is all that a round of mending depends on, in a size that does not grow with the number
+// Situation is all that a round of repair depends on, in a size that does not grow with the number
 // of groups.
 type Situation struct {
 	Decision

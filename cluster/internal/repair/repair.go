@@ -67,7 +67,7 @@ const (
 	patienceTimeouts = 30
 )
 
-// Loop mends a cluster while [Loop.Run] is called.
+// Loop repairs a cluster while [Loop.Run] is called.
 type Loop struct {
 	Options
 	board board
@@ -83,7 +83,7 @@ func New(o Options) *Loop {
 	return m
 }
 
-// Run mends the cluster until ctx ends. Call it while this process leads the directory: silence
+// Run repairs the cluster until ctx ends. Call it while this process leads the directory: silence
 // counts only within one call. The calls on an old and a new leader may overlap.
 func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()

@@ -73,19 +73,19 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, err
 	}
 	overdue := r.outages.See(r.now, r.DeadAfter, processes.Unusable())
-	if r.decision.Blind {
+	if r.decision.Partitioned {
 		clear(r.outages)
 	}
 	if !r.decision.Repair {
 		return balance.Plan{}, nil
 	}
 	goal := balance.Goal{Voters: map[raft.GroupID]int{}, States: r.states,
-		Dead: slices.Concat(r.decision.Dead, r.strangers()), Unusable: overdue,
+		Dead: slices.Concat(r.decision.Dead, r.outsiders()), Unusable: overdue,
 		NoLeaders: r.decision.NoLeaders, Even: r.decision.Even}
 	for id := range groups {
 		goal.Voters[id] = r.Voters
 	}
-	plan := processes.Mend(goal)
+	plan := processes.Repair(goal)
 	seen := map[raft.GroupID]bool{}
 	for _, p := range processes {
 		for _, g := range p.Groups {
@@ -96,9 +96,9 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	return plan, r.forget(ctx, processes, seen)
 }
 
-// strangers returns the members of groups that are no processes of the directory. Nobody watches
+// outsiders returns the members of groups that are no processes of the directory. Nobody watches
 // them, so they count as dead as soon as their group's leader misses them.
-func (r *round) strangers() (ids []raft.PeerID) {
+func (r *round) outsiders() (ids []raft.PeerID) {
 	r.Read(func(s *directory.State) {
 		for g := range s.In(directory.Ready) {
 			for _, id := range g.Replicas {

@@ -6,12 +6,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Status is what the mender of one process does. Only that of the directory's leader is Active; the
+// Status is what the [Loop] of one process does. Only that of the directory's leader is Active; the
 // others have nothing but the counters.
 type Status struct {
-	Active bool `json:"active"`
-	Paused bool `json:"paused,omitempty"`
-	Blind  bool `json:"blind,omitempty"` // much is silent, so nothing is changed
+	Active      bool `json:"active"`
+	Paused      bool `json:"paused,omitempty"`
+	Partitioned bool `json:"blind,omitempty"` // much is silent, so nothing is changed
 	// Waiting says why something is held back. Empty: nothing is.
 	Waiting string        `json:"waiting,omitempty"`
 	Silent  []raft.PeerID `json:"silent,omitempty"` // the dead among them

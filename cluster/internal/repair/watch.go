@@ -49,7 +49,7 @@ type Watch struct {
 // While much is silent, silence does not count: the fault is probably the network's. So when a zone
 // returns, its slowest process is not taken for dead.
 func (w *Watch) See(processes []Process) {
-	blind, now := blindness(processes) != "", map[raft.PeerID]Process{}
+	partition, now := suspectPartition(processes) != "", map[raft.PeerID]Process{}
 	for i := range processes {
 		p := &processes[i]
 		before, seen := w.before[p.ID]
@@ -57,7 +57,8 @@ func (w *Watch) See(processes []Process) {
 		if seen && p.Heard == before.Heard && p.Pulse.Run == before.Pulse.Run {
 			p.For = before.For + w.Interval
 		}
-		if seen && !blind && (before.Away > 0 || !before.Heard) && !(p.Heard && p.For >= w.SteadyAfter) {
+		if seen && !partition && (before.Away > 0 || !before.Heard) &&
+			!(p.Heard && p.For >= w.SteadyAfter) {
 			p.Away = before.Away + w.Interval
 		}
 		now[p.ID] = *p

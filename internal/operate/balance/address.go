@@ -65,7 +65,7 @@ func (p *planner) readdress(g *group) {
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
 		// The step would fail, and so keep the later ones from replacing that predecessor.
-		if !p.mending || p.predecessor(g.views[g.firstLeader], id) == "" {
+		if !p.inCluster || p.predecessor(g.views[g.firstLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}
 	}

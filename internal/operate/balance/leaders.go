@@ -8,7 +8,7 @@ import (
 )
 
 // electable returns the voters that would keep the leadership: a leader hands over to any voter of
-// a higher priority. Drained and shunned processes are the last choice.
+// a higher priority. Drained processes and noLeaders are the last choice.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -21,7 +21,7 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 		}
 	}
 	open := filter(ids, func(id raft.PeerID) bool {
-		return !p.Cluster[id].closed() && !slices.Contains(p.shunned, id)
+		return !p.Cluster[id].closed() && !slices.Contains(p.noLeaders, id)
 	})
 	if len(open) > 0 {
 		return open
@@ -29,9 +29,9 @@ func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	return ids
 }
 
-// yields reports whether the leader is shunned, and another voter would be better.
+// yields reports whether the leader is among noLeaders, and another voter would be better.
 func (p *planner) yields(g *group) bool {
-	if !slices.Contains(p.shunned, g.Leader) {
+	if !slices.Contains(p.noLeaders, g.Leader) {
 		return false
 	}
 	ids := p.electable(g, "")

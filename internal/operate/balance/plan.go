@@ -62,7 +62,7 @@ type Plan struct {
 	Steps   []Step
 	Skipped []Skip
 	Loads   []Load
-	Repairs bool // some steps give groups a voter back, see [Cluster.Mend]
+	Repairs bool // some steps give groups a voter back, see [Cluster.Repair]
 }
 
 // Rebalance evens out the numbers of leaders. With replicas it first ends all drains, spreads the
@@ -170,9 +170,9 @@ type planner struct {
 	first             []Step // before those of the groups
 	unheard           map[address]bool
 	deleted           []Step // purges of the replicas that have missed the deletion of their group
-	mending           bool   // for a cluster, whose operators have other commands than those of Hosts
+	inCluster         bool   // for a cluster, whose operators have other commands than those of Hosts
 
-	shunned []raft.PeerID // see Goal.NoLeaders
+	noLeaders []raft.PeerID // see Goal.NoLeaders
 }
 
 func (c Cluster) newPlanner() *planner {
@@ -231,7 +231,7 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 			g.skipped = errForked
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
-		case !g.led && !p.mending && p.abandoned(g):
+		case !g.led && !p.inCluster && p.abandoned(g):
 			g.skipped = fmt.Errorf("it has no leader, and most of its voters have no replica. If it was "+
 				"meant to be deleted, run raftctl delete-group %s; otherwise it has lost its majority", g.ID)
 		case !g.led && g.failure() != nil:

@@ -110,7 +110,7 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	seen, reasons := []error{errIsMember}, []string(nil)
 	for _, to := range p.ids {
 		err := p.objection(g, from, to)
-		if p.mending && err == errDrained {
+		if p.inCluster && err == errDrained {
 			err = errUndrain
 		}
 		if !slices.Contains(seen, err) {
@@ -120,9 +120,9 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	text := "no process can take the replica (" +
 		cmp.Or(strings.Join(reasons, "; "), "each is a member already") + "). Add a process"
 	switch {
-	case p.mending && slices.Contains(seen, errZone):
+	case p.inCluster && slices.Contains(seen, errZone):
 		text += " to the zone of " + string(from)
-	case !p.mending && from != "" && len(g.Voters()) > 1:
+	case !p.inCluster && from != "" && len(g.Voters()) > 1:
 		text += fmt.Sprintf(", or shrink the group with raftctl remove %s --group %s", from, g.ID)
 	}
 	return errors.New(text)

@@ -39,8 +39,8 @@ type Cluster interface {
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.
 	Ready(ctx context.Context) error
-	// Mending returns nil unless this is the process that mends the cluster.
-	Mending() *Mending
+	// RepairStatus returns nil unless this is the process that repairs the cluster.
+	RepairStatus() *RepairStatus
 
 	// Create is cluster.Cluster.Create.
 	Create(ctx context.Context, name string) error
@@ -79,11 +79,11 @@ type Intent struct {
 	Returned []string
 }
 
-// Mending is the status of repair and balancing. Its moves name groups by id.
-type Mending struct {
+// RepairStatus is the status of repair and balancing. Its moves name groups by id.
+type RepairStatus struct {
 	adminjson.Repair
-	Dead  []raft.PeerID `json:"dead,omitempty"`
-	Blind bool          `json:"blind,omitempty"` // so much is silent that nothing is repaired
+	Dead        []raft.PeerID `json:"dead,omitempty"`
+	Partitioned bool          `json:"blind,omitempty"` // so much is silent that nothing is repaired
 }
 
 // Handle gives package admin the Monitor of a cluster without adding to the cluster's API. The

@@ -76,7 +76,7 @@ type View struct {
 type judging struct {
 	*facts
 	View
-	mending   Mending
+	status    RepairStatus
 	processes map[raft.PeerID]*adminjson.ClusterProcess
 	takers    int             // how many processes take replicas
 	zones     map[string]bool // theirs
@@ -93,8 +93,8 @@ func judge(f *facts) *View {
 	}
 	var term raft.Term // a deposed leader of the directory may not know it yet
 	for _, r := range f.reports {
-		if r.Mending != nil && r.Directory != nil && r.Directory.Term > term {
-			j.mending, term = *r.Mending, r.Directory.Term
+		if r.RepairStatus != nil && r.Directory != nil && r.Directory.Term > term {
+			j.status, term = *r.RepairStatus, r.Directory.Term
 		}
 	}
 	j.listProcesses()
@@ -129,7 +129,7 @@ func (j *judging) listProcesses() {
 	for i := range j.Processes {
 		p := &j.Processes[i]
 		switch r := j.reports[p.ID]; {
-		case r == nil && slices.Contains(j.mending.Dead, p.ID):
+		case r == nil && slices.Contains(j.status.Dead, p.ID):
 			p.State = adminjson.Dead
 		case r == nil:
 			p.State = adminjson.Silent
@@ -210,7 +210,7 @@ func (j *judging) judgeProcesses() {
 }
 
 func (j *judging) judgeRepair() {
-	j.Repair = j.mending.Repair
+	j.Repair = j.status.Repair
 	j.Repair.Paused, j.Repair.Moves = j.intent.Paused, append([]adminjson.Move{}, j.Repair.Moves...)
 	for i, m := range j.Repair.Moves {
 		j.Repair.Moves[i].Name = j.nameOf(m.Group)
@@ -225,7 +225,7 @@ func (j *judging) judgeRepair() {
 	case j.starting != "": // there is nothing to repair, and no quorum to bring back
 	case !j.quorum:
 		j.Repair.Waiting = "the directory has no quorum"
-	case j.mending.Blind:
+	case j.status.Partitioned:
 		j.problem("", kindWaiting, "repair waits: %s", j.Repair.Waiting)
 	case j.Repair.Obstacle != "":
 		j.warn("", kindWaiting, "repair has met an obstacle: %s", j.Repair.Obstacle)

@@ -48,7 +48,7 @@ func TestRepairCallsGroupsAsTheirListDoes(t *testing.T) {
 		intent: Intent{Processes: []adminjson.ClusterProcess{{ID: "n1"}},
 			Groups: []adminjson.ClusterGroup{{Name: "acme", Group: "g"}}},
 		reports: map[raft.PeerID]*report{"n1": {Directory: &adminjson.GroupRow{Term: 1},
-			Mending: &Mending{Repair: adminjson.Repair{
+			RepairStatus: &RepairStatus{Repair: adminjson.Repair{
 				Moves: []adminjson.Move{{Group: "g"}}, Obstacle: "g: it has no leader"}}}},
 	})
 	require.Equal(t, []adminjson.Move{{Name: "acme", Group: "g"}}, v.Repair.Moves)

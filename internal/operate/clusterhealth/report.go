@@ -10,12 +10,12 @@ import (
 // report is what a process says about its replicas. Other releases read it, so like the JSON of
 // package admin it may only gain fields.
 type report struct {
-	ID        raft.PeerID          `json:"id"`
-	Fault     string               `json:"fault,omitempty"`
-	Replicas  int                  `json:"replicas"`            // its setting
-	Directory *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
-	Mending   *Mending             `json:"mending,omitempty"`
-	Groups    []adminjson.GroupRow `json:"groups"`
+	ID           raft.PeerID          `json:"id"`
+	Fault        string               `json:"fault,omitempty"`
+	Replicas     int                  `json:"replicas"`            // its setting
+	Directory    *adminjson.GroupRow  `json:"directory,omitempty"` // nil: its member does not run
+	RepairStatus *RepairStatus        `json:"mending,omitempty"`
+	Groups       []adminjson.GroupRow `json:"groups"`
 	// Empty are the groups that it leads, and whose whole logs have no backup, although they were
 	// founded for one.
 	Empty []raft.GroupID `json:"empty,omitempty"`
@@ -23,7 +23,7 @@ type report struct {
 
 func (o *Monitor) report() *report {
 	host := o.Host()
-	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, Mending: o.Mending()}
+	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, RepairStatus: o.RepairStatus()}
 	if err := host.Err(); err != nil {
 		r.Fault = err.Error()
 	}

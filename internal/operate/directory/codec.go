@@ -19,13 +19,13 @@ const magic = "JRDIR"
 
 // Image is a state as it is stored. It shares nothing with the state that a command changes.
 type Image struct {
-	Index     raft.Index `json:"index"`
-	Paused    bool       `json:"paused,omitempty"`
-	Processes []Process  `json:"processes,omitempty"`
-	Groups    []Group    `json:"groups,omitempty"`
-	Series    []Series   `json:"series,omitempty"`
-	Buried    []Grave    `json:"buried,omitempty"`
-	Departed  []SetState `json:"departed,omitempty"`
+	Index      raft.Index  `json:"index"`
+	Paused     bool        `json:"paused,omitempty"`
+	Processes  []Process   `json:"processes,omitempty"`
+	Groups     []Group     `json:"groups,omitempty"`
+	Series     []Series    `json:"series,omitempty"`
+	Tombstones []Tombstone `json:"buried,omitempty"`
+	Departed   []SetState  `json:"departed,omitempty"`
 
 	Reserved map[string]raft.Index `json:"reserved,omitempty"`
 
@@ -87,7 +87,7 @@ func DecodeCommand(data []byte) (*Command, error) {
 func (s *State) Image() *Image {
 	return &Image{
 		Index: s.Index, Paused: s.Paused, Processes: s.Processes(), Series: slices.Clone(s.series),
-		Groups: slices.Collect(s.Groups()), Buried: slices.Collect(maps.Values(s.buried)),
+		Groups: slices.Collect(s.Groups()), Tombstones: slices.Collect(maps.Values(s.tombstones)),
 		Departed: slices.Clone(s.departed), Reserved: maps.Clone(s.reserved),
 		version: s.version,
 	}
@@ -96,7 +96,7 @@ func (s *State) Image() *Image {
 // Encode returns a snapshot, or the first line of a journal. Equal states give equal bytes.
 func (m *Image) Encode() []byte {
 	slices.SortFunc(m.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	slices.SortFunc(m.Buried, func(a, b Grave) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(m.Tombstones, func(a, b Tombstone) int { return cmp.Compare(a.ID, b.ID) })
 	return encode(m.version, m)
 }
 
@@ -130,8 +130,8 @@ func DecodeState(data []byte) (*State, error) {
 	for _, p := range m.Departed {
 		errs, s.departed = append(errs, p.ID.Validate(), checkState(p.State)), append(s.departed, p)
 	}
-	for _, g := range m.Buried {
-		errs, s.buried[g.ID] = append(errs, g.ID.Validate()), g
+	for _, g := range m.Tombstones {
+		errs, s.tombstones[g.ID] = append(errs, g.ID.Validate()), g
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, corrupt(err)

@@ -211,7 +211,7 @@ func (s *State) end(g Group, ch *Changes) {
 		return
 	}
 	if ch.Groups = append(ch.Groups, g.ID); !s.Dead(g.ID) {
-		s.buried[g.ID] = Grave{g.ID, g.Life}
+		s.tombstones[g.ID] = Tombstone{g.ID, g.Life}
 	}
 }
 

@@ -120,8 +120,8 @@ type Span struct {
 	Last  uint64 `json:"last"`
 }
 
-// Grave is a deleted group that was adopted.
-type Grave struct {
+// Tombstone is a deleted group that was adopted.
+type Tombstone struct {
 	ID   raft.GroupID `json:"id"`
 	Life uint64       `json:"life,string,omitempty"`
 }
@@ -158,13 +158,13 @@ type State struct {
 	Index  raft.Index // of the last command
 	Paused bool       // nothing is repaired or balanced
 
-	version   uint32 // see [Command.Version]
-	processes map[raft.PeerID]Process
-	groups    map[string]Group
-	series    []Series               // the oldest first; no list in them is changed in place
-	departed  []SetState             // forgotten while they were drained or retired; the oldest first
-	buried    map[raft.GroupID]Grave // deleted groups that no series speaks for
-	reserved  map[string]raft.Index  // see [State.Reserved]; the entry that has ended the group
+	version    uint32 // see [Command.Version]
+	processes  map[raft.PeerID]Process
+	groups     map[string]Group
+	series     []Series                   // the oldest first; no list in them is changed in place
+	departed   []SetState                 // forgotten while drained or retired; the oldest first
+	tombstones map[raft.GroupID]Tombstone // deleted groups that no series speaks for
+	reserved   map[string]raft.Index      // see [State.Reserved]; the entry that has ended the group
 
 	// These follow from groups.
 	names  map[raft.GroupID]string
@@ -176,7 +176,7 @@ type State struct {
 func New() *State {
 	return &State{
 		version: 1, processes: map[raft.PeerID]Process{}, groups: map[string]Group{},
-		buried: map[raft.GroupID]Grave{}, names: map[raft.GroupID]string{},
+		tombstones: map[raft.GroupID]Tombstone{}, names: map[raft.GroupID]string{},
 		load: map[raft.PeerID]int{}, reserved: map[string]raft.Index{},
 		phases: map[Phase]map[string]bool{
 			Placing: {}, Founding: {}, Found: {}, Ready: {}, Deleting: {},
@@ -255,7 +255,7 @@ func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
 	if _, recorded := s.names[id]; recorded {
 		return false, false
 	}
-	if _, buried := s.buried[id]; buried {
+	if _, tombstones := s.tombstones[id]; tombstones {
 		return true, false
 	}
 	_, tag, number, ok := splitID(id)
@@ -313,7 +313,7 @@ func (s *State) GivenUp(id raft.GroupID) bool {
 // Life returns the life of an adopted group, also after its deletion; else 0.
 func (s *State) Life(id raft.GroupID) uint64 {
 	g, _ := s.GroupByID(id)
-	return cmp.Or(g.Life, s.buried[id].Life)
+	return cmp.Or(g.Life, s.tombstones[id].Life)
 }
 
 // MarkedTag reports whether a tag has the marks that leaders give to theirs: a digit first, and a

@@ -10,43 +10,43 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// tend founds, ends or deletes this process's replica of a group, if the copy of the directory says
-// so. The copy may be stale: a deletion is final, and a founding needs a ticket.
-func (c *Cluster) tend(id raft.GroupID) error {
-	ticket, current := c.replicas.takeTicket(id), c.dir.current.Load()
-	st := c.standingOf(id)
+// reconcile founds, ends or deletes this process's replica of a group, if the copy of the directory
+// says so. The copy may be stale: a deletion is final, and a founding needs a permit.
+func (c *Cluster) reconcile(id raft.GroupID) error {
+	permit, current := c.replicas.takePermit(id), c.dir.current.Load()
+	st := c.recordOf(id)
 	g := st.Group
 	switch {
 	case st.deleted():
-		c.appoint(id, noErrand, nil)
+		c.setReporter(id, noMilestone, nil)
 		return c.dropDeleted(id, g)
 	case st.givenUp:
-		ticket = nil
-	case st.namesake:
+		permit = nil
+	case st.otherLife:
 		c.log.Warn("cluster: this process stores another group than the one that the cluster has "+
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
-	// A founder without a ticket has restarted. It takes part with an empty replica, which can found
+	// A founder without a permit has restarted. It takes part with an empty replica, which can found
 	// nothing by itself, unless the copy is only replaying that phase.
-	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || ticket != nil)
+	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
 	var err error
-	if !runs && (stored || founder || ticket != nil) {
+	if !runs && (stored || founder || permit != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
-		if ticket != nil {
+		if permit != nil {
 			// The other founders may have been quicker. They still count on this one.
-			if o.Peers = peersOf(ticket); founder {
+			if o.Peers = peersOf(permit); founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
 		}
 		n, err = c.runReplica(o)
 	}
-	task := noErrand
+	task := noMilestone
 	switch {
 	case st.claimable && current && (n != nil || stored):
 		task = claiming
-	case n == nil || st.namesake:
+	case n == nil || st.otherLife:
 	case g.Phase == directory.Founding:
 		task = founding
 	case g.Phase == directory.Deleting, g.Phase == directory.Ready && hasEnded(n):
@@ -54,13 +54,13 @@ func (c *Cluster) tend(id raft.GroupID) error {
 	case g.Staged():
 		task = restoring
 	}
-	if c.appoint(id, task, n); err != nil {
-		c.replicas.returnTicket(id, ticket)
+	if c.setReporter(id, task, n); err != nil {
+		c.replicas.returnPermit(id, permit)
 		return err
 	}
 	c.replicas.unstarted.Delete(id)
 	switch {
-	case g.Counted(): // only a namesake is here
+	case g.Counted(): // the replica here is of another life
 		return c.reportDropped(id, g)
 	case n != nil && st.givenUp:
 		return c.dropUnused(id, n)
@@ -120,59 +120,59 @@ func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	return c.propose(ctx, directory.Command{Dropped: &directory.Replica{ID: id, On: c.hostOpts.ID}})
 }
 
-func (r *replicas) takeTicket(id raft.GroupID) []directory.Founder {
+func (r *replicas) takePermit(id raft.GroupID) []directory.Founder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer delete(r.tickets, id)
-	return r.tickets[id]
+	defer delete(r.permits, id)
+	return r.permits[id]
 }
 
-// returnTicket keeps a ticket for the next attempt to start the replica.
-func (r *replicas) returnTicket(id raft.GroupID, ticket []directory.Founder) {
+// returnPermit keeps a permit for the next attempt to start the replica.
+func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ticket != nil {
-		r.tickets[id] = ticket
+	if permit != nil {
+		r.permits[id] = permit
 	}
 }
 
-// errand is what the directory waits to hear from a group.
-type errand int
+// milestone is what the directory waits to hear from a group.
+type milestone int
 
 const (
-	noErrand  errand = iota
-	founding         // it has committed an entry
-	claiming         // it exists, and then that it works
-	restoring        // it has its backup
-	ending           // it has committed its last entry
+	noMilestone milestone = iota
+	founding              // it has committed an entry
+	claiming              // it exists, and then that it works
+	restoring             // it has its backup
+	ending                // it has committed its last entry
 )
 
-// herald is a goroutine that waits for a group, and tells the directory.
-type herald struct {
-	errand  errand
-	replica *node.Node
-	dismiss context.CancelFunc
+// reporter is a goroutine that waits for a group, and tells the directory.
+type reporter struct {
+	milestone milestone
+	replica   *node.Node
+	cancel    context.CancelFunc
 }
 
-// appoint gives a replica the herald for an errand, and dismisses any other.
-func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
+// setReporter gives a replica the reporter for a milestone, and cancels any other.
+func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	r := &c.replicas
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h, has := r.heralds[id]; has && h.errand == e && h.replica == n {
+	if h, has := r.reporters[id]; has && h.milestone == e && h.replica == n {
 		return
 	} else if has {
-		h.dismiss()
-		delete(r.heralds, id)
+		h.cancel()
+		delete(r.reporters, id)
 	}
-	if e == noErrand {
+	if e == noMilestone {
 		return
 	}
 	report := [...]func(context.Context, raft.GroupID, *node.Node) error{
 		founding: c.reportFounded, claiming: c.claim, restoring: c.reportRestored, ending: c.endGroup,
 	}[e]
 	ctx, cancel := context.WithCancel(c.life)
-	r.heralds[id] = herald{e, n, cancel}
+	r.reporters[id] = reporter{e, n, cancel}
 	c.spawn(func() {
 		for pause := c.timeout / retriesPerTimeout; report(ctx, id, n) != nil && sleep(ctx, pause); {
 			pause = min(2*pause, attemptTimeouts*c.timeout)
@@ -184,7 +184,7 @@ func (c *Cluster) appoint(id raft.GroupID, e errand, n *node.Node) {
 // so at once: that directory has gone back in time.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
-		if st := c.standingOf(id); st.Staged() {
+		if st := c.recordOf(id); st.Staged() {
 			c.awaitVersion(ctx, n)
 		}
 		if _, err := n.Read(ctx); err != nil {

@@ -26,7 +26,7 @@ import (
 
 const deadAfter = 10 * time.Second
 
-// ward is a rig whose groups are to be mended.
+// ward is a rig whose groups are to be repaired.
 type ward struct {
 	*rig
 	groups int
@@ -55,7 +55,7 @@ func newWard(
 	return w
 }
 
-func (w *ward) status() repair.Status { return w.leader().mender.Status() }
+func (w *ward) status() repair.Status { return w.leader().repairLoop.Status() }
 
 func (w *ward) command(cmd directory.Command) {
 	w.t.Helper()
@@ -177,7 +177,7 @@ func (w *ward) slowDown(more ...raft.PeerID) {
 // awaitMove returns a move that has reached a phase.
 func (w *ward) awaitMove(phase string) repair.Move {
 	w.t.Helper()
-	m := w.leader().mender
+	m := w.leader().repairLoop
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		for _, move := range m.Status().Moves {
 			if move.Kind == "move" && strings.HasPrefix(move.Phase, phase) {
@@ -291,7 +291,7 @@ func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 		}
 		w.kill(zone...)
 		w.requireStill(4 * deadAfter)
-		require.True(t, w.status().Blind)
+		require.True(t, w.status().Partitioned)
 		require.Contains(t, w.status().Waiting, "2 of 6 processes are silent")
 
 		for _, id := range zone {

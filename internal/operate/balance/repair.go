@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Goal is what a cluster that mends itself should be like.
+// Goal is what a cluster that repairs itself should be like.
 type Goal struct {
 	// Voters says how many voters each group should have. Other groups are left alone.
 	Voters map[raft.GroupID]int
@@ -31,12 +31,12 @@ type Voter struct {
 	ID    raft.PeerID
 }
 
-// Mend plans the next round of work towards a goal. A group loses at most one replica in a round,
+// Repair plans the next round of work towards a goal. A group loses at most one replica in a round,
 // and nothing is evened out while a group is being repaired, so plan again until nothing is left.
 // The groups that miss a voter come first.
-func (c Cluster) Mend(goal Goal) Plan {
+func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
-	p.mending, p.shunned = true, goal.NoLeaders
+	p.inCluster, p.noLeaders = true, goal.NoLeaders
 	p.followDrains(goal)
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	p.trustAddresses()

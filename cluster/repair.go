@@ -17,20 +17,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// startMender lets the directory's leader move this process's replicas, and has this process mend
+// startRepair lets the directory's leader move this process's replicas, and has this process repair
 // the cluster whenever it is that leader.
-func (c *Cluster) startMender() error {
-	c.mender = repair.New(repair.Options{
+func (c *Cluster) startRepair() error {
+	c.repairLoop = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
 		Host: c.host, Member: c.pilot.Node, Start: c.run, Empty: c.beginFilling(),
 		ElectionTimeout: c.timeout, DeadAfter: c.opts.DeadAfter, Voters: c.opts.Replicas,
 		Answers: c.answersThrough, Version: c.version,
 	})
-	c.mender.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
+	c.repairLoop.Serve(admin.Replicas{Start: c.startReplica, Zone: c.opts.Zone},
 		c.allowProcess, c.unfitness)
 	c.spawn(c.keepNotice)
 	bridge.SetDrained(c.pilot, c.drained)
-	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.mender.Run(ctx) })
+	c.whileLeading(func(ctx context.Context, _ *node.Node) { c.repairLoop.Run(ctx) })
 	return nil
 }
 
@@ -39,7 +39,7 @@ func (c operated) Ready(ctx context.Context) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped
 	}
-	err := c.mender.Ready(ctx)
+	err := c.repairLoop.Ready(ctx)
 	if err == nil && c.filling.Swap(false) {
 		_ = vfs.OS().Remove(c.fillingPath()) // if it stays, the next start is only more cautious
 	}

@@ -8,24 +8,25 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// standing is what the copy of the directory says about this process's replica of a Raft group.
-type standing struct {
+// replicaRecord is what the copy of the directory says about this process's replica of a Raft
+// group.
+type replicaRecord struct {
 	directory.Group      // zero: there is no record
 	dead, givenUp   bool // see directory.State.Dead and GivenUp
-	// namesake: the directory speaks of an adopted group, and the replica here belongs to another one
+	// otherLife: the directory speaks of an adopted group, and the replica here belongs to another one
 	// of that id.
-	namesake bool
+	otherLife bool
 	// claimable: the directory has not seen the group work, or never heard of it, and its name is
 	// open.
 	claimable bool
 }
 
 // deleted reports whether the replica is to be dropped.
-func (s *standing) deleted() bool {
-	return !s.namesake && (s.dead || s.Counted())
+func (s *replicaRecord) deleted() bool {
+	return !s.otherLife && (s.dead || s.Counted())
 }
 
-func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
+func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 	var life uint64
 	c.dir.read(func(s *directory.State) {
 		st.Group, _ = s.GroupByID(id)
@@ -37,7 +38,7 @@ func (c *Cluster) standingOf(id raft.GroupID) (st standing) {
 	})
 	if life != 0 {
 		own, _ := notice.Unwrap(c.host).Trace(id)
-		st.namesake = own != 0 && own != life
+		st.otherLife = own != 0 && own != life
 	}
 	return st
 }

@@ -23,7 +23,7 @@ func (w *world) goal(voters int) Goal {
 	return goal
 }
 
-func TestMendingComesToAnEnd(t *testing.T) {
+func TestRepairComesToAnEnd(t *testing.T) {
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
 		goal := w.goal(3 + 2*r.IntN(2))
@@ -31,7 +31,7 @@ func TestMendingComesToAnEnd(t *testing.T) {
 			goal.States[id] = notice.Drained
 		}
 		for round := 0; ; round++ {
-			steps := w.cluster().Mend(goal).Steps
+			steps := w.cluster().Repair(goal).Steps
 			if len(steps) == 0 {
 				return
 			}
@@ -44,8 +44,8 @@ func TestMendingComesToAnEnd(t *testing.T) {
 	})
 }
 
-// bereaved returns n1 to n5, and groups on n0, n1 and n2. n0 does not answer.
-func bereaved(groups int) (*world, func() Cluster) {
+// withDeadProcess returns n1 to n5, and groups on n0, n1 and n2. n0 does not answer.
+func withDeadProcess(groups int) (*world, func() Cluster) {
 	w := newWorld(rand.New(rand.NewPCG(1, 0)), 6, 3, groups)
 	return w, func() Cluster {
 		c := w.cluster()
@@ -54,54 +54,54 @@ func bereaved(groups int) (*world, func() Cluster) {
 	}
 }
 
-func TestMendReplacesOnlyWhomTheGroupMissesToo(t *testing.T) {
-	w, cluster := bereaved(2)
+func TestRepairReplacesOnlyWhomTheGroupMissesToo(t *testing.T) {
+	w, cluster := withDeadProcess(2)
 	w.groups["g1"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
 	goal := w.goal(3)
 	goal.Even = false
-	require.Empty(t, cluster().Mend(goal).Steps, "it is not dead yet")
+	require.Empty(t, cluster().Repair(goal).Steps, "it is not dead yet")
 
 	goal.Dead, goal.Even = []raft.PeerID{"n0"}, true
 	require.Equal(t, []Step{{Kind: StepMove, Group: "g1", From: "n0", To: "n3", AnyTo: true}},
-		cluster().Mend(goal).Steps)
+		cluster().Repair(goal).Steps)
 }
 
-func TestMendRepairsBeforeItDrains(t *testing.T) {
-	w, cluster := bereaved(3)
+func TestRepairRepairsBeforeItDrains(t *testing.T) {
+	w, cluster := withDeadProcess(3)
 	w.groups["g2"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}}
 	goal := w.goal(3)
 	goal.Dead, goal.States["n1"] = []raft.PeerID{"n0"}, notice.Drained
 	var order []string
-	for _, s := range cluster().Mend(goal).Steps {
+	for _, s := range cluster().Repair(goal).Steps {
 		order = append(order, fmt.Sprint(s.Kind, " ", s.Group, " ", s.From))
 	}
 	require.Equal(t, []string{"move g2 n0", "move g0 n1", "move g1 n1"}, order)
 }
 
-func TestMendRefillsBeforeItEvensOut(t *testing.T) {
-	w, _ := bereaved(9)
+func TestRepairRefillsBeforeItEvensOut(t *testing.T) {
+	w, _ := withDeadProcess(9)
 	delete(w.data, replica{"g4", "n1"})
 	require.Equal(t, []Step{{Kind: StepStart, Group: "g4", To: "n1"}},
-		w.cluster().Mend(w.goal(3)).Steps)
+		w.cluster().Repair(w.goal(3)).Steps)
 }
 
-func TestMendLeavesOtherGroupsAlone(t *testing.T) {
-	w, _ := bereaved(9)
+func TestRepairLeavesOtherGroupsAlone(t *testing.T) {
+	w, _ := withDeadProcess(9)
 	w.data[replica{"g0", "n5"}] = true
-	require.Empty(t, w.cluster().Mend(Goal{Even: true}).Steps)
+	require.Empty(t, w.cluster().Repair(Goal{Even: true}).Steps)
 }
 
-func TestMendIgnoresWhatNoticesSayAboutProcesses(t *testing.T) {
-	w, _ := bereaved(1)
+func TestRepairIgnoresWhatNoticesSayAboutProcesses(t *testing.T) {
+	w, _ := withDeadProcess(1)
 	c := w.cluster()
 	c.Heed(notice.Board{}.Merge(notice.Board{Processes: []notice.Process{
 		{ID: "n1", State: notice.Drained}, {ID: "n2", State: notice.Retired},
 	}}))
-	require.Empty(t, c.Mend(w.goal(3)).Steps)
+	require.Empty(t, c.Repair(w.goal(3)).Steps)
 }
 
 // Replicas fail at random, and some processes keep replicas from before a recovery.
-func TestMendKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
+func TestRepairKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		goal, kept := w.goal(3), map[replica]bool{}
 		for _, id := range slices.Sorted(maps.Keys(w.groups)) {
@@ -128,7 +128,7 @@ func TestMendKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
 			goal.Unusable[v] = true
 		}
 		replaced := map[Voter]bool{}
-		for _, s := range c.Mend(goal).Steps {
+		for _, s := range c.Repair(goal).Steps {
 			require.False(t, kept[replica{s.Group, s.From}] || kept[replica{s.Group, s.To}], s)
 			if s.Kind == StepRemove || s.Kind == StepMove && len(goal.Unusable) > 0 {
 				require.True(t, w.groups[s.Group].Down(s.From), s)
@@ -139,19 +139,19 @@ func TestMendKeepsEveryWorkingVoterAndEveryOtherSide(t *testing.T) {
 	})
 }
 
-func TestMendKeepsLeadersOffAProcess(t *testing.T) {
+func TestRepairKeepsLeadersOffAProcess(t *testing.T) {
 	for _, even := range []bool{false, true} {
 		w := newWorld(rand.New(rand.NewPCG(1, 0)), 3, 3, 6) // n2 leads all
 		goal := w.goal(3)
 		goal.Even, goal.NoLeaders = even, []raft.PeerID{"n2"}
-		w.run(t, w.cluster().Mend(goal).Steps)
+		w.run(t, w.cluster().Repair(goal).Steps)
 		for _, g := range w.groups {
 			require.NotEqual(t, raft.PeerID("n2"), g.Leader)
 		}
-		require.Empty(t, w.cluster().Mend(goal).Steps)
+		require.Empty(t, w.cluster().Repair(goal).Steps)
 
 		goal.NoLeaders = []raft.PeerID{"n0", "n1", "n2"}
 		goal.Even = false
-		require.Empty(t, w.cluster().Mend(goal).Steps, "somebody has to lead")
+		require.Empty(t, w.cluster().Repair(goal).Steps, "somebody has to lead")
 	}
 }
