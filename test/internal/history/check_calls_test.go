@@ -2,6 +2,7 @@ package history
 
 import (
 	"errors"
+	"math"
 	"testing"
 	"time"
 
@@ -9,7 +10,20 @@ import (
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
 )
+
+// The readers' checker relies on that size.
+func TestAnEventFitsItsRoom(t *testing.T) {
+	const overhead = 64 // see typed.Log
+	e, n := raft.Entry{Index: 1, Time: time.Unix(0, 1)}, uint64(math.MaxUint64)
+	var l typed.Log[Event]
+	empty, _ := l.MarshalBinary()
+	l.Append(e, keys[added], Event{Item: 1 << 16, Due: time.Now().UTC(), Items: 1 << 16,
+		Number: 1 << 16, ID: n, Prev: [2]uint64{n, n}, After: n})
+	full, _ := l.MarshalBinary()
+	require.LessOrEqual(t, len(full)-len(empty)+overhead, maxEventBytes)
+}
 
 // The calls of a case follow each other, a second apart.
 func TestJudge(t *testing.T) {

@@ -43,7 +43,7 @@ type Event struct {
 // The log of a ledger has room for so many events at least, and for few more.
 const (
 	keptEvents    = 8
-	maxEventBytes = 140
+	maxEventBytes = 180
 )
 
 // delayOf returns how long after it was added the alarm of an item is due; 0: it has none. Some
