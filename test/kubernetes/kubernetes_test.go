@@ -140,7 +140,7 @@ func (r *release) makeMistakes() {
 	r.run("kubectl rollout status statefulset queue --timeout=15m")
 }
 
-// reinstall checks that nothing founds a second group.
+// reinstall checks that nothing founds a second group, and that a backup brings the first one back.
 func (r *release) reinstall() {
 	r.follow("helm uninstall queue --wait")
 	r.run("kubectl wait --for=delete pods " + pods + " --timeout=2m")
@@ -153,7 +153,13 @@ func (r *release) reinstall() {
 	r.load.url = "https://" + r.ip
 	r.load.check()
 
+	r.follow("kubectl exec queue-0 -- raftctl backup - >~/queue.backup")
 	r.loseAllVolumes()
+	r.follow("kubectl exec queue-0 -- raftctl bootstrap")
+	r.run("kubectl rollout status statefulset queue --timeout=15m")
+	r.follow("kubectl exec -i queue-0 -- raftctl restore - --yes <~/queue.backup")
+	r.load.check()
+
 	r.run("helm uninstall queue --wait")
 	r.run("kubectl delete pvc " + pods)
 	r.refuse(install, "its volumes are gone")

@@ -80,7 +80,8 @@ spec:
             - name: RAFTCTL_PASSWORD
               valueFrom: {secretKeyRef: {name: {{ include "jraft.passwordSecret" . }}, key: password}}
             - {name: RAFTCTL_HEADER, value: "Authorization: Bearer $(RAFTCTL_PASSWORD)"}
-            - {name: RAFTCTL_ADDR, value: "https://$(POD_NAME).{{ $domain }}:8080/raft"}
+            - name: RAFTCTL_ADDR # after a restart, DNS caches have the pod's old address for a while
+              value: https://{{ if .Values.tlsSecret }}$(POD_NAME).{{ $domain }}{{ else }}localhost{{ end }}:8080/raft
             - {name: RAFTCTL_CA, value: /secrets/tls/ca.crt}
             {{- range .Values.env }}
             - {{ toJson . }}
