@@ -42,10 +42,7 @@ func RunCluster[S any](
 		return bridge.Setting(err)
 	}
 	launch := func(ctx context.Context, s *Server) (*running, error) {
-		host, opts := c.clusterOptions()
-		for _, f := range adjust {
-			f(&host, &opts)
-		}
+		host, opts := c.adjustedOptions(adjust...)
 		process, err := cluster.Start(ctx, host, app, opts)
 		if err != nil {
 			return nil, err
@@ -70,6 +67,24 @@ func (c *Config) checkCluster() error {
 		return errors.New("service: with Node.Bootstrap, a cluster needs --seeds or --seed-name")
 	}
 	return nil
+}
+
+// adjustedOptions lets the program change the options, and then adds what depends on its choices.
+func (c *Config) adjustedOptions(
+	adjust ...func(*node.HostOptions, *cluster.Options),
+) (node.HostOptions, cluster.Options) {
+	host, opts := c.clusterOptions()
+	for _, f := range adjust {
+		f(&host, &opts)
+	}
+	configure := opts.Configure
+	opts.Configure = func(group string, o *node.Options) {
+		if configure != nil {
+			configure(group, o)
+		}
+		c.compareByDefault(o)
+	}
+	return host, opts
 }
 
 // clusterOptions divides a Config that is complete among the process, the cluster and each group.

@@ -89,12 +89,16 @@ type Config struct {
 	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and
 	// the label [admin.URLLabel] unless they are set. A Transport of your own takes the place of
 	// Addr and Listen, and its TLS is up to you. The default Logger is [slog.Default].
+	//
+	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed,
+	// unless that would hold up commands for more than 50 ms. A negative one turns that off.
 	Node node.Options
 	// Autopilot is used if it has seeds. The default of Node.Bootstrap is then [node.BootstrapNever]:
 	// the machines wait until an operator runs "raftctl bootstrap".
 	Autopilot autopilot.Options
 
 	holdVersion *uint32 // the highest Node.Version; nil: no limit
+	neverVerify bool    // not by default either
 	environment error   // what Flags could not read
 	commandLine *commandLine
 }

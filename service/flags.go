@@ -34,7 +34,8 @@ import (
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never
 //	--label               key=value about this member, such as zone=a; may be repeated, or a list
 //	--election-timeout    default 1s
-//	--verify              the time between comparisons of the members' states; default never
+//	--verify              the time between comparisons of the states; 0 is never. Default: about
+//	                      an hour after a change, if that holds up nothing
 //	--hold-version        keeps the group at an older version of the commands, for a rollback
 //	--request-timeout     default 10s, and 0 is none
 //	--request-body-limit  the longest body of a request; default 32MiB, and 0 is no limit
@@ -132,7 +133,10 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
 		"`time` after which followers give up a silent leader")
 	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
-		"`time` between comparisons of the members' states")
+		"`time` between comparisons of the members' states; 0: never (default: about an hour after a "+
+			"change, if that holds up nothing)")
+	verify := f.Lookup("verify")
+	verify.Value = verifyFlag{verify.Value.(flag.Getter), &c.neverVerify}
 	f.Func("hold-version", "keep the group at this older `version` of the commands, so that the "+
 		"program can still be rolled back", c.setHoldVersion)
 }

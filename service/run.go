@@ -167,6 +167,9 @@ func (c *Config) complete() error {
 	if c.holdVersion != nil {
 		n.Version = min(n.Version, *c.holdVersion)
 	}
+	if n.VerifyInterval < 0 {
+		n.VerifyInterval, c.neverVerify = 0, true
+	}
 	if n.Transport != nil {
 		c.Addr = n.Transport.Addr()
 	}
@@ -210,6 +213,7 @@ func (c *Config) describe(s *Server) {
 
 // launch starts a member, and mounts the admin routes as early as it can.
 func (c *Config) launch(ctx context.Context, s *Server) (*running, error) {
+	c.compareByDefault(&c.Node)
 	if c.hasSeeds() {
 		p, err := autopilot.Launch(ctx, c.Node, c.Autopilot)
 		if err != nil {

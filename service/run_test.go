@@ -84,7 +84,9 @@ func TestAGroupOfOne(t *testing.T) {
 		ask("POST", url+"/deposit/0"))
 	require.Equal(t, answer{status: 409, body: `{"error":"not enough money"}`},
 		ask("POST", url+"/deposit/-6"))
-	require.Equal(t, 422, ask("POST", url+"/deposit/6?key=a").status)
+	reused := ask("POST", url+"/deposit/6?key=a")
+	require.Equal(t, 422, reused.status)
+	require.NotContains(t, reused.body, "safe to retry")
 	require.Equal(t, 501, ask("GET", url+"/audit").status)
 	require.Equal(t, 200, ask("POST", url+"/raft/snapshot").status)
 

@@ -47,8 +47,10 @@ type method struct {
 	since  uint32
 	errors map[string]error // those of [Errors], by their text
 	// run decodes the argument, calls the method of state, which is a *S, and returns the reply. The
-	// error is that of the decoding.
-	run func(state any, e raft.Entry, arg []byte) ([]byte, error)
+	// error is that of the decoding. For localTimes, see [machine.followZones].
+	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
+	// checkForeign is [coder.checkForeign] for the argument.
+	checkForeign func(o *pack.Outline, name, arg []byte) error
 	// anyArg and anyResult decode values for the messages of tests.
 	anyArg, anyResult func([]byte) any
 
@@ -181,7 +183,8 @@ func newMethod[S, A, R any](
 	} else {
 		results.packed.WriteZeros()
 	}
-	m.run = func(state any, e raft.Entry, encoded []byte) ([]byte, error) {
+	m.checkForeign = args.checkForeign
+	m.run = func(state any, e raft.Entry, encoded []byte, localTimes bool) ([]byte, error) {
 		var call struct { // one allocation
 			arg    A
 			result R
@@ -189,6 +192,9 @@ func newMethod[S, A, R any](
 		err := args.decode(encoded, &call.arg)
 		if err != nil {
 			return nil, err
+		}
+		if localTimes {
+			args.packed.SetLocalTimes(&call.arg, true)
 		}
 		if call.result, err = f(state.(*S), e, call.arg); err != nil {
 			return m.refusalReply(err), nil

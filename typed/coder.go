@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"fmt"
 	"reflect"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -35,6 +36,30 @@ func (c coder[T]) append(b []byte, v *T) ([]byte, error) {
 	}
 	encoded, err := c.own.marshal(v)
 	return append(b, encoded...), err
+}
+
+// appendWhole is append for an argument or a result. It fails if the codec would lose a part.
+func (c coder[T]) appendWhole(b []byte, v *T) ([]byte, error) {
+	b, err := c.append(b, v)
+	if err == nil {
+		err = c.packed.CheckCodec(v)
+	}
+	return b, err
+}
+
+// checkForeign returns why what the user's codec has encoded can't be decoded here, or else, if
+// there is an outline, as the type of that name in it.
+func (c coder[T]) checkForeign(o *pack.Outline, name, b []byte) (err error) {
+	defer func() { // the member's own goroutine calls this
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the codec panics: %v", p)
+		}
+	}()
+	v := new(T)
+	if err = c.decode(b, v); err != nil || o == nil {
+		return err
+	}
+	return o.CheckForeign(name, c.packed, v)
 }
 
 // decode fails for anything in b that T has no place for.

@@ -1,7 +1,6 @@
 package typed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,9 +176,9 @@ func (c *CommandOf[A, R]) encode(arg *A, key string) (cmd []byte, err error) {
 		e.keyed, e.key = true, hashOf([]byte(key))
 	}
 	head := e.append(make([]byte, 0, 256))
-	if cmd, err = c.args.append(head, arg); err == nil {
+	if cmd, err = c.args.appendWhole(head, arg); err == nil {
 		// In the log, an argument that can't be decoded would stop every member.
-		err = cmp.Or(c.args.check(cmd[len(head):]), c.args.packed.CheckCodec(arg))
+		err = c.args.check(cmd[len(head):])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", bridge.ErrArgument, err)

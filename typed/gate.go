@@ -43,9 +43,7 @@ func (a *App[S]) newSchema() *schema {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.commands)) {
 		c := a.commands[name]
-		if types = append(types, pack.Named{Name: name, GoType: c.argType}); a.codec == nil {
-			types[len(types)-1].Type = c.arg
-		}
+		types = append(types, pack.Named{Name: name, Type: c.arg, GoType: c.argType})
 	}
 	s := &schema{}
 	s.flags = flag(a.codec != nil, flagOwnCodec) | flag(a.state.savesItself, flagOwnSnapshot)
@@ -106,22 +104,31 @@ func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCom
 		if s == nil || c.since > uint64(version) { // every release answers the latter with replyEarly
 			return nil
 		}
-		if err = s.checkCommand(&c); err != nil && s == all.own {
+		if err = m.app.checkCommand(s, &c); err != nil && s == all.own {
 			return fmt.Errorf("%w: this member's program can't apply the command: %w", raft.ErrVersion, err)
 		}
 		return err
 	}
 }
 
-// checkCommand returns why a program with this schema would stop at a command.
-func (s *schema) checkCommand(c *envelope) error {
+// checkCommand returns why a program with a schema would stop at a command, or misread it.
+func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	if len(c.name) == 0 || !s.outline.Has(c.name) {
 		return fmt.Errorf("there is no command %.255q", c.name)
 	}
 	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
 		return errOtherCodec
 	}
-	if err := s.outline.Check(c.name, c.arg); err != nil {
+	switch own := r.commands[string(c.name)]; {
+	case !c.ownCodec:
+		err = s.outline.Check(c.name, c.arg)
+	case own == nil || r.codec == nil: // this member's own schema has refused it
+	case s == r.schemas.own:
+		err = own.checkForeign(nil, c.name, c.arg)
+	default:
+		err = own.checkForeign(s.outline, c.name, c.arg)
+	}
+	if err != nil {
 		return fmt.Errorf("the argument of %q: %w", c.name, err)
 	}
 	return nil

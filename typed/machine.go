@@ -23,7 +23,8 @@ type machine[S any] struct {
 	version uint64        // of the group
 	others  otherPrograms // in the group
 
-	zeros pack.Zeros // of its digests
+	zeros      pack.Zeros // of its digests
+	localTimes bool       // see followZones
 
 	mu     sync.RWMutex
 	state  *S
@@ -32,6 +33,7 @@ type machine[S any] struct {
 	torn   bool      // a command has panicked, and may have changed a part of the state
 
 	pressure keyPressure
+	comparer comparer
 	inspections
 	onQuery func(name string, arg []byte) // see TypedOnQuery; nil: none
 
@@ -51,6 +53,10 @@ const unknownVersion = math.MaxUint64
 func (m *machine[S]) OnConfiguration(c raft.Configuration) {
 	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
 	m.zeros = digestZeros(&c)
+	m.followZones(&c)
+	if c.Verification.Pending == c.Index {
+		m.comparer.setChanged(false)
+	}
 	m.wakeWorkers()
 }
 
@@ -71,6 +77,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.torn = true
+	changed := false
 	m.app.state.setReadOnly(m.state, false)
 	for i := range b.Entries {
 		e := &b.Entries[i]
@@ -88,6 +95,10 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 				raft.ErrFormat, e.Index, err)
 		}
 		b.SetResult(i, reply)
+		changed = true
+	}
+	if changed {
+		m.comparer.setChanged(true)
 	}
 	m.torn = false
 	m.app.state.setReadOnly(m.state, true)
@@ -140,7 +151,7 @@ func (m *machine[S]) run(e *raft.Entry, c *envelope) ([]byte, error) {
 		return nil, errOtherCodec
 	}
 	given := raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}
-	reply, err := command.run(m.state, given, c.arg)
+	reply, err := command.run(m.state, given, c.arg, m.localTimes)
 	if err != nil {
 		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
 	}
@@ -190,7 +201,7 @@ func (m *machine[S]) query(q *method, arg []byte) (reply []byte, err error) {
 		if m.onQuery != nil {
 			m.onQuery(q.name, arg)
 		}
-		reply, err = q.run(s, e, arg)
+		reply, err = q.run(s, e, arg, m.localTimes)
 	})
 	return reply, cmp.Or(torn, err)
 }

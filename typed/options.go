@@ -127,12 +127,14 @@ func Rebuild[S any](f func(*S)) Option {
 //
 // Marshal must give equal bytes for equal values, so it must sort maps, as encoding/json does and
 // encoding/gob does not. Unmarshal must fail for a field that it does not know, or a member of an
-// earlier release would silently apply something else than the others.
+// earlier release would silently apply something else than the others. A command fails with
+// raft.ErrVersion while a member lacks a field that its argument has, so tag a new field in such a
+// way that the codec leaves it out while it is zero.
 //
 // Types are checked as for MessagePack. But those with a method MarshalText, MarshalJSON, GobEncode
 // or ProtoReflect are left to the codec, and so are fields with the name "-" in any tag. If the
-// codec ignores a type's methods, and so loses its value, a command with such an argument fails,
-// and a member with such a state warns.
+// codec ignores a type's methods, and so loses its value, a call with such an argument or result
+// fails, and a member with such a state warns.
 func Codec(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Option {
 	return Option{"Codec", []usage{forNew}, func(o *options) error {
 		if marshal == nil || unmarshal == nil {

@@ -128,7 +128,7 @@ func (q *QueryOf[A, R]) reader(to Target, arg *A) (r reader, err error) {
 	if r.machine, err = q.method.machineOf(n); err != nil {
 		return r, querying.fail(q.method, raft.NotAppended, "%w", err)
 	}
-	if r.arg, err = q.args.append(nil, arg); err != nil {
+	if r.arg, err = q.args.appendWhole(nil, arg); err != nil {
 		return r, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return r, nil

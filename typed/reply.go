@@ -44,7 +44,7 @@ func textReply(kind byte, format string, args ...any) []byte {
 }
 
 func resultReply[R any](results coder[R], result *R) []byte {
-	reply, err := results.append(append(make([]byte, 0, 48), replyResult), result)
+	reply, err := results.appendWhole(append(make([]byte, 0, 48), replyResult), result)
 	if err != nil {
 		return textReply(replyLost, "it can't be encoded: %v", err)
 	}
@@ -106,7 +106,7 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 	case replyLost:
 		return zero, op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
 	case replyReused:
-		return zero, op.fail(m, raft.NotAppended, "%w", ErrKeyReused)
+		return zero, reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
 	case replyFull:
 		_, text, _ := strings.Cut(string(rest), beforeWait)
 		wait, _ := time.ParseDuration(text) // an earlier release does not say
@@ -116,6 +116,16 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}
 	return zero, op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
+}
+
+// reusedError leaves out of a [raft.Error] that it is "safe to retry". With the same key that is
+// pointless, and with a new one it may apply a request twice.
+type reusedError struct{ error }
+
+func (e reusedError) Unwrap() error { return e.error }
+
+func (e reusedError) Error() string {
+	return strings.TrimSuffix(e.error.Error(), "; "+raft.NotAppended.String())
 }
 
 // refusal is an error that a method has returned.

@@ -46,7 +46,7 @@ func (q *QueryOf[A, R]) routed(r router, arg *A, opts []node.ReadOption) (routed
 	if err != nil {
 		return call, querying.fail(q.method, raft.NotAppended, "%w", err)
 	}
-	if call.Arg, err = q.args.append(nil, arg); err != nil {
+	if call.Arg, err = q.args.appendWhole(nil, arg); err != nil {
 		return call, querying.fail(q.method, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return call, nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
@@ -23,7 +24,7 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 	}
 	if m.app.state.savesItself {
 		m.noteLosses(m.inspectAll(nil))
-		return m.pin(func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
+		return m.pin(false, func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
 	}
 	state, err := m.encode(pack.OmitZero)
 	if err != nil {
@@ -38,6 +39,7 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 func (m *machine[S]) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	defer m.comparer.notePause(time.Now(), false)
 	state, err := m.app.state.draft(m.state, z)
 	if err != nil {
 		err = fmt.Errorf("typed: the state can't be encoded: %w", err)
@@ -65,9 +67,10 @@ func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 func (encodedState) Release() {}
 
 // pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
-func (m *machine[S]) pin(f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
+func (m *machine[S]) pin(digest bool, f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	defer m.comparer.notePause(time.Now(), digest)
 	state, err := f(m.state)
 	if err != nil || state == nil {
 		return nil, err
@@ -117,7 +120,9 @@ type digester[S any] struct{ *machine[S] }
 // Digest implements [fsm.Digester]. It leaves out the replies, which releases may word differently.
 func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
-		pinned, err = m.pin(func(s *S) (fsm.Saver, error) { return any(s).(fsm.Digester).Digest() })
+		pinned, err = m.pin(true, func(s *S) (fsm.Saver, error) {
+			return any(s).(fsm.Digester).Digest()
+		})
 	} else {
 		state, err := m.encode(m.zeros)
 		if err != nil {
@@ -133,9 +138,14 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 
 // Restore implements [fsm.StateMachine]. After an error the state is as before.
 func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
+	begun := time.Now()
 	state, keys, flags, err := m.read(r, false)
 	if err != nil {
 		return err
+	}
+	m.comparer.noteRestore(begun)
+	if m.localTimes {
+		m.app.state.setLocalTimes(state, true)
 	}
 	m.app.state.derive(state)
 	m.app.state.setReadOnly(state, true)

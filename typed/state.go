@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"reflect"
-	"slices"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
@@ -181,8 +180,7 @@ func digestZeros(c *raft.Configuration) pack.Zeros {
 		return pack.KeepZero
 	}
 	for _, p := range c.Members() {
-		reported := func(s raft.Schema) bool { return slices.Contains(s.Members, p.ID) }
-		if !slices.ContainsFunc(c.Schemas, reported) {
+		if !hasSchema(c, p.ID) {
 			return pack.KeepZero
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // CheckCommand returns why a program with a schema could not apply a command in a group of that
-// version. It runs none of the user's code.
+// version. Of the user's code it runs only a codec.
 type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
 // gated is a state machine of package typed.

@@ -225,7 +225,7 @@ var historyMutants = []mutant{
 		{"if err := d.call(ctx, events); err != nil {", "if err := d.call(ctx, events); false {"}}},
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
 		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
-			"&receipt{Delivery: d.name, UpTo: upTo.cursor()}"}}},
+			"&receipt{Deliveries: map[string]Cursor{d.name: upTo.cursor()}}"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,

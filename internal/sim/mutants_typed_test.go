@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// typedMutants are defects of alarms and feeds, which the tests of package typed must find.
+// typedMutants are defects of alarms, feeds and comparisons, which package typed must find.
 var typedMutants = []mutant{
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
@@ -21,6 +21,10 @@ var typedMutants = []mutant{
 		{"needed = min(needed, p.count)", "_ = p"}}},
 	{"a receipt names only one of the deliveries", "typed/feed_delivery.go", [][2]string{
 		{`r.Deliveries[name] = ""`, "_ = name"}}},
+	{"a comparison does not stop the timers", "typed/machine.go", [][2]string{
+		{"c.Verification.Pending == c.Index", "false"}}},
+	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
+		{"case pause > maxComparedPause:", "case false:"}}},
 }
 
 // failing names the test that each of them must fail.
@@ -30,6 +34,8 @@ var failing = map[string]string{
 	"a reader that is woken skips an event":       "TestFollow",
 	"a feed drops an event that is not delivered": "TestDeliveryThatIsBehindWarnsAndLosesNothing",
 	"a receipt names only one of the deliveries":  "TestDeliveryGetsAllOfALargeFirstBurst",
+	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
+	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
 }
 
 // failAll runs the tests of package typed with those of the mutants that they must find.

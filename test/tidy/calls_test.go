@@ -21,18 +21,19 @@ var mayPanic = allowance{
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 
-	"service/reply.go:Error":               "a mistake in the program, found when it starts",
-	"typed/app.go:New":                     "a mistake in the program, found when it starts",
-	"typed/app.go:newMethod":               "a mistake in the program, found when it starts",
-	"typed/actor.go:Background":            "a mistake in the program, found when it starts",
-	"typed/feed.go:Feed":                   "a mistake in the program, found when it starts",
-	"typed/feed.go:FeedOf.Deliver":         "a mistake in the program, found when it starts",
-	"typed/log.go:Log.Append":              "it says so; the command must not go on without its event",
-	"typed/internal/pack/table.go:must":    "Map.Set says so; the command must not go on",
-	"typed/internal/pack/table.go:treeKey": "a mistake in the program, which New refuses",
-	"rafttest/text.go:textWriter.value":    "passes on what is no fault of memory",
-	"typed/command.go:CommandOf.Encode":    "it says so; Do returns the error",
-	"typed/machine.go:machine.Apply":       "Apply can't say otherwise that it did nothing",
+	"service/reply.go:Error":            "a mistake in the program, found when it starts",
+	"typed/app.go:New":                  "a mistake in the program, found when it starts",
+	"typed/app.go:newMethod":            "a mistake in the program, found when it starts",
+	"typed/actor.go:Background":         "a mistake in the program, found when it starts",
+	"typed/feed.go:Feed":                "a mistake in the program, found when it starts",
+	"typed/feed.go:FeedOf.Deliver":      "a mistake in the program, found when it starts",
+	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
+	"typed/internal/pack/table.go:must": "Map.Set says so; the command must not go on",
+
+	"typed/internal/pack/table.go:Table.checkWrite": "a query's mistake, which reaches its caller",
+	"rafttest/text.go:textWriter.value":             "passes on what is no fault of memory",
+	"typed/command.go:CommandOf.Encode":             "it says so; Do returns the error",
+	"typed/machine.go:machine.Apply":                "Apply can't say otherwise that it did nothing",
 }
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.

@@ -26,6 +26,8 @@ type Type struct {
 	trusts bool // see ReadsBack
 	zeros  bool // see WriteZeros
 
+	wrapsTimes bool // see SetLocalTimes
+
 	copy func(to, from any) error // through its codec, see SetCodec
 }
 
@@ -85,6 +87,7 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 		return nil, err
 	}
 	compiled.name, compiled.rules, compiled.trusts = at.path, r, c.trusts
+	compiled.wrapsTimes = c.wrapsTimes
 	return compiled, nil
 }
 
@@ -94,6 +97,8 @@ type compiler struct {
 	uses    []use
 	trusts  bool // a type marshals itself
 	shallow bool // such a type is not looked at
+
+	wrapsTimes bool // such a type is a time
 }
 
 func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[reflect.Type]*Type{}} }

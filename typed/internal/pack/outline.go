@@ -60,11 +60,12 @@ type Named struct {
 
 // NewOutline returns the outline of some types.
 func NewOutline(types []Named) *Outline {
-	b := outliner{emptyOutline(), map[reflect.Type]int{}}
+	b := outliner{Outline: emptyOutline(), numbers: map[reflect.Type]int{}}
 	b.parts = append(b.parts, part{code: partStruct})
 	for _, t := range types {
 		number := partAny
 		if t.Type != nil {
+			b.foreign = t.Type.rules.Foreign
 			number = b.add(t.Type, t.GoType)
 		}
 		b.parts[plainParts].addField(t.Name, number)
@@ -83,6 +84,7 @@ func emptyOutline() *Outline {
 type outliner struct {
 	*Outline
 	numbers map[reflect.Type]int
+	foreign bool
 }
 
 // add returns the number of a type.
@@ -140,7 +142,11 @@ func (b outliner) composite(t *Type, goType reflect.Type) part {
 	}
 	p := part{code: partStruct}
 	for _, f := range t.fields {
-		p.addField(f.name, b.add(f.typ, goType.FieldByIndex(f.index).Type))
+		name, declared := f.name, goType.FieldByIndex(f.index)
+		if b.foreign {
+			name = foreignName(&f, declared.Tag)
+		}
+		p.addField(name, b.add(f.typ, declared.Type))
 	}
 	return p
 }

@@ -66,6 +66,7 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 		p.own.hides = c.hides(t)
 	}
 	k := t.Kind()
+	c.wrapsTimes = c.wrapsTimes || p.own.wrapsTime
 	p.inert = !p.own.hides && !p.own.wrapsTime && p.lost == nil && k != reflect.Map &&
 		k != reflect.Slice
 	return p, err

@@ -38,11 +38,11 @@ func (t *Table) Make() {
 	}
 }
 
-// SetReadOnly makes Set and Delete panic, or work again. Queries run at the same time as each other,
-// so their changes would damage the tree, and the snapshots that share its nodes.
+// SetReadOnly makes Set and Delete panic, or work again. Queries run at the same time as each
+// other, so their changes would damage the tree, and the snapshots that share its nodes.
 func (t *Table) SetReadOnly(readOnly bool) { t.readOnly = readOnly }
 
-func (t *Table) mustBeWritable() {
+func (t *Table) checkWrite() {
 	if t.readOnly {
 		panic("typed: a Map of the state is changed outside a command; a query must change nothing")
 	}
@@ -70,7 +70,7 @@ func (t *Table) Get(key, value any) (ok bool) {
 
 // Set adds an entry, or replaces its value.
 func (t *Table) Set(key, value any) {
-	t.mustBeWritable()
+	t.checkWrite()
 	b, _, err := valueTypeOf(value).stored(make([]byte, 0, 256), reflect.ValueOf(value).Elem())
 	must(err)
 	t.Make()
@@ -79,7 +79,7 @@ func (t *Table) Set(key, value any) {
 
 // Delete removes an entry, if there is one.
 func (t *Table) Delete(key any) {
-	if t.mustBeWritable(); t.tree != nil {
+	if t.checkWrite(); t.tree != nil {
 		t.tree.Delete(treeKey(reflect.ValueOf(key).Elem()))
 	}
 }

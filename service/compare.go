@@ -1,0 +1,42 @@
+package service
+
+import (
+	"flag"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+)
+
+// compareAfter is about how long after a change the members compare their states by default.
+const compareAfter = time.Hour
+
+// comparer is a state machine of package typed, which knows when its state changes, and what a
+// comparison would cost.
+type comparer interface{ CompareAfterChanges(about time.Duration) }
+
+// compareByDefault sees to the comparisons of a member, unless they were set or turned off.
+func (c *Config) compareByDefault(o *node.Options) {
+	if o.VerifyInterval != 0 || c.neverVerify {
+		return
+	}
+	if m := bridge.Find[comparer](o.StateMachine); m != nil {
+		m.CompareAfterChanges(compareAfter)
+		return
+	}
+	c.log().Info("service: the members' states are not compared, because the cost is not known for " +
+		"a plain state machine; implement fsm.Digester, and use --verify")
+}
+
+// verifyFlag is --verify, for which 0 is not the same as leaving it out.
+type verifyFlag struct {
+	flag.Getter
+	never *bool
+}
+
+// Set implements flag.Value.
+func (f verifyFlag) Set(text string) error {
+	err := f.Getter.Set(text)
+	*f.never = err == nil && f.Get() == time.Duration(0)
+	return err
+}

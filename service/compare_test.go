@@ -1,0 +1,54 @@
+package service
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+)
+
+// told is a typed state machine that notes what it is told.
+type told struct {
+	fsm.StateMachine
+	about time.Duration
+}
+
+func (m *told) CompareAfterChanges(about time.Duration) { m.about = about }
+
+func (m *told) Digest() (fsm.Saver, error) { return m.Snapshot() }
+
+func TestStatesAreComparedUnlessVerifyIsSet(t *testing.T) {
+	t.Parallel()
+	require.Implements(t, new(comparer), bank.NewMachine())
+	never := onLoopback(t)
+	never.Node.VerifyInterval = -1
+	for c, want := range map[*Config]time.Duration{
+		onLoopback(t): time.Hour, never: 0,
+		onLoopback(t, "--verify=0"): 0, onLoopback(t, "--verify=24h"): 0,
+	} {
+		m := &told{StateMachine: fragile{}}
+		ctx, stop := context.WithCancel(t.Context())
+		require.NoError(t, RunMachine(ctx, c, m, func(*node.Node, *http.ServeMux) { stop() }))
+		require.Equal(t, want, m.about)
+	}
+}
+
+func TestEachGroupOfAClusterIsComparedUnlessItHasAnInterval(t *testing.T) {
+	c := parse(t, "--seeds=127.0.0.1:1", "--id=n1", "--dir=d")
+	_, opts := c.adjustedOptions(func(_ *node.HostOptions, opts *cluster.Options) {
+		opts.Configure = func(group string, o *node.Options) {
+			o.VerifyInterval = map[string]time.Duration{"large": 24 * time.Hour}[group]
+		}
+	})
+	for group, want := range map[string]time.Duration{"small": time.Hour, "large": 0} {
+		m := new(told)
+		opts.Configure(group, &node.Options{StateMachine: m})
+		require.Equal(t, want, m.about, group)
+	}
+}

@@ -1,0 +1,189 @@
+package typed
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// Under package service the members compare their states without being asked. Each sets a timer at
+// the first change after a comparison, and all stop theirs when the next one begins. So a group
+// that nobody changes stays asleep, and elections postpone nothing.
+
+// maxComparedPause is the longest pause of a state that is compared unasked: all members pause at
+// the same entry, so a comparison holds up the whole group.
+const maxComparedPause = 50 * time.Millisecond
+
+// Why a state is not compared.
+const (
+	noDigest   = "the state saves itself, and has no method Digest"
+	unmeasured = "its pause has not been measured since it was restored; the next snapshot does that"
+	longPause  = "that would hold up commands; keep large collections in a typed.Map, or use --verify"
+	unstable   = "the codec or a method MarshalBinary gives different bytes for equal values, so " +
+		"sound members would seem to have diverged; let it sort its maps"
+	unanswerable = "the last attempt has failed"
+)
+
+// comparer is the schedule of one member.
+type comparer struct {
+	about time.Duration // from a change to the comparison; 0: there is none
+
+	mu      sync.Mutex
+	wait    time.Duration // about, give or take a half
+	begin   func()        // is called by the timer; nil: the member does not run
+	changed bool          // the state has, since the last comparison began
+	timer   *time.Timer
+	said    string // why the state was last not compared
+
+	pause     time.Duration // of the last snapshot or digest
+	ownDigest time.Duration // the pause of the state's own method, of which a snapshot says nothing
+	restored  bool          // pause is only an upper bound: the time of a restore
+}
+
+// CompareAfterChanges is for package service, which finds it by its name, and calls it before the
+// member starts. A comparison then follows each change after that time, give or take a half.
+func (m *machine[S]) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
+
+// Started implements bridge.Actor.
+func (m *machine[S]) Started() {
+	m.actor.Started()
+	if c := &m.comparer; c.about > 0 {
+		// Members wait for different times, because thousands of groups may change at once.
+		h := hashOf([]byte(string(m.member.Group()) + "/" + string(m.id)))
+		wait := c.about/2 + time.Duration(binary.BigEndian.Uint64(h[:])%uint64(c.about))
+		c.update(func() { c.wait, c.begin = wait, func() { m.member.Go(m.compare) } })
+		context.AfterFunc(m.member.Life(), func() { c.update(func() { c.begin = nil }) })
+	}
+}
+
+// update makes a change, and then sets or stops the timer.
+func (c *comparer) update(change func()) {
+	if c.about == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	switch due := c.changed && c.begin != nil; {
+	case due && c.timer == nil:
+		c.timer = time.AfterFunc(c.wait, c.begin)
+	case !due && c.timer != nil:
+		c.timer.Stop()
+		c.timer = nil
+	}
+}
+
+// setChanged is called with true after a change of the state, and with false at a comparison.
+func (c *comparer) setChanged(changed bool) { c.update(func() { c.changed = changed }) }
+
+// notePause follows a snapshot or a digest that has begun to hold up commands at that time.
+func (c *comparer) notePause(begun time.Time, ownDigest bool) {
+	c.update(func() {
+		if ownDigest {
+			c.ownDigest = time.Since(begun)
+		} else {
+			c.pause, c.restored = time.Since(begun), false
+		}
+	})
+}
+
+// noteRestore follows a restore that has begun at that time.
+func (c *comparer) noteRestore(begun time.Time) {
+	c.update(func() { c.changed, c.pause, c.restored = true, time.Since(begun), true })
+}
+
+// compare has the states compared, or logs why not, and then tries again later.
+func (m *machine[S]) compare() {
+	c, n := &m.comparer, m.member.Node()
+	c.setChanged(false)
+	if conf := n.Status().Configuration; len(conf.Members()) < 2 || m.Ended() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.member.Life(), max(c.about, time.Minute))
+	defer cancel()
+	var pause time.Duration
+	var restored bool
+	c.update(func() { pause, restored = max(c.pause, c.ownDigest), c.restored })
+
+	var why string
+	var err error
+	switch {
+	case !m.app.state.digests:
+		why = noDigest
+	case pause > maxComparedPause && restored:
+		why = unmeasured
+	case pause > maxComparedPause:
+		why = longPause
+	case m.hasUnstableEncoding(ctx):
+		why = unstable
+	default:
+		if _, err = n.Verify(ctx); err != nil {
+			why = unanswerable
+		}
+	}
+	var said string
+	c.update(func() { said, c.said, c.changed = c.said, why, c.changed || why != "" })
+	switch log := m.member.Logger(); {
+	case why == said || m.member.Life().Err() != nil:
+	case why == "":
+		log.Info("typed: the members' states are compared again")
+	case err != nil:
+		log.Warn("typed: the members' states are not compared: "+why, "error", err)
+	default:
+		log.Warn("typed: the members' states are not compared: "+why, "pause", pause)
+	}
+}
+
+// hasUnstableEncoding reports whether the user's functions write the state now in one way and now
+// in another, as encoding/gob does a map. Such a program works until its states are compared.
+func (m *machine[S]) hasUnstableEncoding(ctx context.Context) (found bool) {
+	t := &m.app.state
+	if t.savesItself || t.coder.own == nil && t.coder.packed.ReadsBack() {
+		return false
+	}
+	defer func() { _ = recover() }() // a digest would meet that panic, too, and report it
+	copied, err := m.decodedCopy(ctx)
+	// A small Go map comes in the same order in seven of eight loops.
+	const rounds, maxBytes = 100, 16 << 20
+	var first [sha256.Size]byte
+	var b bytes.Buffer
+	for round := 0; err == nil && round < rounds && (round-1)*b.Len() < maxBytes; round++ {
+		var state encodedState
+		if state, err = t.draft(copied, pack.KeepZero); err == nil {
+			b.Reset()
+			err = state.draft.Save(ctx, &b)
+		}
+		if sum := sha256.Sum256(b.Bytes()); round == 0 {
+			first = sum
+		} else if err == nil && sum != first {
+			return true
+		}
+	}
+	return false
+}
+
+// decodedCopy returns a copy of the state that has no entries in its Maps.
+func (m *machine[S]) decodedCopy(ctx context.Context) (*S, error) {
+	t, copied := &m.app.state, new(S)
+	state, err := m.encode(pack.OmitZero)
+	if err != nil {
+		return nil, err
+	}
+	if t.coder.own == nil {
+		err = state.draft.Check(ctx, copied)
+	} else {
+		var b bytes.Buffer
+		if err = state.draft.Save(ctx, &b); err == nil {
+			err = t.decode(&b, copied)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return copied, t.tryDerive(copied)
+}

@@ -1,0 +1,61 @@
+package typed_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+type wrappedTime struct{ time.Time }
+
+func TestWrappedTimesAreThoseOfAnEarlierReleaseWhileThatMayVote(t *testing.T) {
+	type plan struct{ Days map[string][]*wrappedTime }
+	app := typed.New[plan]()
+	// It returns the hour in UTC a week after each of the days.
+	add := typed.Command(app, "add", func(s *plan, _ raft.Entry, day wrappedTime) ([]int, error) {
+		var hours []int
+		s.Days["a"] = append(s.Days["a"], &day)
+		for _, day := range s.Days["a"] {
+			hours = append(hours, day.AddDate(0, 0, 7).UTC().Hour())
+		}
+		return hours, nil
+	})
+	defer func(local *time.Location) { time.Local = local }(time.Local)
+	time.Local = must(time.LoadLocation("Europe/Berlin"))
+	day := wrappedTime{time.Date(2027, 3, 25, 9, 0, 0, 0, time.FixedZone("", 3600))}
+
+	// 8c3307c8 leaves the decoding to UnmarshalBinary.
+	var earlier wrappedTime
+	require.NoError(t, earlier.UnmarshalBinary(must(day.MarshalBinary())))
+	require.Equal(t, 7, earlier.AddDate(0, 0, 7).UTC().Hour())
+
+	member := func(upgraded ...raft.PeerID) (fsm.StateMachine, raft.Configuration) {
+		m := app.NewMachine()
+		schema, _ := bridge.GateOf("n1", m)
+		return m, raft.Configuration{Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}},
+			Schemas: []raft.Schema{{Members: upgraded, Data: schema}}}
+	}
+	d := newDirect(t)
+	// configure also adds a member that restores a snapshot, and must then give the same results.
+	configure := func(upgraded ...raft.PeerID) {
+		m, conf := member(upgraded...)
+		d.machines = append(d.machines, m)
+		restored(m, d.machines[0])
+		for _, m := range d.machines {
+			m.(fsm.ConfigurationWatcher).OnConfiguration(conf)
+		}
+	}
+	configure()
+	require.Equal(t, []int{7}, must(add.Do(t.Context(), d, day)))
+	configure("n1")
+	restored(d.machines[0], d.machines[1])
+	require.Equal(t, []int{7, 7}, must(add.Do(t.Context(), d, day)))
+	configure("n1", "n2")
+	require.Equal(t, []int{8, 8, 8}, must(add.Do(t.Context(), d, day)))
+}
