@@ -88,7 +88,7 @@ type HardState struct {
 	Term Term
 	Vote PeerID // empty: no vote in this term
 	// Incarnation is the number of the data directory, see [Incarnation]. It is set with the first
-	// write and never changes.
+	// write, and changes only when the member was rolled back, has moved, or was given up.
 	Incarnation uint64
 	// Lease is for how long this member has promised a leader to vote for nobody else. After a
 	// restart it keeps that promise for the whole time again, because it does not know how much is

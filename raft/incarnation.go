@@ -23,7 +23,7 @@ type Incarnation struct {
 	Number uint64
 }
 
-// Founded reports whether the configuration lists incarnations: the group has had a leader.
+// Founded reports whether the configuration lists incarnations: it has had a leader.
 func (c *Configuration) Founded() bool { return len(c.Incarnations) > 0 }
 
 // Incarnation returns the number that is listed for the voter; 0: none.

@@ -52,7 +52,7 @@ func (c *Core) blockedBy() error {
 	patience = c.blockage.patience.scale(patience)
 	patience += c.slack()
 	switch {
-	case c.stalled(patience):
+	case c.writeStalled(patience):
 		return errDiskStalled
 	case c.applyStalled(patience):
 		return errApplyStalled

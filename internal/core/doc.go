@@ -22,10 +22,11 @@
 //	  apply what is committed        figure2_servers.go:Core.dispatchCommitted
 //	  follow a higher term           figure2_servers.go:Core.Receive
 //	Followers
-//	  time out                       election_timer.go:Core.candidacyDue
+//	  time out                       election_timer.go:Core.tickElection
 //	Candidates
 //	  begin a term, ask for votes    figure2_election.go:Core.campaign
 //	  win with a majority            figure2_election.go:Core.recordVote
+//	  become the leader              figure2_state.go:Core.becomeLeader
 //	Leaders
 //	  send heartbeats                figure2_replication.go:Core.tickLeader
 //	  append commands                figure2_replication.go:Core.takeProposals

@@ -36,7 +36,7 @@ type candidacy struct {
 	since  time.Duration // when the reason arose
 	at     time.Duration // when candidacyDue takes the next step
 
-	asking    bool   // it has asked for pre-votes, and not stopped for a rival since
+	asked     bool   // it has asked for pre-votes, and not stopped for a rival since
 	confirmed bool   // the leader has granted its own pre-vote, so its invitation is not an old one
 	released  uint64 // the leader has released the lease promises up to this round
 }
@@ -93,16 +93,16 @@ func (c *Core) candidacyDue() {
 	switch {
 	case k.reason == leaderInvites: // the leader has abandoned the transfer by now
 		c.dropCandidacy()
-	case c.promisedVote(c.term()+1, k.released):
-		c.plan(k.reason, c.promised.until+c.electionDelay())
+	case c.leaseForbidsVote(c.term()+1, k.released):
+		c.plan(k.reason, c.promise.until+c.electionDelay())
 	case k.reason == noLeader:
-		ask = c.openElection()
+		ask = c.tryBecomePreCandidate()
 	case k.reason == leaderBlocked:
 		f := c.fitness()
 		ask = f == fit || f == readOnly // else it would do no better
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
-		f, age := c.fitness(), c.now-k.since
+		f, age := c.fitness(), c.now-k.since // a lower fitness is better
 		ask = f == fit || f < stalled && age >= c.times.headStart
 		c.plan(k.reason, c.now+max(c.allSlots(), age/2)) // others may begin to suspect it later
 	}
@@ -111,15 +111,17 @@ func (c *Core) candidacyDue() {
 	}
 }
 
-// openElection makes a member without a leader a pre-candidate if its time has come, and reports
-// whether it is to ask for pre-votes.
-func (c *Core) openElection() bool {
+// tryBecomePreCandidate makes a member without a leader a pre-candidate if its time has come, and
+// reports whether it is to ask for pre-votes now. In a group's first election it may instead
+// campaign on the pre-votes of the last round.
+func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
+		// It may not lead, so it tries to make another member do so: stand_in.go, quiescence.go.
 		c.askForStandIn()
 		c.promptVoters()
 		c.setRole(Follower, "", nil)
 		c.lookForIdleVoters()
-		c.awaitElection()
+		c.restartElectionTimer()
 		return false
 	}
 	if c.tail.Seq() > c.tail.WrittenSeq() {
@@ -141,23 +143,23 @@ func (c *Core) openElection() bool {
 	if c.role != PreCandidate {
 		c.ballot.Reset()
 	}
-	c.ballot, c.previousBallot = c.previousBallot, c.ballot
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot // founding.go reports who has not agreed
 	c.setRole(PreCandidate, "", nil)
-	c.awaitElection()
+	c.restartElectionTimer()
 	return true
 }
 
 // What starts and stops it.
 
 // electAfter forgets earlier elections, and plans the first one of a member that was just started,
-// or reset.
+// or has just had its peers reset in a forced recovery.
 func (c *Core) electAfter(wait time.Duration) {
 	c.leaderless = leaderless{}
 	c.plan(noLeader, c.now+wait)
 }
 
-// awaitElection restarts the election timer of a member that knows no leader.
-func (c *Core) awaitElection() {
+// restartElectionTimer restarts the election timer of a member that knows no leader.
+func (c *Core) restartElectionTimer() {
 	if c.leader == "" {
 		c.plan(noLeader, c.now+c.drawTimeout())
 	}
@@ -171,7 +173,7 @@ func (c *Core) replanFor(former raft.PeerID) {
 		c.detector.watch(c.leader)
 		c.dropCandidacy()
 	case former == c.o.ID:
-		c.awaitElection()
+		c.restartElectionTimer()
 	case former != "": // only a leader or a granted vote restarts the election timer (§5.2)
 		c.plan(noLeader, c.detector.lostAt)
 	}
@@ -226,7 +228,7 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	case round < c.support.round: // an old heartbeat; a sleeping leader would not correct it
+	case round < c.support.round: // an old heartbeat in a Host, whose leader may sleep by now
 	case !blocked:
 		c.dropCandidacy()
 	case c.likelyBlocked():
@@ -278,10 +280,10 @@ func (c *Core) askWithin(wait time.Duration) {
 // pauseCandidacy keeps the current round of pre-votes from being won, and puts off the next one. A
 // pre-candidate stays one: the answers still tell it who is missing, and who objects.
 func (c *Core) pauseCandidacy(wait time.Duration) {
-	c.candidacy.asking, c.candidacy.at = false, max(c.candidacy.at, c.now+wait)
+	c.candidacy.asked, c.candidacy.at = false, max(c.candidacy.at, c.now+wait)
 }
 
-// asking reports whether a quorum of pre-votes would make this member campaign.
-func (c *Core) asking() bool {
-	return c.candidacy.asking && (c.role == PreCandidate || c.follows())
+// mayWinPreVote reports whether a quorum of pre-votes would make this member campaign.
+func (c *Core) mayWinPreVote() bool {
+	return c.candidacy.asked && (c.role == PreCandidate || c.follows())
 }

@@ -222,7 +222,8 @@ func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 }
 
 // The order of candidates. Members that campaign at the same moment split the vote, and the best
-// one should win. So each voter has a time slot for asking, in the order of their merit.
+// one should win. So each voter has a time slot for asking, in the order of priority and then of a
+// fixed tie-break.
 
 // jitter draws a time below d.
 func (c *Core) jitter(d time.Duration) time.Duration {
@@ -301,8 +302,8 @@ func (c *Core) priorityDelay() time.Duration {
 
 // rivals is what a member has done about rivals since it last had a leader.
 type rivals struct {
-	outdone []raft.PeerID // the rivals because of which it has asked early; each counts once
-	gaveWay int           // how often it has stopped asking for a rival
+	preempted []raft.PeerID // the rivals because of which it has asked early; each counts once
+	gaveWay   int           // how often it has stopped asking for a rival
 
 	splitBefore raft.Term // the next split vote that is retried early is in this term, or later
 	splits      backoff
@@ -320,16 +321,16 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	case c.role == Candidate || !r.pre:
 	case no == 0:
 		c.giveWay(r.from)
-	case no == goesFirst, r.last.Less(c.tail.Last()) && c.leader == "" && c.mayOutdo(r.from):
-		c.leaderless.outdone = append(c.leaderless.outdone, r.from)
+	case no == goesFirst, r.last.Less(c.tail.Last()) && c.leader == "" && c.mayPreempt(r.from):
+		c.leaderless.preempted = append(c.leaderless.preempted, r.from)
 		c.askWithin(0)
 	}
 }
 
-// mayOutdo reports whether this member may still ask early because of that rival, which it does
+// mayPreempt reports whether this member may still ask early because of that rival, which it does
 // once. Members of other libraries keep to their own timers.
-func (c *Core) mayOutdo(rival raft.PeerID) bool {
-	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.outdone, rival) &&
+func (c *Core) mayPreempt(rival raft.PeerID) bool {
+	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.preempted, rival) &&
 		!c.o.Foreign
 }
 
@@ -340,7 +341,7 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
 		c.leaderless.gaveWay == 0 &&
-		r.term == c.term()+1 && r.last == c.tail.Last() && !r.transfer && c.mayOutdo(r.from) &&
+		r.term == c.term()+1 && r.last == c.tail.Last() && !r.transfer && c.mayPreempt(r.from) &&
 		c.ranking().precedes(c.o.ID, r.from) && c.fitness() == fit && c.priorityDelay() == 0
 }
 
@@ -349,7 +350,7 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 func (c *Core) giveWay(to raft.PeerID) {
 	l, why := &c.leaderless, c.candidacy.reason
 	if why == noReason || why == leaderInvites || l.gaveWay >= maxGiveWays ||
-		c.asking() && !c.ranking().precedes(to, c.o.ID) {
+		c.mayWinPreVote() && !c.ranking().precedes(to, c.o.ID) {
 		return
 	}
 	l.gaveWay++

@@ -202,7 +202,7 @@ func TestSplitVoteIsRetriedSoon(t *testing.T) {
 	d.setRole(PreCandidate, "", nil)
 	d.campaign(false, 0)
 	d.retrySplitVote()
-	d.awaitElection()
+	d.restartElectionTimer()
 	at := d.electionAt()
 	d.retrySplitVote()
 	require.Equal(t, at, d.electionAt())
@@ -361,7 +361,7 @@ func TestBetterMemberGoesFirstOnce(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	line := c.inLine("a", "b", "c")
 	best := line[0]
-	best.awaitElection()
+	best.restartElectionTimer()
 	require.False(t, best.askedBy(line[1]))
 	require.Empty(t, c.inFlight, "a request never starts a campaign by itself")
 	require.Less(t, best.electionAt(), c.now+testElection/50)
@@ -373,7 +373,7 @@ func TestMemberThatHasGivenWayKeepsWaiting(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	line := c.inLine("a", "b", "c")
 	middle := line[1]
-	middle.awaitElection()
+	middle.restartElectionTimer()
 	require.True(t, middle.askedBy(line[0]))
 	require.True(t, middle.askedBy(line[2]))
 	require.Greater(t, middle.electionAt(), c.now+testElection/2)

@@ -94,20 +94,20 @@ func (c *Core) announceAtOnce() {
 
 const (
 	quickRound = 500 * time.Microsecond
-	spareFor   = 2 * quickRound // what one read loses when a member of that quorum fails
+	skipFor    = 2 * quickRound // what one read loses when a member of that quorum fails
 )
 
-// thrift lists the voters that a round for reads leaves out, because the last one did not need
+// bareQuorum lists the voters that a round for reads leaves out, because the last one did not need
 // them.
-type thrift struct {
+type bareQuorum struct {
 	needless []raft.PeerID // the last quorum was complete without these; none if it was not quick
-	spared   []raft.PeerID // these were left out of the oldest round in flight
+	skipped  []raft.PeerID // these were left out of the oldest round in flight
 }
 
 // noteQuorum is called when the answers to a round have just confirmed reads.
 func (c *Core) noteQuorum(round uint64) {
-	t := &c.reads.thrift
-	t.needless, t.spared = t.needless[:0], t.spared[:0]
+	t := &c.reads.bareQuorum
+	t.needless, t.skipped = t.needless[:0], t.skipped[:0]
 	for _, p := range c.leading.peers {
 		if p.AnsweredRound < round && c.now-time.Duration(round) < quickRound {
 			t.needless = append(t.needless, p.ID)
@@ -115,37 +115,37 @@ func (c *Core) noteQuorum(round uint64) {
 	}
 }
 
-// spare decides whether the round that is being sent leaves a voter out. One that waits for a read
-// needs the commit index in it.
-func (c *Core) spare(id raft.PeerID) bool {
+// skipVoter decides whether the round that is being sent leaves a voter out. One that waits for a
+// read needs the commit index in it.
+func (c *Core) skipVoter(id raft.PeerID) bool {
 	r := &c.reads
-	if len(r.inRound) > 0 || !slices.Contains(r.thrift.needless, id) ||
+	if len(r.inRound) > 0 || !slices.Contains(r.bareQuorum.needless, id) ||
 		slices.ContainsFunc(r.waiting, func(w read) bool { return w.from == id }) {
 		return false
 	}
-	r.thrift.spared = append(r.thrift.spared, id)
+	r.bareQuorum.skipped = append(r.bareQuorum.skipped, id)
 	return true
 }
 
-// sparedUntil returns when askSpared is due.
-func (c *Core) sparedUntil() time.Duration {
-	if r := &c.reads; len(r.thrift.spared) > 0 {
-		return time.Duration(r.inRound[0].round) + spareFor
+// skippedUntil returns when askSkippedVoters is due.
+func (c *Core) skippedUntil() time.Duration {
+	if r := &c.reads; len(r.bareQuorum.skipped) > 0 {
+		return time.Duration(r.inRound[0].round) + skipFor
 	}
 	return notDue
 }
 
-func (c *Core) askSpared() {
-	if c.now < c.sparedUntil() {
+func (c *Core) askSkippedVoters() {
+	if c.now < c.skippedUntil() {
 		return
 	}
-	t := &c.reads.thrift
+	t := &c.reads.bareQuorum
 	for _, p := range c.leading.peers {
-		if slices.Contains(t.spared, p.ID) {
+		if slices.Contains(t.skipped, p.ID) {
 			c.sendHeartbeat(p)
 		}
 	}
-	t.spared = t.spared[:0]
+	t.skipped = t.skipped[:0]
 }
 
 // Work that the owner can skip.

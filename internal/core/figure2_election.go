@@ -20,13 +20,14 @@ import (
 //	leaderBlocked    a heartbeat says so              in its slot   it is not stalled or replaying
 //	leaderInvites    TimeoutNow arrives               at once       it is not stalled
 //
-// Without a leader it asks every one to two election timeouts, as in the paper, and at once after
-// its start. Whatever the reason, it waits for the end of a lease that it has promised.
+// The last column uses the levels of [Core.fitness]. Without a leader it asks every one to two
+// election timeouts, as in the paper, and at once after its start. Whatever the reason, it waits
+// for the end of a lease that it has promised.
 //
 // The best member should ask first (priorities.go). So each voter has a time slot, in the order of
-// their merit, and one with a lower priority waits longer. If two ask at once all the same, the
-// worse one stops (fast_failover.go). All of this only delays, so the group gets a leader whichever
-// members are down.
+// priority and then of a fixed tie-break, and one that is not fit waits longer. If two ask at once
+// all the same, the worse one stops (fast_failover.go). All of this only delays, so the group gets
+// a leader whichever members are down.
 //
 // 2. It asks for pre-votes, which change no term and no vote. If it has a leader it keeps
 // following, so a false alarm costs a few messages.
@@ -64,7 +65,7 @@ func (c *Core) electable() bool {
 	switch standsIn := c.mustStandIn(); {
 	case !c.knowsConfiguration(): // it could not count the votes
 		return false
-	case c.foundedElsewhere(): // its log begins with it as the only voter, and goes on elsewhere
+	case c.foundedElsewhere(): // it has lost its disk, and has only the start of the log so far
 		return false
 	case c.lacksState() && !standsIn:
 		return false
@@ -97,13 +98,13 @@ func (c *Core) requestPreVotes() {
 	k := &c.candidacy
 	invariant.Check(c.role == PreCandidate || c.follows() && k.reason != noReason,
 		"a follower asks for pre-votes only for a reason", uint64(c.role))
-	k.asking = true
+	k.asked = true
 	c.ballot.Reset()
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
 		c.sendTerm(id, c.term()+1, &message.RequestVote{
 			Pre: true, Transfer: k.wantedByLeader(), Released: k.released,
-			Last: c.lastBeforeReset(), Addr: addr,
+			Last: c.lastBeforeRecovery(), Addr: addr,
 		})
 	})
 	c.recordVote(c.self(), true)
@@ -115,17 +116,17 @@ func (c *Core) requestPreVotes() {
 //
 // If the leader wants a successor, released is the round up to which it has released leases.
 func (c *Core) campaign(transfer bool, released uint64) {
-	invariant.Check(c.role == PreCandidate && c.electable(), "a candidacy follows a pre-vote",
+	invariant.Check(c.role == PreCandidate && c.electable(), "a campaign follows a pre-vote",
 		uint64(c.role))
-	invariant.Check(!c.promisedVote(c.term()+1, released), "a member that has promised a lease "+
+	invariant.Check(!c.leaseForbidsVote(c.term()+1, released), "a member that has promised a lease "+
 		"does not campaign", uint64(c.term()), released)
 	c.beginTerm(raft.HardState{Term: c.term() + 1, Vote: c.o.ID})
 	c.leaderless.removed = false
 	c.setRole(Candidate, "", nil)
-	c.awaitElection()
-	c.ballot, c.previousBallot = c.previousBallot, c.ballot
+	c.restartElectionTimer()
+	c.ballot, c.previousBallot = c.previousBallot, c.ballot // founding.go needs the pre-votes later
 	c.ballot.Reset()
-	c.selfVote = c.termSeq
+	c.pendingVoteSeq = c.termSeq
 	addr, _ := c.Address(c.o.ID)
 	c.eachVoter(func(id raft.PeerID) {
 		c.sendWhenDurable(id, &message.RequestVote{
@@ -140,7 +141,7 @@ func (c *Core) campaign(transfer bool, released uint64) {
 func (c *Core) challengeLeader() {
 	k := c.candidacy
 	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
-	if unconfirmed || c.promisedVote(c.term()+1, k.released) {
+	if unconfirmed || c.leaseForbidsVote(c.term()+1, k.released) {
 		return
 	}
 	if k.reason == leaderBlocked { // leadership must not go straight back
@@ -167,7 +168,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
-	asking := c.role == PreCandidate || c.asking() || c.awaitsCandidate()
+	expectsPreVotes := c.role == PreCandidate || c.mayWinPreVote() || c.isLeaderlessNeverLeader()
 	c.noteFoundingAnswer(from, b)
 	if b.Pre && b.Granted {
 		c.noteIdleVoter(from)
@@ -175,18 +176,18 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	switch {
 	case c.role == Candidate && !b.Pre && b.Asked == c.term():
 		c.recordReply(from, b)
-	case !asking || !b.Pre || b.Asked != c.term()+1:
+	case !expectsPreVotes || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.follows():
 		// An old answer: this member follows a leader, which would not write to it if it were removed.
 	case b.Removed && c.recoveredWithout() == from:
 		c.leaderless.removed = true // the round goes on, to show whether its side has a majority
 	case b.Removed:
-		// It hardly asks any longer until it hears a leader, which writes to members only. It still votes
-		// when it is asked.
+		// This member now asks only every times.removedPause, until it hears a leader, which writes to
+		// members only. It still votes when it is asked.
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
-		c.awaitElection()
-	case c.awaitsCandidate(): // it has not campaigned
+		c.restartElectionTimer()
+	case c.isLeaderlessNeverLeader(): // it only asked to see who is there: stand_in.go
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.trust(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
@@ -210,7 +211,7 @@ func (c *Core) recordReply(from raft.PeerID, b *message.RequestVoteReply) {
 // recordVote counts one answer of the current round.
 func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	c.ballot.Record(voter, granted)
-	if c.giveUpIfBacked(c.backsCandidacy) {
+	if c.stopIfLeftOutOfRecovery(c.backsCandidacy) {
 		return
 	}
 	if !c.electable() || !c.won() { // a snapshot may just have brought a configuration that bars it
@@ -220,11 +221,11 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	case Follower:
 		c.challengeLeader()
 	case PreCandidate:
-		if c.asking() {
+		if c.mayWinPreVote() {
 			c.campaign(false, 0)
 		}
 	case Candidate:
-		if c.selfVote == 0 {
+		if c.pendingVoteSeq == 0 {
 			c.becomeLeader()
 		}
 	}
@@ -247,12 +248,12 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
 	c.checkUnknownPeer(m)
 	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
-	v := c.voter(r, b.Released)
+	v := c.voteFacts(r, b.Released)
 	no := v.objections(r)
 	switch {
 	case v.ignores(r, no):
 		if no.has(notAVoter) {
-			c.refuse(r.from, "it asks for a vote, but is not a voter of the group")
+			c.dropMessage(r.from, "it asks for a vote, but is not a voter of the group")
 		}
 	case r.pre:
 		c.answerPreVote(r, no)
@@ -268,18 +269,18 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 }
 
-// voter gathers the facts on which the answer to a request depends. Released is the round up to
+// voteFacts gathers the facts on which the answer to a request depends. Released is the round up to
 // which the candidate's leader has released its followers from their lease promises.
-func (c *Core) voter(r *voteRequest, released uint64) voter {
-	v := voter{
+func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
+	v := voteFacts{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
-		leader: c.leader, beforeReset: c.lastBeforeReset(),
-		unknownPeer: !c.acceptsAsVoter(r.from),
-		hearsLeader: c.hearsLeader(),
-		promised:    c.promisedVote(r.term, released),
-		stalled:     c.stalled(c.o.ElectionTimeout),
-		founded:     c.founded(),
-		better:      r.pre && c.goesFirst(r),
+		leader: c.leader, beforeRecovery: c.lastBeforeRecovery(),
+		unknownPeer:  !c.acceptsAsVoter(r.from),
+		hearsLeader:  c.hearsLeader(),
+		leaseForbids: c.leaseForbidsVote(r.term, released),
+		stalled:      c.writeStalled(c.o.ElectionTimeout),
+		founded:      c.founded(),
+		better:       r.pre && c.goesFirst(r),
 	}
 	if l := c.leading; l != nil {
 		v.leads, v.successor = true, l.transfer.to
@@ -304,7 +305,7 @@ func (c *Core) answerVote(r *voteRequest, no objections) {
 	if c.role == PreCandidate {
 		c.setRole(Follower, "", nil)
 	}
-	c.awaitElection()
+	c.restartElectionTimer()
 	vote := &message.RequestVoteReply{Granted: true, Asked: r.term, Blank: c.blank()}
 	c.sendWhenDurable(r.from, vote)
 }

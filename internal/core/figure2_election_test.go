@@ -75,7 +75,7 @@ func TestVotersRefuseWhileTheyHearTheLeader(t *testing.T) {
 func TestPreVoteChangesNothing(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	b := c.member("b")
-	b.awaitElection()
+	b.restartElectionTimer()
 	before := *b.Core
 	b.Receive(c.now, raft.Message{
 		Cluster: "test", Group: "g", From: "c", To: "b", Term: 1,

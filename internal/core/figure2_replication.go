@@ -99,20 +99,20 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 	case 0, raft.EntryCommand:
 	case raft.EntryRestore:
 		if !c.configuration().IsVoter(from) {
-			c.refuse(from, "it wants to replace the state of the group, but has no vote")
+			c.dropMessage(from, "it wants to replace the state of the group, but has no vote")
 			return raft.ErrNotAllowed
 		}
 		if _, err := message.DecodeRestoreChunk(data); err != nil {
-			c.refuse(from, "it sent a chunk of a backup that this member can't decode")
+			c.dropMessage(from, "it sent a chunk of a backup that this member can't decode")
 			return raft.ErrCorrupt
 		}
 	case raft.EntrySession:
 		if _, err := message.DecodeSession(data); err != nil {
-			c.refuse(from, "it sent a command of a session that this member can't decode")
+			c.dropMessage(from, "it sent a command of a session that this member can't decode")
 			return raft.ErrCorrupt
 		}
 	default:
-		c.refuse(from, "it wants to append an entry that only a leader makes")
+		c.dropMessage(from, "it wants to append an entry that only a leader makes")
 		return raft.ErrNotAllowed
 	}
 	return nil
@@ -346,7 +346,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		return
 	}
 	if c.contradicts(from, b) {
-		c.refuse(from, contradiction)
+		c.dropMessage(from, contradiction)
 		return
 	}
 	c.acceptLeader(from, true)

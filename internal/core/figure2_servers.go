@@ -73,7 +73,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 // A candidate whose own vote is not durable yet does not answer: its disk may hang, and it has not
 // asked for any vote, so it must not depose a leader.
 func (c *Core) answerOldTerm(m *raft.Message) {
-	if c.selfVote != 0 {
+	if c.pendingVoteSeq != 0 {
 		return
 	}
 	switch m.Body.(type) {
@@ -117,8 +117,8 @@ func (c *Core) Written(now time.Duration, seq uint64) {
 	c.writes = append(c.writes[:0], c.writes[done:]...)
 	c.tail.Written(seq)
 	c.releaseMessages()
-	if c.selfVote != 0 && c.selfVote <= c.tail.WrittenSeq() {
-		c.selfVote = 0
+	if c.pendingVoteSeq != 0 && c.pendingVoteSeq <= c.tail.WrittenSeq() {
+		c.pendingVoteSeq = 0
 		c.recordVote(c.self(), true)
 	}
 	if c.role == Leader {
@@ -354,7 +354,7 @@ func (c *Core) releaseMessages() {
 				"a vote that is sent is the one on disk", uint64(p.msg.Term))
 		}
 		if _, ok := p.msg.Body.(*message.RequestVote); ok {
-			c.awaitElection() // the voters' time to answer starts now
+			c.restartElectionTimer() // the voters' time to answer starts now
 		}
 		c.emit(p.msg)
 		done++
@@ -367,7 +367,7 @@ func (c *Core) dropHeldMessages() {
 	c.heldMessages = slices.Delete(c.heldMessages, 0, len(c.heldMessages))
 }
 
-// dropVoteRequests drops requests for votes that have not left yet: the candidacy is over.
+// dropVoteRequests drops requests for votes that have not left yet: the campaign is over.
 func (c *Core) dropVoteRequests() {
 	c.heldMessages = slices.DeleteFunc(c.heldMessages, func(p heldMessage) bool {
 		_, ask := p.msg.Body.(*message.RequestVote)

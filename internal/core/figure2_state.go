@@ -32,7 +32,7 @@ type Core struct {
 	roleState
 
 	tail *logmanager.Tail // the log, the term and the vote
-	box  ballotbox.Box    // the commit index
+	box  ballotbox.Box    // the commit index; sofa-jraft calls this the ballot box
 	// verified is the last index at which this member's log is known to agree with that of the
 	// term's leader. A commit index from the leader is believed only up to here (§5.3).
 	verified raft.Index
@@ -105,9 +105,9 @@ func New(
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
 	c := &Core{
-		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.Sender)),
+		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.StartNonce)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
-		lastQuestion: o.Sender,
+		lastQuestion: o.StartNonce,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
 		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // there may be older ones
@@ -178,9 +178,9 @@ type roleState struct {
 	role   Role
 	leader raft.PeerID // empty: not known
 
-	leading  *leadership // nil unless this member leads
-	selfVote uint64      // the write that makes a candidate's own vote durable; 0: none is pending
-	invited  bool        // the last leader asked this candidate, or leader, to take over
+	leading        *leadership // nil unless this member leads
+	pendingVoteSeq uint64      // a candidate's own vote waits for this write; 0: it is durable
+	invited        bool        // the last leader sent this candidate, or leader, a TimeoutNow
 
 	// While a leader is known, this member or another:
 	reads        reads
@@ -188,7 +188,7 @@ type roleState struct {
 
 	// While another member leads:
 	forwards     forward.Sender
-	support      leaderSupport
+	support      leaderSupport // see quiescence.go
 	leaderCommit raft.Index    // the highest commit index in the leader's heartbeats
 	appendCommit raft.Index    // the highest one in its AppendEntries, which may be beyond this log
 	reportAt     time.Duration // when the leader may be sent the next report of metadata
@@ -198,10 +198,10 @@ type roleState struct {
 // leadership is what a member keeps while it leads.
 type leadership struct {
 	since       time.Duration
-	peers       []*follower   // every peer that is sent the log, see renewPeers
+	peers       []*follower   // every peer that is sent the log, see syncFollowers
 	heartbeatAt time.Duration // when the next round of heartbeats is due
 	checkAt     time.Duration // when the next check-quorum is due; reads don't move it
-	round       uint64        // the last heartbeat round sent
+	round       uint64        // the last round of heartbeats, numbered by the time when it began
 	lastProbe   uint32        // the highest number of a probe that was sent to any peer
 	freshness   freshnessRound
 
@@ -213,7 +213,8 @@ type leadership struct {
 	earlierLifeEnd raft.Index
 
 	released uint64 // lease promises for rounds up to this one don't count, see releaseLease
-	former   formerLease
+	// beforeTimeoutChange is the lease of rounds from before the last change of the timeout.
+	beforeTimeoutChange earlierLease
 
 	committedAt  time.Duration // when the commit index last rose
 	waitingSince time.Duration // since when uncommitted entries have waited without any progress
@@ -314,17 +315,15 @@ func (c *Core) becomeLeader() {
 	invited := c.invited
 	c.setRole(Leader, c.o.ID, nil)
 	c.invited = invited
-	c.wasCurrent, c.peerCheck = true, peerCheck{}
-	c.leaderless = leaderless{}
-	c.adjustPatience()
+	c.resetAfterElection()
 	c.beginRound()
-	c.renewPeers()
+	c.syncFollowers()
 	c.leading.checkAt = c.now + c.o.HeartbeatInterval
 	c.box.Lead(c.tail.Last().Index + 1)
 	// The first entry of a term repeats the configuration in force. It commits what earlier terms left
 	// (§5.4.2, §8), and tells every member the membership.
 	first := c.openingConfiguration()
-	c.openSchemas(&first)
+	c.openSchemas(&first) // member_metadata.go, like awaitsSchemas
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(first)})
 	c.leading.awaitsSchemas = c.ownSchema(&first) != "" && c.tentativeFrom() != 0
 }
@@ -334,7 +333,7 @@ func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 
 // What a leader knows of each follower: nextIndex and matchIndex, in [replicator.Progress].
 
-// follower is all that a leader knows of a peer that it sends the log. renewPeers makes and
+// follower is all that a leader knows of a peer that it sends the log. syncFollowers makes and
 // drops these records, so a peer that is added again inherits nothing.
 //
 // What it has forwarded is not here, because that must outlast its membership: see forwarding.go.

@@ -12,27 +12,27 @@ type voteRequest struct {
 	last raft.LogID // of the candidate's log
 
 	pre      bool // it only asks whether it would get a vote in that term (thesis §9.6)
-	transfer bool // its leader wants a successor
+	transfer bool // its leader wants a successor: it hands over, or is blocked
 }
 
-// voter is all that the answer to one request depends on.
-type voter struct {
+// voteFacts is all that the answer to one request depends on.
+type voteFacts struct {
 	// The persistent state of Figure 2.
 	term     raft.Term
 	votedFor raft.PeerID
 	last     raft.LogID
 
-	leader      raft.PeerID // of the term; empty: not known
-	beforeReset raft.LogID  // last, without the entry of a reset that may still be undone
+	leader         raft.PeerID // of the term; empty: not known
+	beforeRecovery raft.LogID  // last, without the entry of a recovery that may be undone
 
-	unknownPeer bool        // the candidate is no voter as far as this member knows
-	hearsLeader bool        // a leader is alive and not blocked; it may be this member
-	leads       bool        // this member is the leader
-	successor   raft.PeerID // the voter to which it hands over, if any
-	promised    bool        // this member has promised a lease that forbids the vote
-	stalled     bool        // a write has been in flight for an election timeout
-	founded     bool        // the group has had a leader
-	better      bool        // this member is about to campaign, and would be the better leader
+	unknownPeer  bool        // the candidate is no voter as far as this member knows
+	hearsLeader  bool        // a leader is alive and not blocked; it may be this member
+	leads        bool        // this member is the leader
+	successor    raft.PeerID // the voter to which it hands over, if any
+	leaseForbids bool        // this member has promised a lease that forbids the vote
+	stalled      bool        // a write has been in flight for an election timeout
+	founded      bool        // the configuration has had a leader; false after a forced recovery
+	better       bool        // this member is about to campaign, and would be the better leader
 }
 
 // objections are the reasons to refuse a request. A request without any is granted.
@@ -75,10 +75,12 @@ const (
 func (o objections) has(one objections) bool { return o&one != 0 }
 
 // objections returns what speaks against a request.
-func (v *voter) objections(r *voteRequest) objections { return v.byThePaper(r) | v.byOurRules(r) }
+func (v *voteFacts) objections(r *voteRequest) objections {
+	return v.byThePaper(r) | v.byOurRules(r)
+}
 
 // byThePaper returns the objections of Figure 2.
-func (v *voter) byThePaper(r *voteRequest) objections {
+func (v *voteFacts) byThePaper(r *voteRequest) objections {
 	switch {
 	case r.term < v.term, r.term == v.term && r.pre: // a pre-vote is for a term that has not begun
 		return staleTerm
@@ -86,15 +88,18 @@ func (v *voter) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
-	case r.last.Less(v.last) && !v.beforeReset.Less(r.last):
+		// §5.4.1. The second half adds nothing while beforeRecovery equals last, as it does except just
+	// after a forced recovery.
+	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}
 	return 0
 }
 
 // byOurRules returns the objections that the extensions add.
-func (v *voter) byOurRules(r *voteRequest) (no objections) {
-	// A follower takes the candidate's word that the leader wants a successor. The leader knows.
+func (v *voteFacts) byOurRules(r *voteRequest) (no objections) {
+	// A follower takes the candidate's word that the leader wants a successor, because it hands over
+	// or is blocked. The leader itself knows.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)
 	if v.unknownPeer {
 		no |= notAVoter
@@ -102,7 +107,7 @@ func (v *voter) byOurRules(r *voteRequest) (no objections) {
 	if v.hearsLeader && r.term > v.term && !invited {
 		no |= leaderIsHeard
 	}
-	if v.promised && !v.repeats(r) {
+	if v.leaseForbids && !v.repeats(r) {
 		no |= leasePromised
 	}
 	if v.stalled && r.pre {
@@ -119,13 +124,13 @@ func (v *voter) byOurRules(r *voteRequest) (no objections) {
 
 // repeats reports whether the candidate asks for a vote that it was given, and that still matters.
 // The answer may have been lost.
-func (v *voter) repeats(r *voteRequest) bool {
+func (v *voteFacts) repeats(r *voteRequest) bool {
 	return !r.pre && r.term == v.term && v.votedFor == r.from &&
 		(v.leader == "" || v.leader == r.from)
 }
 
 // ignores reports whether a request is refused in silence, without a look at its term.
-func (v *voter) ignores(r *voteRequest, no objections) bool {
+func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
 	if r.pre { // in a group's first election, a refusal says that the group has begun already
 		return no == goesFirst || no == diskStalled && !v.founded
 	}

@@ -92,8 +92,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 // several elections.
 const resetPatience = 10
 
-// lastBeforeReset returns the last entry of the log, leaving out resets that may still be undone.
-func (c *Core) lastBeforeReset() raft.LogID {
+// lastBeforeRecovery returns the last entry of the log, leaving out forced recoveries that may
+// still be undone. Without one it is simply the last entry.
+func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
 		return last
@@ -173,12 +174,12 @@ func (c *Core) tellRecovery(m *raft.Message) {
 
 func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	if !c.configuration().IsVoter(m.From) {
-		c.refuse(m.From, "it says that the group was recovered, but is not a voter of the group")
+		c.dropMessage(m.From, "it says that the group was recovered, but is not a voter of the group")
 		return
 	}
 	c.leaderless.recovery = recoveryNews{m.From, entry, m.Envelope.Member, c.now}
 	if c.role == Leader {
-		c.giveUpIfBacked(func(id raft.PeerID) bool {
+		c.stopIfLeftOutOfRecovery(func(id raft.PeerID) bool {
 			p := c.peer(id)
 			return id == c.o.ID || p != nil && p.Match > c.leading.inherited
 		})
@@ -214,10 +215,11 @@ func (c *Core) leftOutBy() raft.PeerID {
 	return c.recoveredWithout()
 }
 
-// giveUpIfBacked stops this member if it has missed a recovery, and a quorum wants it to lead all
-// the same. It reports whether that is so. A candidate that the recovered group has named only
-// stays where it is: its vote may be needed there.
-func (c *Core) giveUpIfBacked(backs func(raft.PeerID) bool) bool {
+// stopIfLeftOutOfRecovery stops this member for good if it has missed a forced recovery, and a
+// quorum of its old voters would let it lead all the same. It reports whether that is so. A
+// candidate that the recovered group has named only stays where it is: its vote may be needed
+// there.
+func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }
 	if teller == "" || !ballotbox.Agreed(c.configuration(), other) {

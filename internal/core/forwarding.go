@@ -49,7 +49,7 @@ func (c *Core) enqueue(p *Proposal) error {
 
 func (c *Core) leaderLink() forward.Link {
 	return forward.Link{
-		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.Sender, Limits: &c.o.Replication,
+		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.StartNonce, Limits: &c.o.Replication,
 		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone(),
 	}
 }
@@ -90,7 +90,7 @@ func (c *Core) onProposeReply(from raft.PeerID, r *message.ProposeReply) {
 	again, err := c.forwards.Receive(&link, r, c.placeForwarded)
 	c.pendingBytes = c.forwards.Bytes()
 	if err != nil {
-		c.refuse(from, err.Error())
+		c.dropMessage(from, err.Error())
 	} else if again != nil {
 		c.send(from, again)
 	}
@@ -114,7 +114,7 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 			c.becomeFollower(c.term(), "", err)
 		}
 	case err != nil:
-		c.refuse(from, err.Error())
+		c.dropMessage(from, err.Error())
 	case reply != nil:
 		c.send(from, reply)
 	}
@@ -257,7 +257,7 @@ func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.ti
 func (c *Core) requestDeadline() time.Duration {
 	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
 	if len(c.reads.inRound) > 0 {
-		at = min(at, c.nextRoundAt(), c.sparedUntil())
+		at = min(at, c.nextRoundAt(), c.skippedUntil())
 	}
 	if c.forwards.InFlight() > 0 {
 		link := c.leaderLink()

@@ -378,7 +378,7 @@ func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
 	var senders []uint64
 	for range 1100 {
 		b.restart()
-		senders = append(senders, b.o.Sender)
+		senders = append(senders, b.o.StartNonce)
 		c.pass(2 * testHeartbeat)
 		b.placed = nil
 		b.propose("x")

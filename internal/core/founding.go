@@ -37,7 +37,8 @@ type founding struct {
 func (c *Core) newFounding() founding { return founding{majorityAt: c.majorityDue()} }
 
 // founded reports whether the configuration in force has had a leader. One that was given to the
-// member, as first peers, by an import or by a reset, has not.
+// member, as first peers, by an import or by a forced recovery, has not: the next election then
+// counts as a first one.
 func (c *Core) founded() bool { return c.configuration().Founded() }
 
 // majorityDue returns when a majority may elect the first leader if it agrees from now on.
@@ -74,7 +75,7 @@ func (c *Core) endFoundingRound() bool {
 		c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())
 		return false
 	}
-	return c.asking() && c.majoritySuffices()
+	return c.mayWinPreVote() && c.majoritySuffices()
 }
 
 // noteWentFirst is called when this member gives way to a rival.

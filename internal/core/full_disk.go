@@ -15,6 +15,9 @@ import (
 // keeps a leader, which serves reads even if all disks are full. It takes commands again once there
 // is space.
 //
+// A member on a shared log does the same when too many of its entries can't be compacted: see the
+// backlog, in the second half of this file.
+//
 // Without this a failed write would stop the member, and since all members store the same log, all
 // of them would stop at about the same time.
 //

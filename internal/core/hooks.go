@@ -16,8 +16,8 @@ import (
 // start, around each message, with each heartbeat, and at the end of each turn. The order of the
 // calls within a hook matters.
 //
-// Elections and the log have no hooks. There an extension changes a condition on which safety
-// depends, such as whose vote counts, so the call stands in the decision itself.
+// The decisions of elections and of the log have no hooks. There an extension changes a condition
+// on which safety depends, such as whose vote counts, so the call stands in the decision itself.
 
 // extensions is the state that the extensions keep whatever the role. What they keep for one role
 // is in roleState, leadership and follower.
@@ -34,12 +34,12 @@ type extensions struct {
 	blockage    blockage
 
 	// lease_reads.go
-	promised     leasePromise // to a leader
-	leaseSeq     uint64       // the write that makes the promise durable
-	leaseHeld    bool         // work that only the leader may do wants a lease, see [Core.HoldLease]
-	leaseInUse   bool         // such work is running
-	fresh        Fresh
-	lastReadable Readable // what the last Take returned
+	promise        leasePromise // to a leader
+	leaseSeq       uint64       // the write that makes the promise durable
+	workWantsLease bool         // work that only the leader may do needs a lease
+	workRuns       bool         // such work is running
+	fresh          Fresh
+	lastReadable   Readable // what the last Take returned
 
 	// wall_clock.go
 	wall   clock.Wall
@@ -106,7 +106,7 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	o, now, tail := &c.o, c.now, c.tail
 	c.extensions = extensions{
 		times: newTimes(o), baseLost: o.losesConfiguration(s, c.snapshot), room: newRoom(),
-		promised: rememberedPromise(now, s.HardState),
+		promise: rememberedPromise(now, s.HardState),
 	}
 	c.recallLives(s.Configurations)
 	c.box.Learn(c.earlierLifeEnd()) // the end of an earlier life is always committed
@@ -130,6 +130,13 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	self := raft.Description{ID: o.ID, Version: o.Version, Labels: o.Labels}
 	c.metadata = metadata.NewOwn(self, verifyFrom)
 	return nil
+}
+
+// resetAfterElection makes a new leader forget what it has kept while it looked for one.
+func (c *Core) resetAfterElection() {
+	c.wasCurrent, c.peerCheck = true, peerCheck{}
+	c.leaderless = leaderless{}
+	c.adjustPatience()
 }
 
 // afterTick runs the timers other than those for elections and heartbeats.
@@ -186,7 +193,7 @@ func (c *Core) afterEntriesLeave() {
 // extendOutput adds the lease and the state of the disk to the output. It reports whether
 // Output.Readable has changed since the last Take.
 func (c *Core) extendOutput() bool {
-	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.Steady()}
+	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.OffsetSinceJump()}
 	readableChanged := c.out.Readable != c.lastReadable
 	c.lastReadable = c.out.Readable
 	c.wasMember = c.wasMember || c.isMember()

@@ -14,21 +14,26 @@ import (
 // Without a lease, every linearizable read waits for a round of heartbeats.
 //
 // A lease changes one decision of the paper: a voter that has promised it neither votes nor
-// campaigns until the promise ends ([Core.promisedVote]).
+// campaigns until the promise ends ([Core.leaseForbidsVote]).
 //
 //   - With each round of heartbeats, the leader asks its followers to vote for nobody else for one
 //     election timeout. A follower that promises this keeps its promise whatever happens to the
 //     leader or to the stream from it, and also after its own restart.
 //   - The lease counts from the start of the last round that a quorum has answered with that
-//     promise. It lasts an election timeout, less the share that clocks may be wrong by
-//     ([Core.leaseEnd]).
+//     promise. (The number of a round is the time when it began.) It lasts an election timeout,
+//     less the share that clocks may be wrong by ([Core.leaseEnd]).
 //   - A leader that wants a successor releases its followers: it names its last round, and from
 //     then on that round and earlier ones give no lease. The successor passes the number on to the
 //     voters.
 //
-// The core only computes when the lease ends, and publishes that as [Readable]. Each read compares
-// it with the clock in the caller's goroutine: see Readable.Lease in internal/member/readable.go. A
-// read that finds no lease there comes to [Core.LeaseRead].
+// The core only computes when the lease ends, and publishes that in Output.Readable. A lease read
+// is decided in one of two places:
+//
+//   - On the leader, in the caller's goroutine. Replica.AwaitFresh in
+//     internal/engine/replica/read.go has member.Readable.Lease compare the end with the clock, and
+//     then waits until the commit index is applied. If there is no lease, the read comes to
+//     [Core.ReadAfterLeaseMiss].
+//   - For a follower, which always comes there, the leader compares in onReadIndex.
 //
 // Without a lease, voters drop a leader as soon as the stream from it breaks. So a lease makes
 // failover slower, and it is asked for only where something needs it. Docs:
@@ -36,24 +41,24 @@ import (
 
 // The leader's side.
 
-// leaseEnd returns the time before which no other member can lead; 0: there is no lease. It decides
-// every lease read: on the leader through [Readable], and for a follower in onReadIndex.
+// leaseEnd returns the time before which no other member can lead; 0: there is no lease. Every
+// lease read is compared with it.
 func (c *Core) leaseEnd() time.Duration {
 	l := c.leading
 	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.lacksState() {
 		return 0
 	}
-	began, promised := uint64(c.now), c.o.ElectionTimeout
+	began, promiseLength := uint64(c.now), c.o.ElectionTimeout
 	if !c.alone() {
 		began = min(began, c.leasedRound())
 		if began <= l.released {
 			return 0
 		}
-		if began <= l.former.round {
-			promised = l.former.length
+		if began <= l.beforeTimeoutChange.round {
+			promiseLength = l.beforeTimeoutChange.length
 		}
 	}
-	length := time.Duration(float64(promised) * (1 - c.o.ClockDrift))
+	length := time.Duration(float64(promiseLength) * (1 - c.o.ClockDrift))
 	return time.Duration(began) + length
 }
 
@@ -63,23 +68,24 @@ func (c *Core) leasedRound() uint64 {
 }
 
 // leaseWanted returns the lease that the leader asks its followers for; 0: none. It asks for none
-// while it wants a successor.
+// while it wants a successor: when it is blocked, and once a transfer has told the leader's work to
+// end, or has sent TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
-	if !c.o.LeaseReads && !c.leaseHeld || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
+	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
 		return 0
 	}
 	return c.o.ElectionTimeout
 }
 
-// HoldLease tells a member about work that only the leader may do. Wanted: such work needs a lease,
-// even if Options.LeaseReads is off. Working: some of it is running now.
-func (c *Core) HoldLease(now time.Duration, wanted, working bool) {
+// SetLeaderWork tells a member about work that only the leader may do. Wanted: such work needs a
+// lease, even if Options.LeaseReads is off. Working: some of it is running now.
+func (c *Core) SetLeaderWork(now time.Duration, wanted, working bool) {
 	c.advance(now)
-	if wanted && !c.leaseHeld && c.leading != nil {
+	if wanted && !c.workWantsLease && c.leading != nil {
 		c.leading.heartbeatAt = now // ask at once
 	}
-	c.leaseHeld, c.leaseInUse = wanted, working
+	c.workWantsLease, c.workRuns = wanted, working
 }
 
 // releaseLease gives up the lease, and returns the round up to which followers are released.
@@ -92,7 +98,7 @@ func (c *Core) releaseLease() uint64 {
 // lease, which must end before that of the next leader begins. It gives up the lease, which tells
 // the work to end. Commands wait meanwhile, so the wait takes half an election timeout at most.
 func (c *Core) awaitEndOfWork(t *transfer) bool {
-	if !c.leaseInUse || t.askedAt != 0 {
+	if !c.workRuns || t.askedAt != 0 {
 		return false
 	}
 	if t.releasedAt == 0 {
@@ -102,10 +108,10 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 	return c.now-t.releasedAt < c.times.endOfWork
 }
 
-// formerLease is the length of the lease for rounds that began before the election timeout last
+// earlierLease is the length of the lease for rounds that began before the election timeout last
 // changed. A reply does not say which length it promises, and a round may be repeated with the new
 // length. So the shortest one counts.
-type formerLease struct {
+type earlierLease struct {
 	round  uint64 // the last such round
 	length time.Duration
 }
@@ -113,18 +119,19 @@ type formerLease struct {
 // changeLease is called before a leader's election timeout changes.
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
-	if l.former.round == 0 || c.leasedRound() > l.former.round {
-		l.released = max(l.released, l.former.round) // their length is forgotten now
+	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
+		l.released = max(l.released, l.beforeTimeoutChange.round) // their length is forgotten now
 	} else {
-		length = min(length, l.former.length)
+		length = min(length, l.beforeTimeoutChange.length)
 	}
-	l.former = formerLease{l.round, length}
+	l.beforeTimeoutChange = earlierLease{l.round, length}
 }
 
 // roundInterval returns the time until the next round. A longer promise counts only once it is
 // durable, so a second round must ask for it before the former lease ends.
 func (c *Core) roundInterval() time.Duration {
-	if f := c.leading.former; f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
+	f := c.leading.beforeTimeoutChange
+	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
 		return min(c.o.HeartbeatInterval, f.length/10)
 	}
 	if c.relaxed() {
@@ -143,9 +150,9 @@ type leasePromise struct {
 	term  raft.Term
 	round uint64 // the last round of heartbeats with which it was given
 	until time.Duration
-	// forgottenUntil is how long a promise may last that was given before this member started. Its
-	// round is not known, so it can't be released.
-	forgottenUntil time.Duration
+	// preRestartUntil is how long a promise may last that was given before this member started. Its
+	// round is not known, so it can't be released, and binds until then.
+	preRestartUntil time.Duration
 	// longestUntil is when the last promise ends that was as long as the hard state says.
 	longestUntil time.Duration
 }
@@ -154,7 +161,7 @@ type leasePromise struct {
 // the promise was given, so it counts from now.
 func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	until := now + min(max(hard.Lease, 0), maxLease)
-	return leasePromise{term: hard.Term, until: until, forgottenUntil: until, longestUntil: until}
+	return leasePromise{term: hard.Term, until: until, preRestartUntil: until, longestUntil: until}
 }
 
 // promiseLease promises the lease that a heartbeat asks for, and reports whether the promise is
@@ -164,7 +171,7 @@ func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	if b.Lease <= 0 || b.Lease > maxLease {
 		return false
 	}
-	if p := &c.promised; p.term == c.term() {
+	if p := &c.promise; p.term == c.term() {
 		p.round, p.until = max(p.round, b.Round), max(p.until, c.now+b.Lease)
 	} else { // the earlier leader's lease is over, or this one could not have been elected
 		*p = leasePromise{term: c.term(), round: b.Round, until: c.now + b.Lease}
@@ -174,7 +181,7 @@ func (c *Core) promiseLease(b *message.Heartbeat) bool {
 		c.leaseSeq = c.tail.Seq()
 	}
 	if c.tail.HardState().Lease == b.Lease {
-		c.promised.longestUntil = c.now + b.Lease
+		c.promise.longestUntil = c.now + b.Lease
 	}
 	return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()
 }
@@ -186,13 +193,13 @@ func (c *Core) shortenLeaseAt() time.Duration {
 	if c.tail.HardState().Lease <= c.o.ElectionTimeout {
 		return never
 	}
-	return max(c.promised.longestUntil, c.now)
+	return max(c.promise.longestUntil, c.now)
 }
 
 // shortenLease lowers the lease in the hard state when that is due. It still covers what is left of
 // the shorter promises.
 func (c *Core) shortenLease() {
-	if p := &c.promised; c.now >= c.shortenLeaseAt() {
+	if p := &c.promise; c.now >= c.shortenLeaseAt() {
 		c.tail.SetLease(max(p.until-c.now, c.o.ElectionTimeout))
 		p.longestUntil = p.until
 	}
@@ -200,24 +207,28 @@ func (c *Core) shortenLease() {
 
 // outstandingLease returns what a new hard state must say about the lease.
 func (c *Core) outstandingLease() time.Duration {
-	if c.now < c.promised.until {
+	if c.now < c.promise.until {
 		return c.tail.HardState().Lease
 	}
 	return 0
 }
 
-// promisedVote reports whether a lease promise forbids this member to vote or campaign in the given
-// term. Released is the round up to which the leader of the term before has released its followers;
-// 0: it has not.
-func (c *Core) promisedVote(term raft.Term, released uint64) bool {
-	p := &c.promised
+// leaseForbidsVote reports whether a lease promise forbids this member to vote or campaign in the
+// given term. Released is the round up to which the leader of the term before has released its
+// followers; 0: it has not.
+func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
+	p := &c.promise
 	if c.now >= p.until {
 		return false
 	}
 	if released != 0 && p.term+1 < term { // another leader came after the one that has the promise
 		return false
 	}
-	return p.term+1 != term || p.round > released || c.now < p.forgottenUntil
+	// The promise still runs. It does not bind if its own leader has released it: the vote is for the
+	// very next term, the release covers the round of the promise, and no promise from before a
+	// restart, whose round is not known, is left.
+	isReleased := p.term+1 == term && p.round <= released && c.now >= p.preRestartUntil
+	return !isReleased
 }
 
 // Reads of bounded staleness.
@@ -238,7 +249,7 @@ type Fresh struct {
 // learnFresh keeps the newest of what is known. Nothing holds that was measured before the clocks
 // last disagreed. The index may fall: after [Core.ResetPeers] the log may be shorter.
 func (c *Core) learnFresh(f Fresh) {
-	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.SteadySince() {
+	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.LastJump() {
 		c.fresh = f
 	}
 }
@@ -246,13 +257,13 @@ func (c *Core) learnFresh(f Fresh) {
 // clockReading returns the present time for [message.HeartbeatReply]. It is offset by a number that
 // is new with each start, so a time that the leader returns from before a restart is not taken for
 // a recent one.
-func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.Sender }
+func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.StartNonce }
 
 // learnFreshness takes a clock reading of this member that the leader has returned, with the commit
 // index that belongs to it.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
-		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.Sender), f.Index})
+		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.StartNonce), f.Index})
 	}
 }
 
@@ -271,7 +282,7 @@ func (c *Core) beginFreshnessRound() {
 	}
 	l.freshness = freshnessRound{l.round, c.box.Commit()}
 	for _, p := range l.peers {
-		p.Inquiry = p.Clock
+		p.Inquiry = p.Clock // the follower's last clock reading before this round
 	}
 }
 

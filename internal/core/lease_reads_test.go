@@ -46,10 +46,10 @@ func TestNoLeaseWithoutTheOption(t *testing.T) {
 	c.pass(3 * testHeartbeat)
 	require.Zero(t, a.leaseEnd())
 	require.Zero(t, c.member("b").hard.Lease)
-	a.HoldLease(c.now, true, false)
+	a.SetLeaderWork(c.now, true, false)
 	c.pass(3 * testHeartbeat)
 	require.Equal(t, c.now+testLease, a.leaseEnd())
-	a.HoldLease(c.now, false, false)
+	a.SetLeaderWork(c.now, false, false)
 	require.Zero(t, a.leaseEnd())
 }
 
@@ -129,14 +129,14 @@ func TestTransferReleasesTheLeaseAtOnce(t *testing.T) {
 func TestTransferWaitsForTheLeadersWork(t *testing.T) {
 	for _, ends := range []bool{true, false} {
 		c, a := leased(t)
-		a.HoldLease(c.now, true, true)
+		a.SetLeaderWork(c.now, true, true)
 		a.Transfer(c.now, 1, "b")
 		c.settle()
 		require.Zero(t, a.leaseEnd(), "the work is told to end")
 		c.pass(2 * testHeartbeat)
 		require.Equal(t, Leader, a.role)
 		if ends {
-			a.HoldLease(c.now, true, false)
+			a.SetLeaderWork(c.now, true, false)
 			c.settle()
 		} else {
 			c.pass(testElection / 2)
@@ -329,7 +329,7 @@ func TestStoredLeaseFallsOnceTheLongPromisesHaveEnded(t *testing.T) {
 			for range (long + testElection) / testHeartbeat {
 				c.pass(testHeartbeat)
 				for _, m := range c.members {
-					require.GreaterOrEqual(t, c.now+m.hard.Lease, m.promised.until, m.id)
+					require.GreaterOrEqual(t, c.now+m.hard.Lease, m.promise.until, m.id)
 				}
 			}
 			for _, m := range c.members {

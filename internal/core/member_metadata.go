@@ -46,7 +46,7 @@ func (c *Core) onReport(from raft.PeerID, b *message.Report) {
 		return
 	}
 	if (raft.Description{ID: from, Labels: b.Labels}).Validate() != nil {
-		c.refuse(from, "it describes itself with invalid labels")
+		c.dropMessage(from, "it describes itself with invalid labels")
 		return
 	}
 	newest := p.report == nil || p.report.Round <= b.Round

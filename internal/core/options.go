@@ -60,8 +60,10 @@ type Options struct {
 	LeaseReads bool    // ask followers for a lease, so that reads need no message: lease_reads.go
 	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
 
-	Seed   uint64 // of the election jitter
-	Sender uint64 // drawn anew at each start; marks the commands that this process forwards
+	Seed uint64 // of the election jitter
+	// StartNonce is a random number that is drawn anew at each start. It tells the commands, questions
+	// and clock readings of this process from those of an earlier one.
+	StartNonce uint64
 
 	Replication replicator.Limits
 

@@ -7,6 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// This file has [Output], which is all that a member can ask its owner for, and the types in it. A
+// [Proposal] is an input, and stands here beside its answer.
+
 // Proposal is a command that a user of this member wants in the log.
 type Proposal struct {
 	ID         uint64         // chosen by the caller, unique while the proposal is undecided

@@ -121,7 +121,7 @@ func (c *Core) beginChange(ch *Change) error {
 			c.forgetLeaver(p.ID)
 		}
 	}
-	c.renewPeers()
+	c.syncFollowers()
 	return nil
 }
 
@@ -185,7 +185,7 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 	})
 	if len(ch.ids) == 0 && !ch.appended {
 		c.leading.change = nil
-		c.renewPeers()
+		c.syncFollowers()
 	}
 }
 
@@ -222,7 +222,7 @@ func (c *Core) advanceChange() {
 			ready, err := c.prepareVoters(ch)
 			if err != nil {
 				c.endChange(Changed{Err: err})
-				c.renewPeers()
+				c.syncFollowers()
 			}
 			if ready {
 				ch.appended = true
@@ -363,7 +363,7 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 		}
 	}
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
-	c.renewPeers()
+	c.syncFollowers()
 	// A smaller quorum may have committed more already. That is counted once the entry is written.
 }
 
@@ -384,10 +384,10 @@ func (c *Core) answerChange(ch *change, result Changed) {
 
 // The peers that a leader sends the log.
 
-// renewPeers keeps a record of every peer that is sent the log: members, joiners and leavers. A
+// syncFollowers keeps a record of every peer that is sent the log: members, joiners and leavers. A
 // new peer is sent a heartbeat before anything else. If it waits to be added it knows no member,
 // and can answer only because the heartbeat has the address of this leader.
-func (c *Core) renewPeers() {
+func (c *Core) syncFollowers() {
 	l := c.leading
 	old := l.peers
 	l.peers = nil
@@ -444,7 +444,7 @@ func (c *Core) releaseLeavers() {
 	c.leading.leavers = slices.DeleteFunc(c.leading.leavers,
 		func(l leaver) bool { return c.now >= l.until })
 	if len(c.leading.leavers) < before {
-		c.renewPeers()
+		c.syncFollowers()
 	}
 }
 

@@ -996,7 +996,7 @@ func TestLateNewsOfARemovalDoesNotStopAVoter(t *testing.T) {
 	b.StreamBroken(c.now, "a")
 	c.lose = only[*message.RequestVoteReply]
 	c.passBy(testHeartbeat/2, testHeartbeat/10)
-	require.True(t, b.candidacy.asking)
+	require.True(t, b.candidacy.asked)
 	b.Receive(c.now, news)
 	require.Equal(t, raft.PeerID("a"), b.leader, "a follower has not been removed")
 	require.False(t, b.Status().Removed)

@@ -16,12 +16,12 @@ import (
 
 // reads are linearizable reads that wait for an index (thesis §6.4). A leader confirms that it
 // still leads with a round of heartbeats that begins after the read came. A follower asks its
-// leader for the index. Rounds and questions are pipelined, see forwarding.go.
+// leader for the index. Rounds and questions are pipelined, see forward/pipeline.go.
 type reads struct {
 	// On a leader:
-	waiting []read // reads that wait for the next round of heartbeats
-	inRound []read // reads whose round was sent, oldest round first
-	thrift  thrift
+	waiting    []read // reads that wait for the next round of heartbeats
+	inRound    []read // reads whose round was sent, oldest round first
+	bareQuorum bareQuorum
 
 	// On a follower. The two are kept apart, so that no read depends on clocks unless it says so.
 	byQuorum, byLease questions
@@ -42,9 +42,10 @@ func (c *Core) Read(now time.Duration, id uint64) {
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// LeaseRead is [Core.Read] for a read that may depend on a lease, and has found none in [Readable].
-// If another member leads and has a lease, it answers without asking a quorum.
-func (c *Core) LeaseRead(now time.Duration, id uint64) {
+// ReadAfterLeaseMiss is [Core.Read] for a lease read that has found no lease in [Readable]. On a
+// leader it is the same as Read. A follower asks its leader, which answers without a round of
+// heartbeats if it has a lease.
+func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
 	if c.understands(c.leader, envelope.Revision1) {
 		c.addRead(id, &c.reads.byLease)
@@ -80,7 +81,7 @@ func (c *Core) startReads() {
 	if c.now >= c.nextRoundAt() {
 		c.sendReadRound()
 	}
-	c.askSpared()
+	c.askSkippedVoters() // see fast_paths.go
 	c.ask(&c.reads.byQuorum, false)
 	c.ask(&c.reads.byLease, true)
 }
@@ -127,7 +128,7 @@ func (c *Core) sendReadRound() {
 	c.beginRound()
 	l.heartbeatAt = regular
 	for _, p := range l.peers {
-		if conf.IsVoter(p.ID) && !c.spare(p.ID) {
+		if conf.IsVoter(p.ID) && !c.skipVoter(p.ID) {
 			c.sendHeartbeat(p)
 		}
 	}
@@ -186,7 +187,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		slices.ContainsFunc(c.reads.inRound, asked) {
 		return
 	}
-	if b.Lease && c.now < c.leaseEnd() { // the clock was read after the question was sent
+	if b.Lease && c.now < c.leaseEnd() { // now is after the follower's read began
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
 		return
 	}
@@ -265,7 +266,7 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 		case b.Refused:
 			c.setRole(Follower, "", nil) // it no longer leads this term, so nobody does
 		case c.contradictsReadIndex(b.Index):
-			c.refuse(from, contradiction)
+			c.dropMessage(from, contradiction)
 		default:
 			c.settleQuestions(q, at, b.Index)
 		}

@@ -17,7 +17,7 @@ func TestAnswerSettlesEarlierReadsOfItsKindOnly(t *testing.T) {
 	b := c.member("b")
 	c.pass(3 * testHeartbeat)
 	held := intercept[*message.ReadIndexReply](c)
-	for id, read := range []func(time.Duration, uint64){b.Read, b.Read, b.Read, b.LeaseRead} {
+	for id, read := range []func(time.Duration, uint64){b.Read, b.Read, b.Read, b.ReadAfterLeaseMiss} {
 		read(c.now, uint64(id))
 		c.passBy(forward.MinPause, forward.MinPause)
 	}

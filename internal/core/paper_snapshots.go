@@ -194,7 +194,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		return
 	}
 	if c.contradicts(from, &message.AppendEntries{Prev: m.Last}) {
-		c.refuse(from, contradiction)
+		c.dropMessage(from, contradiction)
 		return
 	}
 	c.acceptLeader(from, false)
@@ -210,7 +210,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	// The install waits until the term is durable, for the same reason as entries to be applied (see
 	// dispatchCommitted). It also waits for a disk that hangs: after each install the leader sends
 	// more entries, and all of them would pile up here. The leader will name the snapshot again.
-	if c.termDurable() && !c.stalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
+	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
 		install := c.installing

@@ -144,7 +144,7 @@ func (c *Core) fitness() fitness {
 	switch {
 	case !c.electable():
 		return barred
-	case c.stalled(c.times.diskStall) || c.applyStalled(c.times.applyStall):
+	case c.writeStalled(c.times.diskStall) || c.applyStalled(c.times.applyStall):
 		return stalled
 	case c.takesNoCommands():
 		return readOnly
@@ -195,9 +195,9 @@ func (c *Core) advanceApplyTarget() {
 	}
 }
 
-// stalled reports whether the oldest write has been in flight for at least d, or the whole Host is
-// stalled.
-func (c *Core) stalled(d time.Duration) bool {
+// writeStalled reports whether the oldest write has been in flight for at least d, or the whole
+// Host is stalled.
+func (c *Core) writeStalled(d time.Duration) bool {
 	if c.hosted.stalled {
 		return true
 	}

@@ -491,7 +491,8 @@ func (c *Core) needsRounds() bool {
 // busyLeading reports whether this leader does something that needs frequent rounds.
 func (c *Core) busyLeading() bool {
 	l := c.leading
-	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.leaseHeld || c.blocked()
+	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.workWantsLease ||
+		c.blocked()
 }
 
 // groupNeedsRounds reports whether this leader is about to change the configuration or its

@@ -159,7 +159,7 @@ func TestNothingButLivenessDependsOnHostHeartbeats(t *testing.T) {
 	h.drop = func(m *raft.Message) bool { return m.Group != liveness.Group }
 
 	h.turn(leader).propose("x")
-	leader.LeaseRead(h.now, 1)
+	leader.ReadAfterLeaseMiss(h.now, 1)
 	leader.pump()
 	require.Less(t, leader.leaseEnd(), h.now)
 	h.run(testElection)
@@ -355,7 +355,7 @@ func TestGroupSleepsDuringAnUpgrade(t *testing.T) {
 func TestLeaseHolderStaysAwake(t *testing.T) {
 	h := newHosts(t, nil)
 	leader, _ := h.roles()
-	h.turn(leader).HoldLease(h.now, true, true)
+	h.turn(leader).SetLeaderWork(h.now, true, true)
 	h.run(5 * testElection)
 	require.Greater(t, leader.leaseEnd(), h.now+testElection/2)
 }

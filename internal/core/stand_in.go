@@ -65,10 +65,10 @@ func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().lastRank()) * c.o.ElectionTimeout
 }
 
-// awaitsCandidate reports whether this member has no leader, and only the priority NeverLeader
-// keeps it from campaigning. A voter that has diverged does not offer its state unasked. Members of
-// other libraries have their own timers, so their silence says nothing.
-func (c *Core) awaitsCandidate() bool {
+// isLeaderlessNeverLeader reports whether this member has no leader, and only the priority
+// NeverLeader keeps it from campaigning. A voter that has diverged does not offer its state
+// unasked. Members of other libraries have their own timers, so their silence says nothing.
+func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
 	return self.Priority == raft.NeverLeader && c.role == Follower && c.leader == "" && c.founded() &&
@@ -78,7 +78,7 @@ func (c *Core) awaitsCandidate() bool {
 // lookForIdleVoters asks the voters that may lead for pre-votes, once each of them has had the time
 // to campaign. The answers elect nobody: see noteIdleVoter.
 func (c *Core) lookForIdleVoters() {
-	if !c.awaitsCandidate() {
+	if !c.isLeaderlessNeverLeader() {
 		return
 	}
 	l := &c.leaderless
@@ -97,7 +97,7 @@ func (c *Core) lookForIdleVoters() {
 // has no entry that this member lacks. The series goes on while this member stands in.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
-	if !c.ranking().letsLead(id) || g.first == 0 && !c.awaitsCandidate() {
+	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
 		return
 	}
 	if g.first == 0 || c.now-g.last >= 2*c.grantLife() {

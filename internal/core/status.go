@@ -12,7 +12,8 @@ import (
 )
 
 // The status is what a member tells operators and health checks about itself and its followers.
-// Package observe measures the progress, and this file feeds it and sends its pings.
+// Package observe measures the progress, and this file feeds it. It also sends pings: empty
+// messages that test whether the streams of an idle group still work.
 //
 // Without it nobody could tell a healthy group from one whose follower has stopped applying. No
 // decision of the protocol depends on it.

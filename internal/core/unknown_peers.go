@@ -41,15 +41,15 @@ func (c *Core) authorize(m *raft.Message) bool {
 	reach := max(c.term(), enoughTerms) + maxTermStep
 	switch m.Body.(type) {
 	case *message.RequestVote: // onRequestVote decides, because it tells removed members so
-		return m.Term <= reach || c.refuse(m.From, "its term is too far above the current one")
+		return m.Term <= reach || c.dropMessage(m.From, "its term is too far above the current one")
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
 		switch leads := c.leader == m.From; {
 		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
-			return c.refuse(m.From, "it claims to lead a term that has another leader")
+			return c.dropMessage(m.From, "it claims to lead a term that has another leader")
 		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
 		default:
 			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
-				return c.refuse(m.From, "it claims to lead, but is not a voter of the group")
+				return c.dropMessage(m.From, "it claims to lead, but is not a voter of the group")
 			}
 		}
 	default:
@@ -57,14 +57,14 @@ func (c *Core) authorize(m *raft.Message) bool {
 			break
 		}
 		if !c.mayRaiseTerm(m.From) {
-			return c.refuse(m.From, "it names a later term, but has no vote")
+			return c.dropMessage(m.From, "it names a later term, but has no vote")
 		}
 		c.outsiderTermAt = c.now + c.times.outsiderTerm
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {
 		c.becomeFollower(reach, "", errHigherTerm) // the next message takes it further
-		return c.refuse(m.From, "its term is too far above the current one")
+		return c.dropMessage(m.From, "its term is too far above the current one")
 	}
 	return true
 }
@@ -126,9 +126,9 @@ type Refused struct {
 // maxRefused bounds the refusals that are remembered.
 const maxRefused = 16
 
-// refuse counts a message that is ignored, and remembers its sender and the reason. It returns
-// false.
-func (c *Core) refuse(from raft.PeerID, why string) bool {
+// dropMessage counts a message that is ignored, and remembers its sender and the reason for the
+// status. It sends no answer, and returns false.
+func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 	c.refusals++
 	if r := (Refused{from, why}); len(c.refused) < maxRefused && !slices.Contains(c.refused, r) {
 		c.refused = append(c.refused, r)
@@ -279,7 +279,7 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 		return
 	}
 	if !c.knownVoter(m.From) {
-		c.refuse(m.From, "it sends a configuration, but is not a voter of the group")
+		c.dropMessage(m.From, "it sends a configuration, but is not a voter of the group")
 		return
 	}
 	_, known := c.newestKnown()

@@ -225,7 +225,7 @@ func nonsense(r *rand.Rand, v *member) raft.Message {
 		&message.Propose{Sender: r.Uint64N(3), Seq: r.Uint64N(3), Commands: []message.Command{
 			{Data: []byte("nonsense"), ExpectTerm: raft.Term(r.IntN(3)), Kind: raft.EntryKind(r.IntN(6))},
 		}},
-		&message.ProposeReply{Sender: v.o.Sender, Seq: v.lastForward, At: []raft.LogID{id()},
+		&message.ProposeReply{Sender: v.o.StartNonce, Seq: v.lastForward, At: []raft.LogID{id()},
 			Refused: []message.Refusal{message.Refusal(r.IntN(7))}},
 		&message.InstallSnapshot{Meta: raft.SnapshotMeta{
 			Last: id(), Configuration: raft.Configuration{Voters: peersOf("a", "b", "z")},

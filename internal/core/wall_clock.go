@@ -58,7 +58,7 @@ func (c *Core) entryTime() time.Time {
 
 // reportWallClock adds this member's wall clock to the messages that carry it.
 func (c *Core) reportWallClock(body raft.Body) {
-	if c.wall.Steady() == 0 || c.revision() == envelope.Revision0 {
+	if c.wall.OffsetSinceJump() == 0 || c.revision() == envelope.Revision0 {
 		return
 	}
 	switch b := body.(type) {

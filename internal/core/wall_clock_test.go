@@ -108,6 +108,6 @@ func TestSlowDriftIsNoJump(t *testing.T) {
 		for ; c.now < 10*time.Minute; c.now += testHeartbeat {
 			c.setClocks(c.now * ppm / 1e6)
 		}
-		require.Equal(t, jumps, c.member("a").wall.SteadySince() != 0, "%d ppm", ppm)
+		require.Equal(t, jumps, c.member("a").wall.LastJump() != 0, "%d ppm", ppm)
 	}
 }

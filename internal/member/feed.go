@@ -46,7 +46,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	m.feedMessages(now, in)
 	m.feedCommands(now, in)
 	if l.WantsTenure != m.levels.WantsTenure || l.Working != m.levels.Working {
-		c.HoldLease(now, l.WantsTenure, l.Working)
+		c.SetLeaderWork(now, l.WantsTenure, l.Working)
 	}
 	m.levels = l
 	m.feedAdmin(now, in)

@@ -12,9 +12,10 @@ import (
 // Readable is the newest [core.Readable], for concurrent readers. They check it against the clocks
 // at the moment of the read, because the goroutine that publishes it may be late.
 //
-// Invariant: what makes a lease invalid is stored before what a reader loads last, and what belongs
-// to a time is stored before that time. So each combination of old and new values that a reader can
-// see was true at some moment since it began.
+// Invariant: after a jump of the clock, Publish clears leaseEnd and freshAt before it stores the
+// new wallOffset. It stores committed before leaseEnd, and freshIndex before freshAt. Lease and
+// Within load wallOffset first, then the time, then its index. So each combination of old and new
+// values that a reader can see was true at some moment since it began.
 type Readable struct {
 	tolerance  atomic.Int64
 	wallOffset atomic.Int64

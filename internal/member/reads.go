@@ -94,7 +94,7 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	}
 	in.Reads = emptied(all) // m.reads has them now, also if the core fails
 	if leased > 0 {
-		m.core.LeaseRead(now, byLease)
+		m.core.ReadAfterLeaseMiss(now, byLease)
 	}
 	if leased < len(all) {
 		m.core.Read(now, byQuorum)

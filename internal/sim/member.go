@@ -236,7 +236,7 @@ func (m *member) options() core.Options {
 		twin = 0
 	}
 	o.Addr, o.Seed = m.addr, checkers.Mix(m.c.Seed)+twin
-	o.Sender = checkers.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
+	o.StartNonce = checkers.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)

@@ -21,11 +21,11 @@ var electionScripted = []mutant{
 	{"rivals don't give way", "internal/core/fast_failover.go", [][2]string{
 		{"c.giveWay(r.from)", ""}}},
 	{"rivals that have given way campaign", "internal/core/figure2_election.go", [][2]string{
-		{"if c.asking() {", "if true {"}}},
+		{"if c.mayWinPreVote() {", "if true {"}}},
 	{"a member that has given way hurries again", "internal/core/fast_failover.go", [][2]string{
 		{"c.leaderless.gaveWay == 0 &&", ""}}},
 	{"a better member holds back every pre-vote", "internal/core/fast_failover.go", [][2]string{
-		{"!slices.Contains(c.leaderless.outdone, rival) &&", "!slices.Contains([]int{}, 0) &&"}}},
+		{"!slices.Contains(c.leaderless.preempted, rival) &&", "!slices.Contains([]int{}, 0) &&"}}},
 	{"bytes that move are no progress", "internal/core/blocked_leader.go", [][2]string{
 		{"p != nil && c.commitAwaits(p) {", "p != nil && false {"}}},
 	{"leadership is handed to a member that replays", "internal/core/priorities.go", [][2]string{

@@ -22,14 +22,14 @@ var leaseScripted = []mutant{
 	{"a lease takes no account of wrong clocks", "internal/core/lease_reads.go", [][2]string{
 		{"* (1 - c.o.ClockDrift))", "* 1)"}}},
 	{"a longer timeout extends what was promised before", "internal/core/lease_reads.go", [][2]string{
-		{"if began <= l.former.round {", "if false {"}}},
+		{"if began <= l.beforeTimeoutChange.round {", "if false {"}}},
 	{"a second change of the timeout forgets the first", "internal/core/lease_reads.go", [][2]string{
-		{"length = min(length, l.former.length)", ""}}},
+		{"length = min(length, l.beforeTimeoutChange.length)", ""}}},
 	{"a shorter timeout shortens a voter's promise", "internal/core/options.go", [][2]string{
 		{"c.times = newTimes(&c.o)",
-			"c.times, c.promised.until = newTimes(&c.o), min(c.promised.until, now+t.Election)"}}},
+			"c.times, c.promise.until = newTimes(&c.o), min(c.promise.until, now+t.Election)"}}},
 	{"a voter forgets its promise when it restarts", "internal/core/hooks.go", [][2]string{
-		{"promised: rememberedPromise(now, s.HardState),", ""}}},
+		{"promise: rememberedPromise(now, s.HardState),", ""}}},
 	{"a promise counts before it is durable", "internal/core/lease_reads.go", [][2]string{
 		{"return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()", "return true"}}},
 	{"a lease goes by an earlier configuration", "internal/core/figure2_replication.go", [][2]string{

@@ -16,7 +16,7 @@ var pipelineScripted = []mutant{
 	{"a lease that has run out serves a follower's read", "internal/core/paper_reads.go", [][2]string{
 		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
 	{"a voter that a read has spared is never asked", "internal/core/forwarding.go", [][2]string{
-		{", c.sparedUntil())", ")"}}},
+		{", c.skippedUntil())", ")"}}},
 	{"a batch forwarded before a restart is appended twice",
 		"internal/core/forward/receiver.go", [][2]string{
 			{"const MaxStarts = 64", "const MaxStarts = 1"},

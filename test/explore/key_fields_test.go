@@ -65,7 +65,7 @@ var omissions = []omission{
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
-		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.outdone", "core.rivals.gaveWay",
+		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.preempted", "core.rivals.gaveWay",
 		"core.leaderless.wasBlocked", "core.extensions.blockage",
 		"core.candidacy.since", "core.detector.leader",
 	}},
@@ -89,8 +89,8 @@ var omissions = []omission{
 var writeNumbers = []string{
 	"core.Core.termSeq", "core.extensions.leaseSeq", "core.extensions.renewedSeq",
 	"core.heldMessage.seq",
-	"core.roleState.selfVote", "core.inflightWrite.seq", "logmanager.Tail.seq", "logmanager.mark.seq",
-	"logmanager.Write.Seq",
+	"core.roleState.pendingVoteSeq", "core.inflightWrite.seq", "logmanager.Tail.seq",
+	"logmanager.mark.seq", "logmanager.Write.Seq",
 }
 
 // The core compares the rounds of heartbeats that were answered with certain limits. These instants

@@ -60,7 +60,7 @@ func (m *machine) start() {
 	*m = machine{id: m.id, options: m.options, now: m.now, waits: m.waits, disk: m.disk}
 	m.applied = m.disk.newest.Last
 	m.member = must(membertest.Start(core.Options{
-		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, Sender: 1,
+		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, StartNonce: 1,
 		Revision: envelope.Newest,
 		Peers:    m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,

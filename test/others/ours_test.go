@@ -39,7 +39,7 @@ func startOurs(now time.Duration, id raft.PeerID, seed uint64, disk stored, h ho
 	c, err := membertest.Start(core.Options{
 		Group: "g", ID: id, Addr: string(id) + ":1", Revision: envelope.Newest,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
-		Seed: seed, Sender: seed<<8 | number(id),
+		Seed: seed, StartNonce: seed<<8 | number(id),
 		MaxCommandBytes: 1 << 20, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100,
 		CacheBytes: 500, // so that older entries are read from the disk
 	}, now, s, raft.SnapshotMeta{})

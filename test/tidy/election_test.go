@@ -21,7 +21,7 @@ func electionWalls(t *tree) []string {
 			switch n := n.(type) {
 			case *ast.Ident:
 				if base == "figure2_vote.go" && n.Name == "Core" {
-					out = append(out, f.at(n)+": a vote is decided without Core; add a field to voter")
+					out = append(out, f.at(n)+": a vote is decided without Core; add a field to voteFacts")
 				}
 			case *ast.SelectorExpr:
 				of, _ := n.X.(*ast.SelectorExpr)

@@ -64,12 +64,12 @@ func (w *Wall) Tolerance() time.Duration {
 	return time.Duration(float64(w.shortestTimeout) * w.drift / 4)
 }
 
-// Steady returns how far the wall clock has been ahead since its last jump, in nanoseconds; 0: it
-// was never set.
-func (w *Wall) Steady() int64 { return w.steady }
+// OffsetSinceJump returns how far the wall clock has been ahead since its last jump, in
+// nanoseconds; 0: it was never set.
+func (w *Wall) OffsetSinceJump() int64 { return w.steady }
 
-// SteadySince returns the time of the last jump; 0: there was none.
-func (w *Wall) SteadySince() time.Duration { return w.steadySince }
+// LastJump returns the time of the last jump; 0: there was none.
+func (w *Wall) LastJump() time.Duration { return w.steadySince }
 
 // Shows returns what the wall clock shows now.
 func (w *Wall) Shows(now time.Duration) time.Time { return time.Unix(0, w.offset+int64(now)) }

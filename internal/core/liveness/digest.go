@@ -8,6 +8,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// This file finds out whether two Hosts agree on the support between them. Each side hashes every
+// support, by its group and term, and sends the XOR of the hashes: the digest. If the digests
+// differ, they also send one for each of 256 buckets of groups, to narrow down which group it is.
+
 // Support begins and ends on one side first, so digests often differ for a moment. If a bucket
 // keeps differing by the hash of one group's support, that group rechecks it. If the bucket differs
 // for long in any way, all its groups do. A recheck costs a healthy group one round of heartbeats.

@@ -2,8 +2,8 @@ package liveness
 
 import "github.com/jraft-go/jraft/raft"
 
-// Down is [Link.Down] for any goroutine. It may be true for a while of a live peer with which this
-// process has ceased to share groups.
+// Down reports whether a peer process is down. Any goroutine may call it. It may be true for a
+// while of a live peer with which this process has ceased to share groups.
 func (t *Table) Down(id raft.PeerID) bool {
 	p := t.peer(id)
 	if p == nil {

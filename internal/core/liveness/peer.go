@@ -9,6 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// This file keeps what is known of one peer process, and decides whether the link to it is up.
+
 const (
 	// silentHeartbeats and latenessMargin are those of a single follower's failure detector.
 	silentHeartbeats = 3

@@ -12,6 +12,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// This file has the [Table] of a Host's peers. The Host ticks it, and it says which heartbeats to
+// send and which groups to wake.
+
 // Group is the group that Host heartbeats are addressed to. No member of a Host may have it.
 const Group raft.GroupID = "jraft.beat"
 

@@ -6,6 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
+// This file records in a configuration which commands each member's program can decode: its schema.
+//
 // A configuration has each schema once, the earliest program first. That is the order in which they
 // were recorded, except that members who report for the first time bring no newer program: among
 // the founders of a group, the majority comes before a canary that happens to lead.

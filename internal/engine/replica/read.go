@@ -43,8 +43,8 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 	if err := ctx.Err(); err != nil {
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
-	from, alone := r.readable(&o)
-	if from = max(from, o.AtLeast); alone {
+	from, local := r.localReadIndex(&o)
+	if from = max(from, o.AtLeast); local {
 		if applied := r.applied.Load(); from <= applied {
 			if err := r.ended(); err != nil {
 				return 0, r.Wrap("read", raft.NotAppended, err)
@@ -54,8 +54,8 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 	}
 	bounded := o.Mode != Stale || o.MaxStale > 0
 	confirm := ReadIndex
-	if alone {
-		confirm = Stale
+	if local {
+		confirm = Stale // the index is known, so the read only waits until it is applied
 	} else if o.Mode == Lease {
 		confirm = Lease
 	}
@@ -78,9 +78,9 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 	}
 }
 
-// readable returns the index that must be applied before this member may serve the read without
-// asking anybody; false: it has to ask.
-func (r *Replica) readable(o *ReadOptions) (from raft.Index, alone bool) {
+// localReadIndex returns the index that must be applied before this member may serve the read
+// without asking anybody; false: it has to ask.
+func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 	if o.Mode == Stale && o.MaxStale == 0 {
 		return 0, true
 	}
@@ -90,12 +90,12 @@ func (r *Replica) readable(o *ReadOptions) (from raft.Index, alone bool) {
 	wall := time.Now()
 	now := wall.Sub(r.epoch)
 	if o.MaxStale > 0 {
-		if from, alone = r.readables.Within(o.MaxStale, now, wall); alone {
+		if from, local = r.published.Within(o.MaxStale, now, wall); local {
 			return from, true
 		}
 	}
 	if o.Mode == Lease {
-		if from, alone = r.readables.Lease(now, wall); alone {
+		if from, local = r.published.Lease(now, wall); local {
 			return from, true
 		}
 		r.leaseMisses.Add(1)

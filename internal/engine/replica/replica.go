@@ -56,7 +56,7 @@ type Replica struct {
 	callbacks    callbacks
 	goroutines   goroutines
 	busy         atomic.Pointer[busyError]
-	readables    *member.Readable
+	published    *member.Readable
 	pendingReads atomic.Int64  // callers in awaitApplied
 	leaseMisses  atomic.Uint64 // Lease reads that had to ask
 	dropped      atomic.Uint64

@@ -147,7 +147,7 @@ func (r *Replica) boot() error {
 	}
 	l.initial = initial
 	r.reportUnlistedPeers(l.member.Status().Configuration)
-	r.applied, r.readables = &l.member.Applied, &l.member.Readable
+	r.applied, r.published = &l.member.Applied, &l.member.Readable
 	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
 		Member: r.opts.member(), Store: r.snapshots, Transport: r.opts.Transport,
 		Policy: r.tuned.Load().Snapshot, Marks: r.durable(), Seed: random(), Logger: r.log,
@@ -201,7 +201,7 @@ func (r *Replica) coreOptions() core.Options {
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
 		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand,
 		StrictMembership: r.opts.StrictMembership,
-		Seed:             random(), Sender: random(),
+		Seed:             random(), StartNonce: random(),
 		Replication:     r.opts.Replication,
 		MaxCommandBytes: r.opts.MaxCommandBytes, MaxPendingBytes: r.opts.MaxPendingBytes,
 		MaxApplyBytes: maxApplyBytes, MaxPendingReads: maxReadGroups, CacheBytes: cacheBytes,

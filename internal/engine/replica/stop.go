@@ -87,7 +87,7 @@ func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
 	r.renewView() // for the last time
-	r.readables.Publish(&core.Readable{})
+	r.published.Publish(&core.Readable{})
 	r.closeLinks()
 	cause := r.ended()
 	r.tenure.set(r, 0, 0, cause)

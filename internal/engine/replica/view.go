@@ -85,7 +85,7 @@ func (r *Replica) statusAt(v *View) Status {
 	s := Status{
 		View: v, Applied: max(v.Applied, r.applied.Load()),
 		PendingBytes: r.pendingBytes.Load(), PendingReads: int(r.pendingReads.Load()),
-		LeaseLeft: r.readables.LeaseLeft(now), LeaseMisses: r.leaseMisses.Load(),
+		LeaseLeft: r.published.LeaseLeft(now), LeaseMisses: r.leaseMisses.Load(),
 		DroppedMessages: r.dropped.Load(), TakingSnapshot: r.snapshotter.Saving(),
 	}
 	_, settled := r.settled.load()

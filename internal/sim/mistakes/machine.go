@@ -81,7 +81,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Schema: m.schema, CheckCommand: m.commandCheck(),
-		Seed: w.draw.Pcg.Uint64(), Sender: w.draw.Pcg.Uint64(),
+		Seed: w.draw.Pcg.Uint64(), StartNonce: w.draw.Pcg.Uint64(),
 		Replication:     replicator.Limits{BatchBytes: 256, WindowBytes: 256}, // so replays take time
 		MaxCommandBytes: plenty, MaxPendingBytes: plenty, MaxApplyBytes: plenty, MaxPendingReads: 1,
 		CacheBytes: plenty, TrailingEntries: trailing,

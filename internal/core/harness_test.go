@@ -14,6 +14,9 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
+// This file is the harness of the package's tests: a few cores, with disks and a network that a
+// test controls.
+
 const (
 	testElection  = 100 * time.Millisecond
 	testHeartbeat = 10 * time.Millisecond
@@ -154,7 +157,7 @@ func (m *member) start() {
 	o := Options{
 		Cluster: "test", Group: "g", ID: m.id, Revision: envelope.Newest,
 		ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
-		Seed: uint64(m.id[0]), Sender: m.starts<<32 | uint64(m.id[0])<<24, MaxCommandBytes: 1 << 20,
+		Seed: uint64(m.id[0]), StartNonce: m.starts<<32 | uint64(m.id[0])<<24, MaxCommandBytes: 1 << 20,
 		MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100, CacheBytes: 1000,
 		Replication: replicator.Limits{}.WithDefaults(),
 	}
