@@ -145,6 +145,32 @@ func (c *Cluster) handOver(from, to *member) {
 	c.elapse(c.swarm.Election)
 }
 
+// Within one turn of a leader, its transfer is called off, it appends a command, and it begins a
+// second transfer to the same voter. The command was appended during neither transfer (I19).
+func TestScenarioCommandBetweenTwoTransfers(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		l := c.elect()
+		c.elapse(c.swarm.Election)
+		target := c.but(l)[0]
+		c.cutFor(c.swarm.Election/4, []int{target.Index}, c.others(target.Index))
+		c.askTransfer(l, target.ID)
+		c.check(l.Status.Transferring == target.ID, "I35 not vacuous", "no transfer has begun")
+
+		last := l.Status.Last.Index
+		l.scheduled = true // so the inputs gather
+		c.askTransfer(l, l.ID)
+		write := c.writeOne(l)
+		second := c.askTransfer(l, target.ID)
+		l.takeTurn()
+		c.check(l.Status.Transferring == target.ID && l.Status.Last.Index == last+1, "I35 not vacuous",
+			"the turn did not append the command and begin the second transfer")
+
+		c.await("the command is acknowledged, and the second transfer succeeds", func() bool {
+			return write.Fate == checkers.Acked && second.Answered && second.Err == nil
+		}, c.now+5*c.swarm.Election)
+	})
+}
+
 // A user of each member, leader or not, transfers leadership and adds a machine.
 func TestScenarioCallsOnAnyMember(t *testing.T) {
 	playIn(t, roomy(3, 3), func(c *Cluster) {

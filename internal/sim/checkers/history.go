@@ -40,6 +40,8 @@ type Member struct {
 	blockingLife uint64
 	grantedAt    time.Duration // when an electable voter last granted it a pre-vote
 	openRequests []*Request    // of this life, not answered
+	// transferStates has its state before each request for a transfer, in this step.
+	transferStates []transferState
 
 	LongestTimeout time.Duration // the longest election timeout that Tune has set in this life
 	told           toldLeads

@@ -75,6 +75,7 @@ func (h *History) Ask(m *Member, now *core.Status, edits []message.Edit) *Reques
 func (h *History) AskTransfer(m *Member, now *core.Status, to raft.PeerID) *Request {
 	r := h.newRequest(m, now)
 	r.Transfer, r.To = true, to
+	m.transferStates = append(m.transferStates, transferStateOf(now))
 	return r
 }
 
@@ -215,14 +216,35 @@ func (h *History) handsOver(s *step) {
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
-	to := s.before.Transferring
-	if !s.leads() || to == "" || s.after.Transferring != to {
-		return
+	// One step may call a transfer off, append commands, and begin another to the same voter. Only a
+	// request does that, so the step is checked in parts, from one request to the next.
+	from, rest := transferStateOf(&s.before), append(s.m.transferStates, transferStateOf(&s.after))
+	s.m.transferStates = nil
+	for _, until := range rest {
+		if s.leads() && from.to != "" && until.to == from.to {
+			h.Check(!hasCommand(s.out.Write.Entries, from.last, until.last), name,
+				"m%d appends commands while it transfers leadership to %s", s.m.Index, from.to)
+		}
+		from = until
 	}
-	for i := range s.out.Write.Entries {
-		h.Check(s.out.Write.Entries[i].Kind != raft.EntryCommand, name,
-			"m%d appends commands while it transfers leadership to %s", s.m.Index, to)
-	}
+}
+
+// transferState is the target of a member's transfer at one moment, and the end of its log.
+type transferState struct {
+	to   raft.PeerID // empty: there is none
+	last raft.Index
+}
+
+func transferStateOf(s *core.Status) transferState {
+	return transferState{s.Transferring, s.Last.Index}
+}
+
+// hasCommand reports whether one of the entries after the first index, and up to the second, is a
+// command.
+func hasCommand(entries []raft.Entry, after, upTo raft.Index) bool {
+	return slices.ContainsFunc(entries, func(e raft.Entry) bool {
+		return e.Kind == raft.EntryCommand && after < e.Index && e.Index <= upTo
+	})
 }
 
 // allAnswered is I19 at the end of a run: every request is answered, and the last configuration is
