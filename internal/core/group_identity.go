@@ -163,6 +163,7 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
+	case c.fromEarlierLife(m): // it is dropped, but its sender is of no other group
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:
@@ -317,6 +318,18 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 // That end is committed: a leader adopts a life only once the configuration without one is. A
 // member starts with that knowledge, so it can take the snapshot even if it needs that very peer to
 // commit.
+
+// fromEarlierLife reports whether a message with another life may have been on its way since this
+// group's own earlier life. Only a group that has adopted its life can have had one, and only in
+// earlier terms. A message that names its sender's incarnation must name the listed one: a member
+// of another group has another data directory, and shows that as soon as it leads or campaigns.
+func (c *Core) fromEarlierLife(m *raft.Message) bool {
+	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
+		return false
+	}
+	named := m.Envelope.Incarnation
+	return named == 0 || sameDataDir(c.configuration().Incarnation(m.From), named)
+}
 
 // lifeAt is the life that the configuration at an index names; 0: none.
 type lifeAt struct {

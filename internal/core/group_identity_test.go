@@ -310,6 +310,22 @@ func TestEarlierLifeIsSkippedDespiteARestartAndANewLeader(t *testing.T) {
 	c.requireJoins(empty)
 }
 
+// A member with an adopted life overlooks late messages of its earlier life, but no other group.
+func TestOtherGroupIsReportedAfterASecondLife(t *testing.T) {
+	c, a, b := inSecondLife(t, func(*member) {})
+	a.crash()
+	c.foundAnew(nil, "a", "c")
+	c.lose = func(m *raft.Message) bool { return m.From == "b" || m.To == "b" }
+	other := c.elect("a")
+	c.pass(testElection)
+	require.Less(t, other.term(), b.term())
+	require.NotEqual(t, other.life(), b.life())
+
+	c.lose = func(m *raft.Message) bool { return m.From == "b" }
+	c.pass(testElection)
+	require.Contains(t, b.Status().MismatchedPeers, raft.PeerID("a"))
+}
+
 // The report of a failed install may be meant for an earlier leader.
 func TestNoSnapshotOfAnEarlierLifeIsOffered(t *testing.T) {
 	c, a, b := inSecondLife(t, (*member).save)

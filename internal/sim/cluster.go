@@ -54,6 +54,8 @@ type Cluster struct {
 	entryTimes ceiling
 	// filter returns how often a message is delivered; scripts may set it.
 	filter func(from, to int, data []byte) int
+	// downgraded makes the members that start speak revision 0; scripts may set it.
+	downgraded bool
 
 	out core.Output // one for all members: none may rely on it after its turn
 }

@@ -32,7 +32,7 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 func (m *member) runsOldRelease() bool {
 	c := m.c
 	if !c.mixesReleases() {
-		return false
+		return c.downgraded
 	}
 	return c.history.Commit() < 2 || checkers.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
 }

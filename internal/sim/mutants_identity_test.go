@@ -17,6 +17,8 @@ var identityScripted = []mutant{
 			{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
 	{"a leader sends a snapshot of an earlier life", "internal/core/paper_snapshots.go", [][2]string{
 		{"c.snapshot.Last.Index < end {", "c.snapshot.Last.Index < min(end, p.Next) {"}}},
+	{"a late message of an earlier life is reported as one of another group",
+		"internal/core/group_identity.go", [][2]string{{"case c.fromEarlierLife(m):", "case false:"}}},
 	{"a restart hides the lives that a snapshot covers", "internal/core/hooks.go", [][2]string{
 		{"c.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{
