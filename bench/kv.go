@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -179,7 +180,9 @@ func (s *kvServer) do(r request) (a answer, err error) {
 	case opVerify:
 		var v raft.Verification
 		v, err = n.Verify(ctx)
-		a.Replica.Agreed = len(v.Agreed)
+		if a.Replica.Agreed = len(v.Agreed); len(v.Diverged)+len(v.Disputed) > 0 {
+			err = fmt.Errorf("the states differ: %+v", v)
+		}
 	case opPin:
 		began := time.Now()
 		saver, err := n.StateMachine().Snapshot()

@@ -145,12 +145,12 @@ func (l *large) underLoad() error {
 	return err
 }
 
+// verify repeats the comparison if it has left out a slow member.
 func (l *large) verify() error {
-	a, err := l.leader.ask(request{Op: opVerify})
-	if err == nil && a.Replica.Agreed != members {
-		err = fmt.Errorf("the states of only %d members agree", a.Replica.Agreed)
-	}
-	return err
+	return poll("the comparison of all states", func() (bool, error) {
+		a, err := l.leader.ask(request{Op: opVerify})
+		return a.Replica.Agreed == members, err
+	})
 }
 
 // restart shuts the follower down, starts it again, and waits until it has caught up.

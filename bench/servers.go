@@ -13,8 +13,16 @@ const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 // serverSystems have their clients in a process of their own.
 var serverSystems = []string{nameService, nameServiceH2, nameEtcdServer}
 
-// startClients starts the process with the clients of the three servers.
+// startClients starts the process with the clients, once all three servers answer them.
 func (c *cluster) startClients(o options) (err error) {
+	for _, p := range c.members {
+		if err == nil && c.system != nameEtcdServer { // etcd's clients wait by themselves
+			_, err = p.await("the start", func(r replica) bool { return r.Applied > 0 })
+		}
+	}
+	if err != nil {
+		return err
+	}
 	if c.clients, err = startMember(c.system, clientsID, o); err != nil {
 		return err
 	}
