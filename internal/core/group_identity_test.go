@@ -321,8 +321,9 @@ func TestOtherGroupIsReportedAfterASecondLife(t *testing.T) {
 	require.Less(t, other.term(), b.term())
 	require.NotEqual(t, other.life(), b.life())
 
-	c.lose = func(m *raft.Message) bool { return m.From == "b" }
-	c.pass(testElection)
+	// The other group would say so itself, but b must also see it in that leader's heartbeats.
+	c.lose = func(m *raft.Message) bool { return m.To == "b" && only[*message.Hello](m) }
+	c.pass(3 * testElection)
 	require.Contains(t, b.Status().MismatchedPeers, raft.PeerID("a"))
 }
 
