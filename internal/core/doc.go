@@ -16,7 +16,7 @@
 //	  commitIndex, lastApplied       figure2_state.go:Core.box, figure2_state.go:Core.applied
 //	  nextIndex, matchIndex          figure2_state.go:follower
 //	  durable before any response    figure2_servers.go:Core.sendWhenDurable
-//	RequestVote RPC                  figure2_vote.go:voter.byThePaper
+//	RequestVote RPC                  figure2_vote.go:voteFacts.byThePaper
 //	AppendEntries RPC                figure2_replication.go:Core.onAppendEntries
 //	All servers
 //	  apply what is committed        figure2_servers.go:Core.dispatchCommitted
