@@ -18,7 +18,7 @@ var podMutants = []mutant{
 		{"if !placed && stored == 0 {", "if placed || true {"}}},
 	{"a pod leaves before its vote has moved", "autopilot/autopilot.go", [][2]string{
 		{"s.Removed || s.Configuration.Index == 0", "s.Removed || true"}}},
-	{"a pod gives up its handover at the first denial", "service/kubernetes.go", [][2]string{
+	{"a pod stops at the first denial", "service/kubernetes.go", [][2]string{
 		{"time.Since(p.there) < blindTime", "time.Since(p.there) < askPause/2"}}},
 	{"a pod that has left stays drained", "service/cluster_leave.go", [][2]string{
 		{"if _, err := os.Stat(file); err != nil {", "if true {"}}},
@@ -28,15 +28,26 @@ var podMutants = []mutant{
 		{"if pilot.Node() != nil {", "if false {"}}},
 }
 
+// podTests names the test that each of them must fail. Even seeds have a group, odd ones a cluster.
+var podTests = map[string]string{
+	"a pod that is scaled away hands nothing over": "TestLongPodsLeaveUnderFaults/[02]",
+	"a pod leaves before its replicas have moved":  "TestLongPodsLeaveUnderFaults/[13]",
+	"a pod leaves before its vote has moved":       "TestLongPodsLeaveUnderFaults/[0246]",
+	"a pod stops at the first denial":              "TestAPodWaitsThroughAFailedProbeAndADenial",
+	"a pod that has left stays drained":            "TestPodsLeaveAClusterAndReturn",
+	"a pod that is not ready stops at once":        "TestAPodWaitsThroughAFailedProbeAndADenial",
+	"a pod leaves a new permit to bootstrap open":  "TestPodsBootstrapOnce",
+}
+
 // failPods runs those tests with the mutants that they must find.
 func failPods(t *testing.T, list []mutant) {
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(podMutants) })
 	t.Setenv("JRAFT_LONG", "1")
-	args := []string{"-test.run", "Pod", "-test.failfast", "-test.timeout", "5m"}
-	programs := plant(t, "../../service", list, args...)
+	programs := plant(t, "../../service", list, "-test.run", "TestLongPodsLeaveUnderFaults/0")
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
-			out, _ := runPlanted(programs[m.name](t), m.name, args...)
+			out, _ := runPlanted(programs[m.name](t), m.name, "-test.run", podTests[m.name],
+				"-test.timeout", "5m")
 			require.Regexp(t, `--- FAIL: Test\w*Pod`, out)
 		})
 	}
