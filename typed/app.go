@@ -17,14 +17,12 @@ import (
 
 // App is an application with the state S: its commands and queries. It holds no state itself, so
 // one App serves any number of members and groups.
-type App[S any] struct {
-	registry
-	state stateType[S]
-}
+type App[S any] struct{ registry }
 
 // registry is what an [App] is apart from the type of its state.
 type registry struct {
 	options
+	state stateType
 
 	mu       sync.Mutex
 	sealed   bool // a machine exists, so nothing changes any longer
@@ -93,26 +91,30 @@ func New[S any](opts ...Option) *App[S] {
 // one whenever it starts. All commands and queries must be registered before the first call.
 //
 // To wrap it in a state machine of your own, give that a method Unwrap() fsm.StateMachine.
-func (a *App[S]) NewMachine() fsm.StateMachine {
-	a.mu.Lock()
-	if !a.sealed {
-		a.sealed, a.schemas.own = true, a.newSchema()
+func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
+
+func (r *registry) newMachine() fsm.StateMachine {
+	r.mu.Lock()
+	if !r.sealed {
+		r.sealed, r.schemas.own = true, r.newSchema()
 	}
-	a.mu.Unlock()
-	m := &machine[S]{app: a, state: a.state.empty(), version: unknownVersion}
-	a.state.setReadOnly(m.state, true)
-	m.actor = actor{app: &a.registry, view: m.view, readers: make([]readers, len(a.feeds))}
-	if a.state.digests {
-		return digester[S]{m}
+	r.mu.Unlock()
+	m := &machine{app: r, state: r.state.empty(), version: unknownVersion}
+	r.state.setReadOnly(m.state, true)
+	m.actor = actor{app: r, view: m.view, readers: make([]readers, len(r.feeds))}
+	if r.state.digests {
+		return digester{m}
 	}
 	return m
 }
 
 // Version returns the highest version that [Since] was given, for node.Options.Version.
-func (a *App[S]) Version() uint32 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.version
+func (a *App[S]) Version() uint32 { return a.highestVersion() }
+
+func (r *registry) highestVersion() uint32 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.version
 }
 
 const maxNameBytes = 255

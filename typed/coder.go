@@ -22,12 +22,16 @@ type coder[T any] struct {
 
 // newCoder returns why values of T would not survive, if so. See [pack.Rules] for lasting.
 func newCoder[T any](own *ownCodec, lasting bool) (coder[T], error) {
-	rules := pack.Rules{Lasting: lasting, Foreign: own != nil, Tables: lasting}
-	packed, err := pack.Compile(reflect.TypeFor[T](), rules)
+	packed, err := compileType(reflect.TypeFor[T](), own, lasting)
+	return coder[T]{own, packed}, err
+}
+
+func compileType(t reflect.Type, own *ownCodec, lasting bool) (*pack.Type, error) {
+	packed, err := pack.Compile(t, pack.Rules{Lasting: lasting, Foreign: own != nil, Tables: lasting})
 	if err == nil && own != nil {
 		packed.SetCodec(own.marshal, own.unmarshal)
 	}
-	return coder[T]{own, packed}, err
+	return packed, err
 }
 
 func (c coder[T]) append(b []byte, v *T) ([]byte, error) {

@@ -47,10 +47,10 @@ type comparer struct {
 
 // CompareAfterChanges is for package service, which finds it by its name, and calls it before the
 // member starts. A comparison then follows each change after that time, give or take a half.
-func (m *machine[S]) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
+func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
 
 // Started implements bridge.Actor.
-func (m *machine[S]) Started() {
+func (m *machine) Started() {
 	m.actor.Started()
 	if c := &m.comparer; c.about > 0 {
 		// Members wait for different times, because thousands of groups may change at once.
@@ -98,7 +98,7 @@ func (c *comparer) noteRestore(begun time.Time) {
 }
 
 // compare has the states compared, or logs why not, and then tries again later.
-func (m *machine[S]) compare() {
+func (m *machine) compare() {
 	c, n := &m.comparer, m.member.Node()
 	c.setChanged(false)
 	if conf := n.Status().Configuration; len(conf.Members()) < 2 || m.Ended() {
@@ -141,9 +141,9 @@ func (m *machine[S]) compare() {
 
 // hasUnstableEncoding reports whether the user's functions write the state now in one way and now
 // in another, as encoding/gob does a map. Such a program works until its states are compared.
-func (m *machine[S]) hasUnstableEncoding(ctx context.Context) (found bool) {
+func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
-	if t.savesItself || t.coder.own == nil && t.coder.packed.ReadsBack() {
+	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
 		return false
 	}
 	defer func() { _ = recover() }() // a digest would meet that panic, too, and report it
@@ -168,13 +168,13 @@ func (m *machine[S]) hasUnstableEncoding(ctx context.Context) (found bool) {
 }
 
 // decodedCopy returns a copy of the state that has no entries in its Maps.
-func (m *machine[S]) decodedCopy(ctx context.Context) (*S, error) {
-	t, copied := &m.app.state, new(S)
+func (m *machine) decodedCopy(ctx context.Context) (any, error) {
+	t, copied := &m.app.state, m.app.state.zero()
 	state, err := m.encode(pack.OmitZero)
 	if err != nil {
 		return nil, err
 	}
-	if t.coder.own == nil {
+	if t.own == nil {
 		err = state.draft.Check(ctx, copied)
 	} else {
 		var b bytes.Buffer

@@ -5,13 +5,13 @@ import "errors"
 // These methods are for package rafttest, which finds them by their names.
 
 // TypedVersion returns [App.Version].
-func (m *machine[S]) TypedVersion() uint32 { return m.app.Version() }
+func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
 
 // TypedState returns the *S.
-func (m *machine[S]) TypedState() any { return m.state }
+func (m *machine) TypedState() any { return m.state }
 
 // TypedAlarms returns the commands of the alarms, which a simulation has to give itself.
-func (m *machine[S]) TypedAlarms() (commands [][]byte) {
+func (m *machine) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))
 	}
@@ -20,7 +20,7 @@ func (m *machine[S]) TypedAlarms() (commands [][]byte) {
 
 // TypedCommand returns what a command says. The name is empty if it is unknown, and the key nil if
 // there is none.
-func (m *machine[S]) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
+func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		return "", nil, nil
@@ -32,7 +32,7 @@ func (m *machine[S]) TypedCommand(cmd []byte) (name string, arg any, key []byte)
 }
 
 // TypedWithoutKey returns a command without its key, or nil if it has none.
-func (m *machine[S]) TypedWithoutKey(cmd []byte) []byte {
+func (m *machine) TypedWithoutKey(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil || !c.keyed {
 		return nil
@@ -42,7 +42,7 @@ func (m *machine[S]) TypedWithoutKey(cmd []byte) []byte {
 }
 
 // TypedResult returns the result or the error for what Apply has returned.
-func (m *machine[S]) TypedResult(cmd []byte, value any) any {
+func (m *machine) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)
 	reply, _ := value.([]byte)
 	if command == nil || len(reply) == 0 {
@@ -52,15 +52,15 @@ func (m *machine[S]) TypedResult(cmd []byte, value any) any {
 }
 
 // TypedOnQuery has f called for each query. No member may have the machine yet.
-func (m *machine[S]) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
+func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
 // TypedQueryArgument decodes what that function has got.
-func (m *machine[S]) TypedQueryArgument(name string, arg []byte) any {
+func (m *machine) TypedQueryArgument(name string, arg []byte) any {
 	return m.app.queries[name].anyArg(arg)
 }
 
 // TypedAnswer runs a query, and returns its result or its error.
-func (m *machine[S]) TypedAnswer(name string, arg []byte) any {
+func (m *machine) TypedAnswer(name string, arg []byte) any {
 	reply, err := m.query(m.app.queries[name], arg)
 	if err != nil {
 		return errors.New(err.Error())
@@ -76,7 +76,7 @@ func (m *method) anyReply(op operation, reply []byte) any {
 	return errors.New(err.Error())
 }
 
-func (m *machine[S]) lookUp(cmd []byte) (envelope, *method) {
+func (m *machine) lookUp(cmd []byte) (envelope, *method) {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
 		return c, nil

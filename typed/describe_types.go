@@ -12,15 +12,15 @@ import (
 // TypedSchema is for rafttest.Schema. It returns all that another release can notice of the
 // application, as a value for each path: "state.Jobs.ID" is "uint64". A value that
 // ends with "!" is that of a field which an argument has even if it is zero.
-func (m *machine[S]) TypedSchema() map[string]string {
+func (m *machine) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
-	l.values["version"] = fmt.Sprint(app.Version())
+	l.values["version"] = fmt.Sprint(app.highestVersion())
 	l.values["codec"] = codecText(app.codec)
 	if l.values["snapshots"] = "typed"; app.state.savesItself {
 		l.values["snapshots"] = "own"
 	}
-	l.addType("state", reflect.TypeFor[S]())
+	l.addType("state", app.state.goType)
 	for _, f := range app.feeds {
 		l.addType("state."+strconv.Quote("the events of "+f.name), f.eventType)
 	}

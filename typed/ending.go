@@ -12,7 +12,7 @@ import (
 var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
 // ends notes the last entry of the group, and reports whether e is that entry or follows it.
-func (m *machine[S]) ends(e *raft.Entry) bool {
+func (m *machine) ends(e *raft.Entry) bool {
 	if string(e.Data) == bridge.End {
 		m.ended.Store(true)
 	}
@@ -20,10 +20,10 @@ func (m *machine[S]) ends(e *raft.Entry) bool {
 }
 
 // Ended implements bridge.Ending.
-func (m *machine[S]) Ended() bool { return m.ended.Load() }
+func (m *machine) Ended() bool { return m.ended.Load() }
 
 // AwaitBackup implements bridge.Staged.
-func (m *machine[S]) AwaitBackup() { m.staged.Store(true) }
+func (m *machine) AwaitBackup() { m.staged.Store(true) }
 
 // AwaitsBackup implements bridge.Staged.
-func (m *machine[S]) AwaitsBackup() bool { return m.staged.Load() }
+func (m *machine) AwaitsBackup() bool { return m.staged.Load() }

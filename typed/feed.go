@@ -64,7 +64,7 @@ type feed struct {
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].
 func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Option) *FeedOf[T] {
-	state := app.state.empty()
+	state := app.state.empty().(*S)
 	values, err := eventType[T]()
 	if app.codec != nil {
 		err = errors.New("it needs the default codec")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"sync"
 
@@ -36,17 +35,17 @@ type schemas struct {
 
 // newSchema returns the schema of an application. If that would be too large, it says nothing about
 // the state, and then nothing about arguments.
-func (a *App[S]) newSchema() *schema {
-	types := []pack.Named{{GoType: reflect.TypeFor[S]()}}
-	if a.state.unfit == nil && a.codec == nil {
-		types[0].Type = a.state.coder.packed
+func (r *registry) newSchema() *schema {
+	types := []pack.Named{{GoType: r.state.goType}}
+	if r.state.unfit == nil && r.codec == nil {
+		types[0].Type = r.state.packed
 	}
-	for _, name := range slices.Sorted(maps.Keys(a.commands)) {
-		c := a.commands[name]
+	for _, name := range slices.Sorted(maps.Keys(r.commands)) {
+		c := r.commands[name]
 		types = append(types, pack.Named{Name: name, Type: c.arg, GoType: c.argType})
 	}
 	s := &schema{}
-	s.flags = flag(a.codec != nil, flagOwnCodec) | flag(a.state.savesItself, flagOwnSnapshot)
+	s.flags = flag(r.codec != nil, flagOwnCodec) | flag(r.state.savesItself, flagOwnSnapshot)
 	for _, unsaid := range []int{0, 1, len(types)} {
 		for i := range unsaid {
 			types[i].Type = nil
@@ -85,7 +84,7 @@ func (all *schemas) find(data string) *schema {
 }
 
 // Gate is called by the member that gets this machine, see [bridge.GateOf].
-func (m *machine[S]) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
+func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 	m.id = id
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {

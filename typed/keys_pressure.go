@@ -15,7 +15,7 @@ func (p *keyPressure) note(t *keyTable, l limits) {
 }
 
 // KeyPressure implements bridge.KeyKeeper. The limit is that of this program's commands.
-func (m *machine[S]) KeyPressure() (limit uint64, high, full time.Time) {
+func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
 	p := &m.pressure
 	return m.app.limits.keys, time.UnixMilli(p.high.Load()), time.UnixMilli(p.full.Load())
 }

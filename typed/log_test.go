@@ -114,7 +114,7 @@ func TestADraftOnlyPinsALargeLog(t *testing.T) {
 		for range events {
 			add()
 		}
-		want, err := typ.coder.append(nil, &s)
+		want, err := typ.packed.Append(nil, &s)
 		require.NoError(t, err)
 
 		var before, after runtime.MemStats

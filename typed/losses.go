@@ -22,7 +22,7 @@ const earlyLimit = 10_000
 
 // inspectEarly lets a program warn long before its first snapshot. It inspects a small state
 // whenever the number of commands has doubled. The caller holds the lock.
-func (m *machine[S]) inspectEarly(commands int) {
+func (m *machine) inspectEarly(commands int) {
 	i := &m.inspections
 	if i.commands += uint64(commands); i.commands >= i.due {
 		i.due = 2 * i.commands
@@ -31,7 +31,7 @@ func (m *machine[S]) inspectEarly(commands int) {
 }
 
 // inspectAll begins the inspection for a snapshot. Draft is that of the state, or nil.
-func (m *machine[S]) inspectAll(draft *pack.Draft) *pack.Inspection {
+func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if draft != nil && m.app.codec == nil {

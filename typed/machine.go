@@ -17,8 +17,8 @@ import (
 )
 
 // machine is the state machine of an [App].
-type machine[S any] struct {
-	app     *App[S]
+type machine struct {
+	app     *registry
 	id      raft.PeerID   // of its member; empty: it has none
 	version uint64        // of the group
 	others  otherPrograms // in the group
@@ -27,7 +27,7 @@ type machine[S any] struct {
 	localTimes bool       // see followZones
 
 	mu     sync.RWMutex
-	state  *S
+	state  any // points to a value of app.state.goType
 	keys   keyTable
 	latest time.Time // of the last command
 	torn   bool      // a command has panicked, and may have changed a part of the state
@@ -50,7 +50,7 @@ type machine[S any] struct {
 const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
-func (m *machine[S]) OnConfiguration(c raft.Configuration) {
+func (m *machine) OnConfiguration(c raft.Configuration) {
 	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
 	m.zeros = digestZeros(&c)
 	m.followZones(&c)
@@ -61,7 +61,7 @@ func (m *machine[S]) OnConfiguration(c raft.Configuration) {
 }
 
 // Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
-func (m *machine[S]) Apply(e raft.Entry) any {
+func (m *machine) Apply(e raft.Entry) any {
 	var b fsm.Batch
 	b.Reset([]raft.Entry{e})
 	if err := m.ApplyBatch(&b); err != nil {
@@ -72,7 +72,7 @@ func (m *machine[S]) Apply(e raft.Entry) any {
 
 // ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails
 // the member: others may understand it, so a refusal would let the states diverge.
-func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
+func (m *machine) ApplyBatch(b *fsm.Batch) error {
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,7 +108,7 @@ func (m *machine[S]) ApplyBatch(b *fsm.Batch) error {
 	return nil
 }
 
-func (m *machine[S]) apply(e *raft.Entry) (reply []byte, err error) {
+func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	c, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (m *machine[S]) apply(e *raft.Entry) (reply []byte, err error) {
 }
 
 // run calls the method of a command.
-func (m *machine[S]) run(e *raft.Entry, c *envelope) ([]byte, error) {
+func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	command := m.app.commands[string(c.name)]
 	switch {
 	case command == nil:
@@ -171,12 +171,12 @@ type local interface {
 // localOf returns the typed machine in sm, or nil.
 func localOf(sm fsm.StateMachine) local { return bridge.Find[local](sm) }
 
-func (m *machine[S]) registry() *registry { return &m.app.registry }
+func (m *machine) registry() *registry { return m.app }
 
 var errTorn = errors.New("its state machine has stopped in the middle of a command")
 
 // view calls f, which changes nothing, unless the state is torn.
-func (m *machine[S]) view(f func(state any)) error {
+func (m *machine) view(f func(state any)) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.Ended() {
@@ -189,7 +189,7 @@ func (m *machine[S]) view(f func(state any)) error {
 	return nil
 }
 
-func (m *machine[S]) query(q *method, arg []byte) (reply []byte, err error) {
+func (m *machine) query(q *method, arg []byte) (reply []byte, err error) {
 	var e raft.Entry
 	if q.timed {
 		e.Time = m.now()
@@ -207,7 +207,7 @@ func (m *machine[S]) query(q *method, arg []byte) (reply []byte, err error) {
 }
 
 // NextChange implements bridge.Machine.
-func (m *machine[S]) NextChange() <-chan struct{} {
+func (m *machine) NextChange() <-chan struct{} {
 	m.watchers.Lock()
 	defer m.watchers.Unlock()
 	if m.changed == nil {
@@ -216,7 +216,7 @@ func (m *machine[S]) NextChange() <-chan struct{} {
 	return m.changed
 }
 
-func (m *machine[S]) notify() {
+func (m *machine) notify() {
 	m.wakeWorkers()
 	m.watchers.Lock()
 	defer m.watchers.Unlock()

@@ -107,11 +107,15 @@ func (d *direct) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (no
 	value := d.machines[0].Apply(d.entry)
 	for _, m := range d.machines[1:] {
 		// A reply names the zero fields of its release, too.
-		if other := m.Apply(d.entry); reflect.TypeOf(m) == reflect.TypeOf(d.machines[0]) {
+		if other := m.Apply(d.entry); stateTypeOf(m) == stateTypeOf(d.machines[0]) {
 			require.Equal(d.t, value, other)
 		}
 	}
 	return node.Result{Index: d.entry.Index, Term: 1, Value: value}, nil
+}
+
+func stateTypeOf(m fsm.StateMachine) reflect.Type {
+	return reflect.TypeOf(m.(interface{ TypedState() any }).TypedState())
 }
 
 func (d *direct) pass(t time.Duration) { d.entry.Time = d.entry.Time.Add(t) }

@@ -84,7 +84,7 @@ func (q *QueryOf[A, R]) watchRouted(
 }
 
 // Check implements bridge.Machine. In the log, such a command would stop every member.
-func (m *machine[S]) Check(cmd []byte) error {
+func (m *machine) Check(cmd []byte) error {
 	if len(cmd) == 0 {
 		return nil // a barrier
 	}
@@ -105,7 +105,7 @@ func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 
 // CheckQuery implements bridge.Machine. A field of the caller's result that this program does not
 // have would come back as zero, and look right.
-func (m *machine[S]) CheckQuery(name string, shape []byte) error {
+func (m *machine) CheckQuery(name string, shape []byte) error {
 	q := m.app.queries[name]
 	if q == nil {
 		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
@@ -124,7 +124,7 @@ func (m *machine[S]) CheckQuery(name string, shape []byte) error {
 }
 
 // Ask implements bridge.Machine.
-func (m *machine[S]) Ask(name string, arg []byte) ([]byte, error) {
+func (m *machine) Ask(name string, arg []byte) ([]byte, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
 		return nil, err
 	}

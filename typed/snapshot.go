@@ -18,13 +18,13 @@ import (
 const snapshotMagic = "\xc1typed"
 
 // Snapshot implements [fsm.StateMachine].
-func (m *machine[S]) Snapshot() (fsm.Saver, error) {
+func (m *machine) Snapshot() (fsm.Saver, error) {
 	if m.Ended() {
 		return nil, errEnded
 	}
 	if m.app.state.savesItself {
 		m.noteLosses(m.inspectAll(nil))
-		return m.pin(false, func(s *S) (fsm.Saver, error) { return any(s).(snapshotter).Snapshot() })
+		return m.pin(false, func(s any) (fsm.Saver, error) { return s.(snapshotter).Snapshot() })
 	}
 	state, err := m.encode(pack.OmitZero)
 	if err != nil {
@@ -36,7 +36,7 @@ func (m *machine[S]) Snapshot() (fsm.Saver, error) {
 }
 
 // encode does the part of the encoding for which the state must not change.
-func (m *machine[S]) encode(z pack.Zeros) (encodedState, error) {
+func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	defer m.comparer.notePause(time.Now(), false)
@@ -67,7 +67,7 @@ func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 func (encodedState) Release() {}
 
 // pin lets a state pin itself. No query runs meanwhile, because to clone a tree changes it.
-func (m *machine[S]) pin(digest bool, f func(*S) (fsm.Saver, error)) (fsm.Saver, error) {
+func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.comparer.notePause(time.Now(), digest)
@@ -78,7 +78,7 @@ func (m *machine[S]) pin(digest bool, f func(*S) (fsm.Saver, error)) (fsm.Saver,
 	return m.saver(state), nil
 }
 
-func (m *machine[S]) saver(state fsm.Saver) *saver {
+func (m *machine) saver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
 		flag(m.AwaitsBackup(), flagStaged)
 	return &saver{flags: flags, keys: m.keys.keyList, state: state, others: m.others,
@@ -115,13 +115,13 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 func (s *saver) Release() { s.state.Release() }
 
 // digester is a machine whose state has a digest.
-type digester[S any] struct{ *machine[S] }
+type digester struct{ *machine }
 
 // Digest implements [fsm.Digester]. It leaves out the replies, which releases may word differently.
-func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
+func (m digester) Digest() (pinned fsm.Saver, err error) {
 	if m.app.state.savesItself {
-		pinned, err = m.pin(true, func(s *S) (fsm.Saver, error) {
-			return any(s).(fsm.Digester).Digest()
+		pinned, err = m.pin(true, func(s any) (fsm.Saver, error) {
+			return s.(fsm.Digester).Digest()
 		})
 	} else {
 		state, err := m.encode(m.zeros)
@@ -137,7 +137,7 @@ func (m digester[S]) Digest() (pinned fsm.Saver, err error) {
 }
 
 // Restore implements [fsm.StateMachine]. After an error the state is as before.
-func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
+func (m *machine) Restore(r fsm.SnapshotReader) error {
 	begun := time.Now()
 	state, keys, flags, err := m.read(r, false)
 	if err != nil {
@@ -160,7 +160,7 @@ func (m *machine[S]) Restore(r fsm.SnapshotReader) error {
 }
 
 // CheckBackup implements [fsm.BackupChecker]. It restores the backup into a state of its own.
-func (m *machine[S]) CheckBackup(r fsm.SnapshotReader) error {
+func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 	_, _, flags, err := m.read(r, true)
 	if err == nil && flags&flagStaged != 0 {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
@@ -169,11 +169,11 @@ func (m *machine[S]) CheckBackup(r fsm.SnapshotReader) error {
 }
 
 // read reads a snapshot. With check, a state may only say whether it could.
-func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, byte, error) {
+func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyTable, byte, error) {
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
-	state := new(S)
+	state := m.app.state.zero()
 	var encoded bytes.Buffer // only to check it for other programs
 	switch {
 	case err != nil:
@@ -185,15 +185,15 @@ func (m *machine[S]) read(r fsm.SnapshotReader, check bool) (*S, keyTable, byte,
 		err = errors.New("it was written by a state with its own method Snapshot")
 	default:
 		m.app.state.makeMaps(state)
-		restore := any(state).(restorer).Restore
-		if checker, ok := any(state).(fsm.BackupChecker); ok && check {
+		restore := state.(restorer).Restore
+		if checker, ok := state.(fsm.BackupChecker); ok && check {
 			restore = checker.CheckBackup
 		}
 		if err := restore(stateReader{r, rest}); err != nil {
 			return nil, keys, flags, err
 		}
 	}
-	if _, checksItself := any(state).(fsm.BackupChecker); check && err == nil && !checksItself {
+	if _, checksItself := state.(fsm.BackupChecker); check && err == nil && !checksItself {
 		err = m.app.state.tryDerive(state)
 	}
 	switch {
@@ -222,7 +222,7 @@ func readHead(r *bufio.Reader) (flags byte, keys keyTable, err error) {
 	return head[n+1], keys, err
 }
 
-func (m *machine[S]) decodeState(r io.Reader, flags byte, state *S) error {
+func (m *machine) decodeState(r io.Reader, flags byte, state any) error {
 	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
 		return errOtherCodec
 	}

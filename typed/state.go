@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,18 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// stateType is what is known about the type of a state.
-type stateType[S any] struct {
-	coder       coder[S]   // if savesItself, only for what was saved before
-	unfit       error      // why coder can't be used
+// stateType is what is known about the type of a state. Its methods take a pointer to one.
+//
+// Neither it nor [machine] is generic, so that they are compiled once, and not for each type in
+// each package that has an application.
+type stateType struct {
+	goType      reflect.Type
+	own         *ownCodec  // nil: packed
+	packed      *pack.Type // if savesItself, only for what was saved before
+	unfit       error      // why packed can't be used
 	maps        [][]int    // the fields that are never nil; an empty index is S itself
 	inspected   *pack.Type // says what its snapshots may lose
-	rebuild     func(*S)   // see Rebuild; nil: none
+	rebuild     func(any)  // see Rebuild; nil: none
 	savesItself bool
 	digests     bool
 }
@@ -31,41 +37,50 @@ type (
 	}
 )
 
-func newStateType[S any](o *options) (t stateType[S], err error) {
-	if t.rebuild, _ = o.rebuild.(func(*S)); t.rebuild == nil && o.rebuild != nil {
-		return t, fmt.Errorf("the function of Rebuild is a %T, not a %T", o.rebuild, t.rebuild)
+func newStateType[S any](o *options) (t stateType, err error) {
+	if rebuild, _ := o.rebuild.(func(*S)); rebuild != nil {
+		t.rebuild = func(s any) { rebuild(s.(*S)) }
+	} else if o.rebuild != nil {
+		return t, fmt.Errorf("the function of Rebuild is a %T, not a %T", o.rebuild, rebuild)
 	}
-	var state any = new(S)
+	t.goType, t.own = reflect.TypeFor[S](), o.codec
+	err = t.compile()
+	return t, err
+}
+
+// compile finds out how states are saved, or why they can't be.
+func (t *stateType) compile() (err error) {
+	state := t.zero()
 	_, saves := state.(snapshotter)
 	_, restores := state.(restorer)
 	_, digests := state.(fsm.Digester)
 	if saves != restores || digests && !saves {
-		return t, errors.New("a state that saves itself needs both Snapshot() (fsm.Saver, error) and " +
+		return errors.New("a state that saves itself needs both Snapshot() (fsm.Saver, error) and " +
 			"Restore(fsm.SnapshotReader) error")
 	}
 	switch state.(type) {
 	case fsm.Durable, fsm.LeaderWatcher, fsm.ConfigurationWatcher, fsm.BatchApplier:
-		return t, errors.New("the methods Applied, ApplyBatch, OnConfiguration, OnLeaderStart and " +
+		return errors.New("the methods Applied, ApplyBatch, OnConfiguration, OnLeaderStart and " +
 			"OnLeaderStop would never be called: use Node.WhileLeading or Node.Events, or write an " +
 			"fsm.StateMachine")
 	}
-	if k := reflect.TypeFor[S]().Kind(); k == reflect.Pointer || k == reflect.Interface {
-		return t, fmt.Errorf("the state would begin as a nil %v: use the struct itself", k)
+	if k := t.goType.Kind(); k == reflect.Pointer || k == reflect.Interface {
+		return fmt.Errorf("the state would begin as a nil %v: use the struct itself", k)
 	}
 	t.savesItself, t.digests = saves, digests || !saves
-	t.maps = mapsOf(reflect.TypeFor[S](), nil)
-	if t.coder, t.unfit = newCoder[S](o.codec, !saves); saves {
+	t.maps = mapsOf(t.goType, nil)
+	if t.packed, t.unfit = compileType(t.goType, t.own, !saves); saves {
 		for _, index := range t.maps {
-			if pack.IsTable(fieldOf(new(S), index).Type()) {
-				return t, errors.New("a state that saves itself can't pin a typed.Map: remove the methods " +
+			if pack.IsTable(fieldOf(state, index).Type()) {
+				return errors.New("a state that saves itself can't pin a typed.Map: remove the methods " +
 					"Snapshot, Restore and Digest, which a Map does not need, or use another tree")
 			}
 		}
-		t.inspected, err = pack.CompileSaved(reflect.TypeFor[S](), "Snapshot", "Restore")
-		return t, err
+		t.inspected, err = pack.CompileSaved(t.goType, "Snapshot", "Restore")
+		return err
 	}
-	t.inspected = t.coder.packed
-	return t, t.unfit
+	t.inspected = t.packed
+	return t.unfit
 }
 
 // mapsOf returns the exported Go maps and Maps in t, and in the structs that are part of it.
@@ -83,7 +98,7 @@ func mapsOf(t reflect.Type, at []int) (all [][]int) {
 	return all
 }
 
-func fieldOf[S any](s *S, index []int) reflect.Value {
+func fieldOf(s any, index []int) reflect.Value {
 	v := reflect.ValueOf(s).Elem()
 	for _, i := range index {
 		v = v.Field(i)
@@ -91,15 +106,18 @@ func fieldOf[S any](s *S, index []int) reflect.Value {
 	return v
 }
 
-func (t *stateType[S]) empty() *S {
-	s := new(S)
+// zero returns a pointer to a new zero value.
+func (t *stateType) zero() any { return reflect.New(t.goType).Interface() }
+
+func (t *stateType) empty() any {
+	s := t.zero()
 	t.makeMaps(s)
 	t.derive(s)
 	return s
 }
 
 // tryDerive is derive for a backup. Once that is in the log, a panic would fail every member.
-func (t *stateType[S]) tryDerive(s *S) (err error) {
+func (t *stateType) tryDerive(s any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the function of typed.Rebuild panics: %v", p)
@@ -111,7 +129,7 @@ func (t *stateType[S]) tryDerive(s *S) (err error) {
 }
 
 // derive makes the fields that are not stored.
-func (t *stateType[S]) derive(s *S) {
+func (t *stateType) derive(s any) {
 	if t.rebuild != nil {
 		t.rebuild(s)
 		t.makeMaps(s)
@@ -120,7 +138,7 @@ func (t *stateType[S]) derive(s *S) {
 
 // makeMaps replaces nil maps by empty ones. Otherwise the first command to use a map that a release
 // has added would panic, on every member. And what it sets in a copy of a Map would be lost.
-func (t *stateType[S]) makeMaps(s *S) {
+func (t *stateType) makeMaps(s any) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
 			pack.TableIn(m).Make()
@@ -131,7 +149,7 @@ func (t *stateType[S]) makeMaps(s *S) {
 }
 
 // setReadOnly lets only commands change the Maps of a state.
-func (t *stateType[S]) setReadOnly(s *S, readOnly bool) {
+func (t *stateType) setReadOnly(s any, readOnly bool) {
 	for _, index := range t.maps {
 		if m := fieldOf(s, index); m.Kind() != reflect.Map {
 			pack.TableIn(m).SetReadOnly(readOnly)
@@ -141,35 +159,37 @@ func (t *stateType[S]) setReadOnly(s *S, readOnly bool) {
 
 // draft begins to encode s. It leaves out the maps that makeMaps brings back, so that an earlier
 // release can read a state that has new ones, until they are used.
-func (t *stateType[S]) draft(s *S, z pack.Zeros) (state encodedState, err error) {
-	shallow := *s
+func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
+	shallow := t.zero()
+	fieldOf(shallow, nil).Set(fieldOf(s, nil))
 	for _, index := range t.maps {
-		if m := fieldOf(&shallow, index); m.Kind() == reflect.Map && m.Len() == 0 {
+		if m := fieldOf(shallow, index); m.Kind() == reflect.Map && m.Len() == 0 {
 			m.SetZero()
 		}
 	}
-	if t.coder.own != nil {
-		b, err := t.coder.append(nil, &shallow)
-		check := func(context.Context) error { return t.coder.check(b) }
+	if t.own != nil {
+		b, err := t.own.marshal(shallow)
+		b = bytes.Clone(b) // the codec may use its buffer again
+		check := func(context.Context) error { return t.own.unmarshal(bytes.Clone(b), t.zero()) }
 		return encodedState{pack.Finished(b), check}, err
 	}
-	draft, err := t.coder.packed.Draft(&shallow, z)
-	if state.draft = draft; !t.coder.packed.ReadsBack() {
-		state.check = func(ctx context.Context) error { return draft.Check(ctx, new(S)) }
+	draft, err := t.packed.Draft(shallow, z)
+	if state.draft = draft; !t.packed.ReadsBack() {
+		state.check = func(ctx context.Context) error { return draft.Check(ctx, t.zero()) }
 	}
 	return state, err
 }
 
 // decode reads what a draft has saved.
-func (t *stateType[S]) decode(r io.Reader, s *S) error {
-	if t.coder.own == nil {
-		return t.coder.packed.DecodeFrom(r, s)
+func (t *stateType) decode(r io.Reader, s any) error {
+	if t.own == nil {
+		return t.packed.DecodeFrom(r, s)
 	}
 	b, err := io.ReadAll(r)
 	if err != nil {
 		return err
 	}
-	return t.coder.own.unmarshal(b, s)
+	return t.own.unmarshal(b, s)
 }
 
 // digestZeros returns the rule for the digests of a group. Those of 8c3307c8 have a zero decimal,

@@ -11,7 +11,7 @@ import (
 // replay. So it is applied by their rule if one of them may have been a voter at that entry.
 
 // followZones is called with each configuration.
-func (m *machine[S]) followZones(c *raft.Configuration) {
+func (m *machine) followZones(c *raft.Configuration) {
 	local := m.id != "" && slices.ContainsFunc(c.Voters, func(p raft.Peer) bool {
 		return !hasSchema(c, p.ID)
 	})
@@ -30,8 +30,8 @@ func hasSchema(c *raft.Configuration, id raft.PeerID) bool {
 	})
 }
 
-func (t *stateType[S]) setLocalTimes(s *S, local bool) {
+func (t *stateType) setLocalTimes(s any, local bool) {
 	if !t.savesItself {
-		t.coder.packed.SetLocalTimes(s, local)
+		t.packed.SetLocalTimes(s, local)
 	}
 }
