@@ -9,10 +9,21 @@ gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results
 skip() { echo "$*"; exit 77; }
 
 # packages_with PREFIX prints the packages of this module that have a test function whose name begins like that.
-packages_with() {
+packages_with() { packages_matching "^func $1"; }
+
+packages_matching() {
     go list -f '{{.ImportPath}} {{.Dir}}' ./... | while read -r package dir; do
-        if grep -qs "^func $1" "$dir"/*_test.go; then echo "$package"; fi
+        if grep -Eqs "$1" "$dir"/*_test.go; then echo "$package"; fi
     done
+}
+
+# long_tests prints a pattern for the names of the long tests: TestLong..., and those that call slow.Test. The simulator's
+# scenarios are left to the step seeds.
+long_tests() {
+    local names
+    names=$(grep -rh -B 1 --include='*_test.go' '^[[:space:]]slow\.Test(t)$' . | sed -n 's/^func \(Test[^(]*\)(.*/\1/p' |
+        grep -Ev '^Test(Scenario|Determinism)' | sort -u | paste -s -d '|' -)
+    echo "^(TestLong.*|$names)\$"
 }
 
 # in_every_module COMMAND... goes on after a failure, and fails at the end.
@@ -60,9 +71,9 @@ step_race() {
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
     local race=(gotest -race -parallel 4 -timeout 20m) pure='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore))' code=0
-    "${race[@]}" $(go list ./... | grep -Ev "$pure") || code=1
+    "${race[@]}" -run . $(go list ./... | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
-        $(for name in "${raced[@]}"; do packages_with "TestLong$name("; done | sort -u | grep -Ev "$pure") || code=1
+        $(for name in "${raced[@]}"; do packages_with "TestLong$name\("; done | sort -u | grep -Ev "$pure") || code=1
     return $code
 }
 
@@ -78,7 +89,9 @@ step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat 
 step_long() {
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m $(packages_with TestLong | grep -v /test/compat)
+    local tests
+    tests=$(long_tests)
+    JRAFT_LONG=1 gotest -run "$tests" -timeout 20m $(packages_matching "^func ${tests//[$^]/}\(" | grep -v /test/compat)
 }
 
 step_386() {
@@ -86,7 +99,7 @@ step_386() {
     export GOARCH=386
     go -C tools build -o "$WORK/probe386" ./testlog
     "$WORK/probe386" -h 2>/dev/null || skip 'this kernel does not run programs for 386'
-    gotest -short "${portable[@]}"
+    gotest -short -run . "${portable[@]}"
 }
 
 # The packages whose short tests also run on other processors.
@@ -152,7 +165,7 @@ step_crossbuild() {
 step_arm64() {
     command -v qemu-aarch64-static >/dev/null || install_in_ci qemu-user-static
     command -v qemu-aarch64-static >/dev/null || skip 'qemu-aarch64-static is not installed'
-    GOARCH=arm64 CGO_ENABLED=0 gotest -short -timeout 2h -exec qemu-aarch64-static ${ARM64_PACKAGES:-"${portable[@]}"}
+    GOARCH=arm64 CGO_ENABLED=0 gotest -short -run . -timeout 2h -exec qemu-aarch64-static ${ARM64_PACKAGES:-"${portable[@]}"}
 }
 
 # The Helm chart on a Kubernetes from packages, which has namespaces of its own and no route out.

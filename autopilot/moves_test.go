@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,6 +26,7 @@ func (s *site) awaitAddrs(at rune) {
 }
 
 func TestMembersServeAtNewAddresses(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		machines, moves string // pairs of an id and the digit of its new address
 		lost            string

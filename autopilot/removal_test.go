@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -39,6 +40,7 @@ func TestDoingDoesNotOutlastARemoval(t *testing.T) {
 }
 
 func TestRemovalByAnOperatorLasts(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		id     string
 		before func(*site)

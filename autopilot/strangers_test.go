@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -42,6 +43,7 @@ func TestNewGroupStartsAtAnAddressThatAnotherHasUsed(t *testing.T) {
 // Two deployments of one manifest have the same ids. So the old leader sends its log to the new
 // machine, whatever the autopilots say to each other.
 func TestNewMachineHasTheIDAndTheAddressOfADeadOne(t *testing.T) {
+	slow.Test(t)
 	for name, turns := range map[string][]string{"a founder": {"012"}, "a latecomer": {"013", "2"}} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(production *site) {

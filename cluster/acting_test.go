@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -87,7 +88,10 @@ func (a *acting) follow(ctx context.Context, g *Group) (<-chan int, *error) {
 	return values, ended
 }
 
-func TestGroupsSleepUntilTheirAlarms(t *testing.T) { testSleepUntilAlarms(t, 10, 70*time.Second) }
+func TestGroupsSleepUntilTheirAlarms(t *testing.T) {
+	slow.Test(t)
+	testSleepUntilAlarms(t, 10, 70*time.Second)
+}
 
 func TestLongThousandGroupsSleepUntilTheirAlarms(t *testing.T) {
 	onlyLong(t)
@@ -131,6 +135,7 @@ func testSleepUntilAlarms(t *testing.T, groups int, in time.Duration) {
 }
 
 func TestFeedsAndWatchesFollowAGroupUntilTheirProcessIsCutOff(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		a := newActing()

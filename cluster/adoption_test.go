@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -25,6 +26,7 @@ func (r *rig) loseDirectory(start ...raft.PeerID) {
 }
 
 func TestANewDirectoryTakesInTheGroupsBeforeItCreatesOne(t *testing.T) {
+	slow.Test(t)
 	for name, hold := range map[string]bool{"version 1": true, "version 2": false} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -58,6 +60,7 @@ func TestProcessesWithGroupsFoundNoDirectoryByThemselves(t *testing.T) {
 }
 
 func TestOneReplicaKeepsTheNameOfItsGroup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t)
 		r.loseDirectory("n1", "n2", "n3", "n4")
@@ -78,6 +81,7 @@ func TestOneReplicaKeepsTheNameOfItsGroup(t *testing.T) {
 }
 
 func TestWhatADeletionHasLeftGivesWayToTheGroupThatWorks(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("acme", 7)

@@ -14,12 +14,14 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
 func TestGroupsServeAfterARestartWithoutTheDirectory(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 5)
 		id, learners := r.createOnLearners()

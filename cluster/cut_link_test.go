@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -15,6 +16,7 @@ import (
 )
 
 func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
+	slow.Test(t)
 	const deadAfter = 15 * time.Second
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })

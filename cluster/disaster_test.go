@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -53,6 +54,7 @@ func TestAMajorityStartsWithoutItsVolumesAndGetsThemBack(t *testing.T) {
 }
 
 func TestNewProcessesAreUnreadyWhileARecoveredGroupHasOneVoter(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, quickDeaths)
 		id := r.createWith("acme", 7)
@@ -77,6 +79,7 @@ func TestNewProcessesAreUnreadyWhileARecoveredGroupHasOneVoter(t *testing.T) {
 }
 
 func TestTheLostMajorityOfARecoveredClusterReturns(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, quickDeaths)
 		id := r.createWith("acme", 7)
@@ -107,6 +110,7 @@ func TestTheLostMajorityOfARecoveredClusterReturns(t *testing.T) {
 }
 
 func TestRetiredProcessesThatReturnDoNotServeADeletedGroup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, id := newSplitRig(t)
 		r.adjust = append(r.adjust, slowBeats, quickDeaths)
@@ -134,6 +138,7 @@ func TestRetiredProcessesThatReturnDoNotServeADeletedGroup(t *testing.T) {
 }
 
 func TestANewDirectoryListsNoGroupsBeforeItHasAll(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("acme", 7)
@@ -155,6 +160,7 @@ func TestANewDirectoryListsNoGroupsBeforeItHasAll(t *testing.T) {
 }
 
 func TestANewDirectoryDoesNotServeAGroupWithAPartOfItsBackup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(_ string, o *node.Options) { o.Snapshot.Every = 3 * time.Second }
@@ -193,6 +199,7 @@ func TestANewDirectoryDoesNotServeAGroupWithAPartOfItsBackup(t *testing.T) {
 
 // The operator has not waited for the processes of a group, and a client has created its name.
 func TestAHiddenGroupGetsItsNameBack(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, id := newSplitRig(t)
 		r.loseDirectory("n1", "n2", "n3")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -27,6 +28,7 @@ func (r *rig) cutOff(ids ...raft.PeerID) {
 }
 
 func TestDeleteWaitsForAMajorityThatTheDirectoryDoesNotKnow(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, id := newSplitRig(t)
 		c := r.leader()
@@ -74,6 +76,7 @@ func TestNoLeaseOutlastsDelete(t *testing.T) {
 }
 
 func TestALostGroupIsDeletedWhileAnotherIsLost(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.DeadAfter = deadAfter })
 		c := operated{r.leader()}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -45,6 +46,7 @@ func (f *foundings) of(id raft.GroupID) int {
 
 // Each emptied process replays the entry that names it as a founder.
 func TestFoundersThatLoseTheirDisksDoNotFoundAgain(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
 		r := newRig(t, 5, f.observe)
@@ -90,6 +92,7 @@ func TestARestartedFounderDoesNotFound(t *testing.T) {
 }
 
 func TestAGroupWhoseFoundersDieGetsOthers(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
 		r := newRig(t, 5, f.observe)
@@ -115,6 +118,7 @@ func TestAGroupWhoseFoundersDieGetsOthers(t *testing.T) {
 }
 
 func TestARestoredDirectoryHarmsNoGroup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
 		r := newRig(t, 3, f.observe)

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -58,6 +59,7 @@ func TestCreatesOfOneNameMakeOneGroup(t *testing.T) {
 }
 
 func TestABurstOfCreations(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		const groups = maxFoundings + 20
 		r := newRig(t, 3)
@@ -73,6 +75,7 @@ func TestABurstOfCreations(t *testing.T) {
 }
 
 func TestNewGroupsAreSpreadOverZonesAndProcesses(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 6)
 		for i := range 4 {
@@ -116,6 +119,7 @@ func TestAProcessThatMissedADeletionDropsItsReplica(t *testing.T) {
 }
 
 func TestANameIsNotFreeWhileItsGroupHasAMajority(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 5)
 		id, away := r.createOnLearners()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -88,6 +89,7 @@ func (r *rig) routedSum(on raft.PeerID, name string) int {
 }
 
 func TestOneReplicaWithDataEndsAFounding(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t)
 		r.kill(offTheDirectory...)
@@ -101,6 +103,7 @@ func TestOneReplicaWithDataEndsAFounding(t *testing.T) {
 }
 
 func TestAFoundingThatWasGivenUpKeepsItsData(t *testing.T) {
+	slow.Test(t)
 	for _, snapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -156,6 +159,7 @@ func (r *rig) hostWith(id raft.PeerID, g raft.GroupID, sum int) {
 
 // n5 is a Host of another deployment, which was given the wrong seeds.
 func TestANamesakeOfAnAdoptedGroupIsNeitherServedNorDeleted(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.hostWith("n4", "users", 4)
@@ -184,6 +188,7 @@ func TestANamesakeOfAnAdoptedGroupIsNeitherServedNorDeleted(t *testing.T) {
 // A dead process can be forgotten just after it was chosen as a founder, and a directory that has
 // gone back in time lacks those that have joined since.
 func TestAVoterThatTheDirectoryLacksIsReplaced(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		w := newWard(t, 4, 2)
 		w.kill("n2")

@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -190,6 +191,7 @@ func (w *ward) awaitMove(phase string) repair.Move {
 }
 
 func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 5, 6)
@@ -213,6 +215,7 @@ func TestDeadProcessIsReplacedAndForgotten(t *testing.T) {
 }
 
 func TestDrainedProcessStaysEmpty(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 4, 4)
@@ -232,6 +235,7 @@ func TestDrainedProcessStaysEmpty(t *testing.T) {
 }
 
 func TestAllProcessesCanBeReplaced(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
@@ -254,6 +258,7 @@ func TestAllProcessesCanBeReplaced(t *testing.T) {
 }
 
 func TestPauseLetsMovesEndAndBeginsNone(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 16)
@@ -282,6 +287,7 @@ func TestPauseLetsMovesEndAndBeginsNone(t *testing.T) {
 }
 
 func TestWaitsWhileAZoneIsSilent(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 4)
@@ -307,6 +313,7 @@ func TestWaitsWhileAZoneIsSilent(t *testing.T) {
 }
 
 func TestProcessThatOnlyTheLeaderMissesKeepsItsReplicas(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 6, 6)

@@ -14,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -66,6 +67,7 @@ func (m faultyMachine) Apply(e raft.Entry) any {
 }
 
 func TestProcessesAreReplacedByTheProbeAlone(t *testing.T) {
+	slow.Test(t)
 	for name, successors := range map[string][]raft.PeerID{
 		"same ids": {"n1", "n2", "n3"}, "new ids": {"n4", "n5", "n6"},
 	} {
@@ -91,6 +93,7 @@ func TestProcessesAreReplacedByTheProbeAlone(t *testing.T) {
 }
 
 func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
@@ -117,6 +120,7 @@ func TestASuccessorThatRestartsStillWaitsForAllGroups(t *testing.T) {
 }
 
 func TestOnlyTheProcessThatAGroupMissesIsUnready(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var f faults

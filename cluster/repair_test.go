@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,6 +25,7 @@ func (w *ward) awaitObstacle(text string) {
 }
 
 func TestAFailedReplicaIsRebuilt(t *testing.T) {
+	slow.Test(t)
 	for _, processes := range []int{3, 4} {
 		bubble.Run(t, fmt.Sprint(processes), func(t *testing.T) {
 			var f faults
@@ -56,6 +58,7 @@ func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
 }
 
 func TestAProcessInACrashLoopIsReplaced(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
@@ -73,6 +76,7 @@ func TestAProcessInACrashLoopIsReplaced(t *testing.T) {
 }
 
 func TestASuccessorMayHaveTheAddressOfADeadProcess(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
@@ -88,6 +92,7 @@ func TestASuccessorMayHaveTheAddressOfADeadProcess(t *testing.T) {
 }
 
 func TestTheOtherSideOfARecoveryWaitsForAnOperator(t *testing.T) {
+	slow.Test(t)
 	for _, returning := range []int{1, 2} {
 		bubble.Run(t, fmt.Sprint(returning), func(t *testing.T) {
 			w := newWard(t, 3, 0)
@@ -130,6 +135,7 @@ func TestTheOtherSideOfARecoveryWaitsForAnOperator(t *testing.T) {
 
 // A process restarts at the address of a dead one, as pods do.
 func TestAnAddressIsStoredOnceItsDeadOwnerIsReplaced(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 1)
@@ -157,6 +163,7 @@ func (m slowRestore) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 1, func(_ *node.HostOptions, o *Options) {
@@ -178,6 +185,7 @@ func TestANewReplicaMayRestoreForAnyTime(t *testing.T) {
 }
 
 func TestAClusterShrinksAndGrowsAgainWithTheSameIDs(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 5, 2)
@@ -205,6 +213,7 @@ func TestAClusterShrinksAndGrowsAgainWithTheSameIDs(t *testing.T) {
 }
 
 func TestARetiredProcessWithAnEmptyDiskIsRefilled(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 2)
@@ -220,6 +229,7 @@ func TestARetiredProcessWithAnEmptyDiskIsRefilled(t *testing.T) {
 }
 
 func TestLeadersStayOffAProcessUntilItIsUndrained(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 3, 3)

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -73,6 +74,7 @@ func (r *rig) requireSum(name string, want int) {
 }
 
 func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(name string, _ *node.Options) {
@@ -115,6 +117,7 @@ func TestTheOldGroupServesUntilTheStagedOneHasItsBackup(t *testing.T) {
 }
 
 func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		c, d := r.up["n2"], r.deskAt("n1")
@@ -146,6 +149,7 @@ func TestCreateWaitsForARestoreAndDeleteEndsIt(t *testing.T) {
 }
 
 func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")

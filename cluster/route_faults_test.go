@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -50,6 +51,7 @@ func (r *routes) upgrade(c *Cluster, app *typed.App[tally]) *Cluster {
 }
 
 func TestQueryIsAnsweredByAProgramThatKnowsIt(t *testing.T) {
+	slow.Test(t)
 	type (
 		oldArg   struct{ Plus int }
 		newArg   struct{ Plus, Times int }
@@ -154,6 +156,7 @@ func (r *routes) withFatal(after time.Duration) (fatal *typed.QueryOf[int, int],
 }
 
 func TestQueryEndsOnlyOneProcess(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		mode  node.ReadMode
 		after time.Duration
@@ -225,6 +228,7 @@ func TestWatchThatWaitsOutlastsCrashes(t *testing.T) {
 }
 
 func TestEveryProcessServesWithOneLinkCut(t *testing.T) {
+	slow.Test(t)
 	refused, silent := transport.Link{Cut: true}, transport.Link{Drop: 1}
 	for name, cut := range map[string]struct{ to, from transport.Link }{
 		"both": {refused, silent}, "to the leader": {to: silent}, "from the leader": {from: refused},

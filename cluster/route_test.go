@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -127,6 +128,7 @@ func TestRoutedCallsCostOneRoundTripMore(t *testing.T) {
 }
 
 func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.leader, 1, typed.Key("used"))
 		other := typed.New[tally]()
@@ -175,6 +177,7 @@ func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
 }
 
 func TestRoutedLargeCommandsAndResults(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		g, large := r.outsider.Group("acme"), slices.Repeat([]byte("0123456789"), 100_000)
 		echoed, err := tallyEcho.Do(r.minute(), g, large)
@@ -258,6 +261,7 @@ func TestRoutesNeedNoDirectory(t *testing.T) {
 }
 
 func TestNoRetryReachesALaterGroup(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		held := r.follower.Group("acme")
 		_, err := tallyAdd.Do(r.minute(), held, 1)
@@ -282,6 +286,7 @@ func TestNoRetryReachesALaterGroup(t *testing.T) {
 }
 
 func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.outsider, 1)
 		if r.rig.leader() == r.outsider {
@@ -340,6 +345,7 @@ func TestRoutedCallAwaitsTheEndOfADeletion(t *testing.T) {
 // Without keys the sum lies between what was acknowledged and what may have been applied. With keys
 // it is exact.
 func TestCommandsApplyOnceWhileReplicasMove(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		const keyed = 1 << 20
 		r.delayAll(2 * time.Millisecond)
@@ -415,6 +421,7 @@ func (r *routes) moveLeader() {
 }
 
 func TestWatchFollowsTheGroup(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		var seen []int
 		var end error

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var large = flag.Bool("large", false, "compare 200 groups with 2,000")
@@ -96,7 +97,10 @@ func testScale(t *testing.T, processes, groups, factor int) {
 	require.Zero(t, few.idle.rounds+many.idle.rounds, "an idle cluster is not surveyed")
 }
 
-func TestCostsGrowWithTheGroups(t *testing.T) { testScale(t, 4, 8, 4) }
+func TestCostsGrowWithTheGroups(t *testing.T) {
+	slow.Test(t)
+	testScale(t, 4, 8, 4)
+}
 
 func TestLongCostsGrowWithTheGroups(t *testing.T) {
 	onlyLong(t)

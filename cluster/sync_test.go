@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -67,6 +68,7 @@ func TestAProcessThatHasMissedANewGroupDoesNotDenyIt(t *testing.T) {
 }
 
 func TestProcessesThatDoNotHearTheDirectorysLeaderServeANewcomer(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t)
 		for _, p := range offTheDirectory {

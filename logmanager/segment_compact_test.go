@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -230,6 +231,7 @@ func TestCompactWhileRead(t *testing.T) {
 // on real files. A reader gets what it asked for or raft.ErrCompacted, and in the end the disk
 // space is free.
 func TestReadersBesideCompaction(t *testing.T) {
+	slow.Test(t)
 	defer goleak.VerifyNone(t)
 	dir := t.TempDir()
 	o := options()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -144,6 +145,7 @@ func (l *life) crash(how int) {
 // anything else is the beginning of the interrupted write, and what was there after a restart
 // stays.
 func TestCrashAnywhere(t *testing.T) {
+	slow.Test(t)
 	const calls = 26
 	whole := &life{t: t, files: vfs.NewMem(source(0)), rng: source(7), sure: newModel()}
 	require.NoError(t, whole.run(calls))
@@ -181,6 +183,7 @@ func TestCrashAnywhere(t *testing.T) {
 
 // TestCrashSeeds does the same with random workloads and crash points.
 func TestCrashSeeds(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(100) {
 		l := &life{t: t, files: diskOf(seed), rng: source(seed + 1e6), sure: newModel()}
 		for round := range 8 {

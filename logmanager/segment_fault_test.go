@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -364,6 +365,7 @@ func TestLargeEntry(t *testing.T) {
 // has no effect, or removes only the last append. If the store was closed, it never removes
 // anything.
 func TestEveryBitFlip(t *testing.T) {
+	slow.Test(t)
 	for _, closed := range []bool{false, true} {
 		files := vfs.NewMem(source(1))
 		s := openMem(t, files)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -17,6 +18,7 @@ import (
 // time. A call that was interrupted continues, so that the log is the same as with enough space.
 // After a crash in between the log has the beginning of the call.
 func TestWriteContinuesWhenSpaceReturns(t *testing.T) {
+	slow.Test(t)
 	stopped := 0
 	for seed := range uint64(40) {
 		l := &life{t: t, files: diskOf(seed), rng: source(seed), sure: newModel()}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -16,6 +17,7 @@ import (
 // TestReadersBesideWriter runs readers concurrently with a writer that truncates and with the
 // preparation of segments, on real files.
 func TestReadersBesideWriter(t *testing.T) {
+	slow.Test(t)
 	defer goleak.VerifyNone(t)
 	o := options()
 	o.MaxSegmentBytes = 64 << 10

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -116,6 +117,7 @@ func (l *sharedLife) check() {
 // TestSharedEqualsModel: groups write, are removed and come back, between the steps of moves and
 // between restarts, on a disk that is full now and then.
 func TestSharedEqualsModel(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l, rng := newSharedLife(t, options()), source(seed)

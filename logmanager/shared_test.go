@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -32,6 +33,7 @@ func (l *sharedLife) round(n, size int) {
 }
 
 func TestOneBusyGroupBesideIdleOnes(t *testing.T) {
+	slow.Test(t)
 	const segment = 2 << 20
 	l := newSharedLife(t, segmentsOf(segment))
 	l.round(9999, 20)

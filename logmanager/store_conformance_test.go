@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -188,6 +189,7 @@ func drawIndex(t *rapid.T, label string, lo, hi raft.Index) raft.Index {
 
 // TestStoreEqualsModel compares random writes, reads and restarts with the model.
 func TestStoreEqualsModel(t *testing.T) {
+	slow.Test(t)
 	for _, s := range stores {
 		t.Run(s.name, func(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) { runModel(rt, s.fresh(t)) })

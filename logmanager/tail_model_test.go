@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -480,6 +481,7 @@ func (w *tailWorld) checkDurable(t *rapid.T) {
 }
 
 func TestTailEqualsModel(t *testing.T) {
+	slow.Test(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &tailWorld{
 			disk:  &tailLog{},

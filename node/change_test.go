@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -424,6 +425,7 @@ func TestTransferToLostMember(t *testing.T) {
 }
 
 func TestTransferUnderLoad(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)

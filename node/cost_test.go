@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -125,6 +126,7 @@ func (s *scales) weigh(groups int) (fresh, used cost) {
 }
 
 func TestCostOfAnIdleMember(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		const groups, members = 30, 3 * 30
 		s := newScales(t)
@@ -143,6 +145,7 @@ func TestCostOfAnIdleMember(t *testing.T) {
 }
 
 func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		const groups, budget, size, commands = 4, 256 << 10, 64 << 10, 32
 		s, gate := newScales(t), make(chan struct{})

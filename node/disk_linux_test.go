@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
@@ -88,6 +89,7 @@ func TestFileSystemWithoutASize(t *testing.T) {
 
 // TestBoltLogFillsItsDisk: commands are refused for a moment, and a snapshot makes room again.
 func TestBoltLogFillsItsDisk(t *testing.T) {
+	slow.Test(t)
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
 		n := startOnStore(t, dir, openBolt(t, dir))
 		for i := 1; i <= 600; i++ { // some four times the disk
@@ -135,6 +137,7 @@ func TestBoltLogOnADiskThatOthersFill(t *testing.T) {
 // TestBoltWriteContinues: a write that found no space succeeds after a compaction, whether that is
 // queued behind it or a part of it.
 func TestBoltWriteContinues(t *testing.T) {
+	slow.Test(t)
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
 		s, last := openBolt(t, dir), raft.Index(0)
 		next := func(n int) []logmanager.Write {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -73,6 +74,7 @@ func (s *tally) Restore(r fsm.SnapshotReader) error {
 // TestEqualSmallDisks: three members with equally small disks write many times what these hold. The
 // policy takes no snapshots; full disks do. No member fails.
 func TestEqualSmallDisks(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		const capacity = 12 << 20
@@ -166,6 +168,7 @@ func TestFullDisksServe(t *testing.T) {
 // TestDamagedOldEntry: the leader can't read an old entry that only a slow follower needs. The
 // follower installs a snapshot instead; the leader continues and can be restarted.
 func TestDamagedOldEntry(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {

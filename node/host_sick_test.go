@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	hosts "github.com/jraft-go/jraft/internal/hosttest/fleet"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -26,6 +27,7 @@ func inFleet(t *testing.T, test func(*testing.T, *hosts.Fleet)) {
 
 // A returning member copies 3 MiB while newer snapshots keep appearing.
 func TestSlowCopyEndsAlthoughNewerSnapshotsAppear(t *testing.T) {
+	slow.Test(t)
 	const slow = 10_000
 	for name, limit := range map[string]struct {
 		group            int64
@@ -96,6 +98,7 @@ func (a *ailing) Snapshot() (fsm.Saver, error) {
 func (a *ailing) Restore(fsm.SnapshotReader) error { return nil }
 
 func TestSickReplicaHasABoundInTheSharedLog(t *testing.T) {
+	slow.Test(t)
 	const command, bound = 32 << 10, 1 << 20
 	for _, hangs := range []bool{true, false} {
 		t.Run(fmt.Sprint("hangs: ", hangs), func(t *testing.T) {
@@ -207,6 +210,7 @@ func (d digesting) Save(ctx context.Context, _ fsm.SnapshotWriter) error {
 func (d digesting) Release() { d.pins.add(-1) }
 
 func TestDigestsOfAHostShareABudget(t *testing.T) {
+	slow.Test(t)
 	start := func(f *hosts.Fleet, interval time.Duration) (groups []raft.GroupID, pins *gauge) {
 		pins = &gauge{}
 		f.BeforeReplica = func(id raft.PeerID, o *node.Options, s *hosts.State) error {
@@ -261,6 +265,7 @@ func TestDigestsOfAHostShareABudget(t *testing.T) {
 }
 
 func TestHalfAnUpgradeOfHostsIsRolledBack(t *testing.T) {
+	slow.Test(t)
 	for _, earlier := range []uint32{0, 1} {
 		t.Run(fmt.Sprint("from version ", earlier), func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *hosts.Fleet) {

@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	hosts "github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestABrokenGroupHoldsUpNoUpgrade(t *testing.T) {
+	slow.Test(t)
 	for name, broken := range map[string][]raft.PeerID{
 		"it has a leader": {"a", "b", "d"},
 		"it has none, and no other group reaches that process": {"a", "e"},

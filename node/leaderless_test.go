@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		var log logBuffer
 		stores := map[raft.PeerID]*memoryStore{}
@@ -52,6 +54,7 @@ func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 }
 
 func TestMembersSayThatOnlyVotersWithNeverLeaderAreUp(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		var log logBuffer
 		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}}

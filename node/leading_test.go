@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -49,7 +50,10 @@ func (s *shift) begun() int {
 	return s.count
 }
 
-func TestLeadershipsNeverOverlap(t *testing.T) { disturbLeaders(t, 200) }
+func TestLeadershipsNeverOverlap(t *testing.T) {
+	slow.Test(t)
+	disturbLeaders(t, 200)
+}
 
 func TestLongLeadershipsNeverOverlap(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {

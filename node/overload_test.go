@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,6 +17,7 @@ import (
 // TestOverload offers twelve times what the state machines can take, on all members at once. It
 // runs in a synctest bubble, so that it does not depend on the machine.
 func TestOverload(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		const (
 			rate  = 1000 // commands in a second that a state machine can take

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -25,6 +26,7 @@ func (s *site) recoverDir(id raft.PeerID, voters []raft.Peer) {
 }
 
 func TestRecoveryOfAStaleMemberErasesNoMajority(t *testing.T) {
+	slow.Test(t)
 	type ids = []raft.PeerID
 	for name, c := range map[string]struct {
 		running, recovered, started ids

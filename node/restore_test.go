@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -175,6 +176,7 @@ type failingReader struct{}
 func (failingReader) Read([]byte) (int, error) { return 0, io.ErrNoProgress }
 
 func TestRestoreContinuesWithANewLeader(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, old, backup := groupWithBackup(t, 3, func(o *node.Options) {
@@ -195,6 +197,7 @@ func TestRestoreContinuesWithANewLeader(t *testing.T) {
 }
 
 func TestRestoreEndsWithItsMember(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 3, slowRestore)
@@ -221,6 +224,7 @@ func TestRestoreEndsWithItsMember(t *testing.T) {
 }
 
 func TestRestoreWhileAMemberRestarts(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, old, backup := groupWithBackup(t, 3, slowRestore)
@@ -266,6 +270,7 @@ func TestRestoreIsAborted(t *testing.T) {
 // TestRestoreNeedsLittleMemory restores a backup that is larger than MaxPendingBytes, and measures
 // the heap.
 func TestRestoreNeedsLittleMemory(t *testing.T) {
+	slow.Test(t)
 	const size = 64 << 20
 	c := newRealTimeCluster(t, 1, func(o *node.Options) { // in a bubble, no sample would be due
 		snapshotsOnRequest(o)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -89,6 +90,7 @@ func (r *regions) writes(n *node.Node, bytes int) func() error {
 }
 
 func TestRoundTripsOfConcurrentCalls(t *testing.T) {
+	slow.Test(t)
 	acrossRegions(t, false, func(_ *testing.T, r *regions) {
 		r.moveAway("n1", "n2", "n3")
 		var all sync.WaitGroup
@@ -121,6 +123,7 @@ func TestRoundTripsOfAMemberFarFromTheMajority(t *testing.T) {
 }
 
 func TestRoundTripsOfAddUnderLoad(t *testing.T) {
+	slow.Test(t)
 	acrossRegions(t, false, func(t *testing.T, r *regions) {
 		joiner := r.join(4)
 		r.moveAway("n4")

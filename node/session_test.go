@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -27,6 +28,7 @@ func newSession(t *testing.T, n *node.Node) *node.Session {
 // replace the log. Callers of a session on one member, and clients that turn to another member with
 // each attempt, get every command applied, and none twice.
 func TestSessionsApplyOnce(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -148,6 +149,7 @@ func bytesOn(t *testing.T, dir string) (total int64) {
 }
 
 func TestPolicy(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	for name, policy := range map[string]node.SnapshotPolicy{
 		"entries": {Entries: 200, Bytes: -1, TrailingEntries: 50},

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -38,6 +39,7 @@ var (
 //
 //	go test ./node -run 'TestCostOfAWrite$' -v -groups 200
 func TestCostOfAWrite(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		m, half := newMeter(t), *meteredGroups/2
 		statuses := statusesPer(half, func() { m.start(half) })

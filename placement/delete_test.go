@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -113,6 +114,7 @@ func TestDeletionThatOneProcessHasStoredIsCompleted(t *testing.T) {
 }
 
 func TestNoMoveBringsADeletedGroupBack(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 0, func(t *testing.T, f *fleet) {
 		for _, phase := range []int{1, 2, 3} {
 			f.foundAgain("g", "a", "b", "c")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -14,6 +15,7 @@ import (
 
 // Nobody tells such a replica that the members of its former group have been upgraded.
 func TestLeftoverReplicaHoldsNoUpgradeBack(t *testing.T) {
+	slow.Test(t)
 	for name, down := range map[string]bool{"moved while it was down": true, "removed": false} {
 		t.Run(name, func(t *testing.T) {
 			withEmptyFleet(t, func(t *testing.T, f *fleet) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -58,6 +59,7 @@ func (f *fleet) interrupted(plan placement.Plan, n int) error {
 }
 
 func TestMoveCanBeInterruptedAnywhere(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		to := raft.PeerID("d")
 		for n := 1; ; n++ {

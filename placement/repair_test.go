@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -100,6 +101,7 @@ func TestTwoOfFiveProcessesSwapTheirAddresses(t *testing.T) {
 }
 
 func TestRebalanceFindsAMajorityThatHasMoved(t *testing.T) {
+	slow.Test(t)
 	for name, addrs := range map[string]map[raft.PeerID]string{
 		"two":     {"b": "10.0.0.2:1", "c": "10.0.0.3:1"},
 		"all":     {"a": "10.0.0.1:1", "b": "10.0.0.2:1", "c": "10.0.0.3:1"},

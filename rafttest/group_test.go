@@ -19,6 +19,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -137,6 +138,7 @@ func (d *diary) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestSeedRepeatsARun(t *testing.T) {
+	slow.Test(t)
 	run := func(seed uint64) (all string) {
 		bubble.Test(t, func(t *testing.T) {
 			g := rafttest.New(t, 3, func() fsm.StateMachine { return &diary{} },
@@ -175,6 +177,7 @@ func (g *gobTally) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestEqualStatesMayBeSavedDifferently(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &gobTally{*newTally().(*tally)} },
 			rafttest.WithState(func(m fsm.StateMachine) any { return m.(*gobTally).votes }))
@@ -209,6 +212,7 @@ func (c *cache) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestRestoreMayLeaveOutWhatHasExpired(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return &cache{map[string]time.Time{}} })
 		apply(g, "ann bob")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -119,6 +120,7 @@ func (l lazyDigest) Save(_ context.Context, w fsm.SnapshotWriter) error {
 }
 
 func TestWrongDigestsAreFound(t *testing.T) {
+	slow.Test(t)
 	random := digesting(func(*digested) (fsm.Saver, error) {
 		return fsm.Bytes(fmt.Sprint(rand.Uint64())), nil
 	})

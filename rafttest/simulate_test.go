@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
@@ -259,6 +260,7 @@ func (a *album) Restore(r fsm.SnapshotReader) error {
 }
 
 func TestSimulateAllMethods(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	rafttest.Simulate(t, 6, func() fsm.StateMachine { return &album{store: store{}, dir: dir} },
 		rafttest.WithCommands(anyCommand))
@@ -284,6 +286,7 @@ type refusing struct{ store }
 func (refusing) Apply(raft.Entry) any { return errors.New("no") }
 
 func TestMessagesAreReadable(t *testing.T) {
+	slow.Test(t)
 	machine := func() fsm.StateMachine { return refusing{store{}} }
 	command := func(*rand.Rand) []byte { return []byte(`{"key":"a"}`) }
 	model := func() rafttest.Model {

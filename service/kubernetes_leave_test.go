@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service/internal/statefulset"
 	"github.com/jraft-go/jraft/typed"
@@ -115,6 +116,7 @@ func TestPodsLeaveAGroupAndReturn(t *testing.T) {
 }
 
 func TestPodsLeaveAClusterAndReturn(t *testing.T) {
+	slow.Test(t)
 	onPlatform(t, true, func(p *platform) {
 		groups := p.spreadOverFive()
 		p.scale(3)

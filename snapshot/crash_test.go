@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -164,6 +165,7 @@ func (l *life) begin(t *testing.T, seed uint64) (*vfs.Mem, *snapshot.Files) {
 // of the process. There is always a complete snapshot, at least as new as the last promised one,
 // and the life continues from there, also after a second crash during recovery.
 func TestCrashAnywhere(t *testing.T) {
+	slow.Test(t)
 	l := newLife(t)
 	files, s := l.begin(t, 1)
 	before := files.Changes()
@@ -232,6 +234,7 @@ func TestSeenStays(t *testing.T) {
 // TestFaultAnywhere fails each operation once. Published snapshots are complete, promised ones are
 // not lost, also by a power loss afterwards, and another attempt succeeds.
 func TestFaultAnywhere(t *testing.T) {
+	slow.Test(t)
 	l := newLife(t)
 	broken := errors.New("broken")
 	for op := vfs.OpCreate; op <= vfs.OpList; op++ {

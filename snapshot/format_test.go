@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -320,6 +321,7 @@ func TestManyFiles(t *testing.T) {
 // TestMemory: writing, installing, reading, exporting and importing 64 MiB takes a few chunks of
 // memory on each side.
 func TestMemory(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	files := vfs.OS()
 	from, to, third := open(t, files, "from"), open(t, files, "to"), open(t, files, "third")

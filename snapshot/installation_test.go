@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -70,6 +71,7 @@ func install(t testing.TB, from, to snapshot.Store, meta raft.SnapshotMeta,
 // TestResume: after an interruption, also by a power loss, only the missing chunks are requested,
 // also from another source that has the same snapshot.
 func TestResume(t *testing.T) {
+	slow.Test(t)
 	st := state{"": noise(1, 5*chunk+7), "a": noise(2, 3*chunk), "b": noise(3, 10)}
 	for stopAt := range 10 {
 		source, other, files := mem(1), mem(2), mem(3)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -236,6 +237,7 @@ type unlinking struct{ vfs.FS }
 func (unlinking) Link(string, string) error { return errors.ErrUnsupported }
 
 func TestSizes(t *testing.T) {
+	slow.Test(t)
 	sizes := []int{0, 1, chunk - 1, chunk, chunk + 1, 3 * chunk}
 	for _, link := range []bool{true, false} {
 		var files vfs.FS = mem(1)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -83,6 +84,7 @@ func TestAlarmNeedsNoSettingAgain(t *testing.T) {
 
 // The program forgets to move the time, or panics when it looks for it.
 func TestAlarmThatStaysDueIsPacedAndReported(t *testing.T) {
+	slow.Test(t)
 	type State struct{ At time.Time }
 	bubble.Test(t, func(t *testing.T) {
 		app := typed.New[State]()
@@ -113,6 +115,7 @@ func TestAlarmThatStaysDueIsPacedAndReported(t *testing.T) {
 }
 
 func TestSimulateRingsAlarms(t *testing.T) {
+	slow.Test(t)
 	a := newLeases()
 	var rung atomic.Int64
 	rafttest.Simulate(t, 1, a.NewMachine,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -217,6 +218,7 @@ func TestDeliveryThatWasRemovedHoldsNothingBackForLong(t *testing.T) {
 // Readers move from member to member, and a receiver fails, while the group has every kind of
 // fault.
 func TestFeedsAndAlarmsUnderChaos(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed+1), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { actUnderChaos(t, seed+1) })

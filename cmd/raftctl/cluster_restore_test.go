@@ -20,6 +20,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -116,6 +117,7 @@ func (s *site) cutUploads(spared int32) {
 }
 
 func TestBrokenGroupsHoldUpNoBackupAndAreRestored(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
 		endHang = make(chan struct{})
@@ -179,6 +181,7 @@ func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 }
 
 func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		old := virtualSite(t, "shop", 1, "n1")
 		want := old.fill("a", "b", "c")
@@ -241,6 +244,7 @@ func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 }
 
 func TestRestoreOfALongHistoryTakesFewEntries(t *testing.T) {
+	slow.Test(t)
 	const history = 100_000_000
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 3, "n1", "n2", "n3")
@@ -327,6 +331,7 @@ func (s *site) holdRequests(path string) {
 }
 
 func TestGroupsThatFailOrHangHoldUpNoOthersBackupOrRestore(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		want := s.fill(strings.Split("abcdefghijkl", "")...)

@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestBackupOfHostsThatWasUnpacked(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	old := threeHosts(t, "old")
 	serveHosts(t, old)

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var update = flag.Bool("update", false, "write testdata/verdicts.txt")
@@ -207,6 +208,7 @@ func inOneLine(t *testing.T, result []byte) string {
 // TestVerdicts holds what raftctl makes of the answers of members and of Hosts. Scripts depend on
 // the exit codes and on the fields of the JSON, so -update may change only the wording.
 func TestVerdicts(t *testing.T) {
+	slow.Test(t)
 	ofAny := []string{"members", "members --json", "members --check", "members --spare=2"}
 	var got strings.Builder
 	record := func(kind string, cases map[string]answers, commands ...string) {

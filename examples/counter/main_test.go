@@ -19,10 +19,12 @@ import (
 	"github.com/jraft-go/jraft/examples/counter/demo"
 	"github.com/jraft-go/jraft/examples/counter/service"
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // TestProgram runs the program as its users do: real processes, one of them killed.
 func TestProgram(t *testing.T) {
+	slow.Test(t)
 	program := launch.Build(t, ".")
 	t.Run("demonstration", func(t *testing.T) {
 		s, text := runDemonstration(t, program, "--duration", "2s")

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 const module = "github.com/jraft-go/jraft"
@@ -18,6 +19,7 @@ const module = "github.com/jraft-go/jraft"
 // TestTutorial follows docs/TUTORIAL.md with real processes and mutual TLS. It builds the program
 // here, and checks that the page shows this very code.
 func TestTutorial(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	page, s := readTutorial(t), newSite(t)
 	for name, code := range sourcesOf(page) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -58,6 +59,7 @@ func (c *cluster) use(span time.Duration) (share float64, changes int) {
 
 // A quorum hears the leader, but the leader makes no progress, and another majority would.
 func TestBlockedLeaderIsReplaced(t *testing.T) {
+	slow.Test(t)
 	five := []raft.PeerID{"a", "b", "c", "d", "e"}
 	for name, k := range map[string]struct {
 		voters []raft.PeerID
@@ -170,6 +172,7 @@ func TestBlockedLeaderStaysIfNobodyIsBetter(t *testing.T) {
 
 // No member's entries get through.
 func TestBlockedLeadersDeposeEachOtherLessAndLess(t *testing.T) {
+	slow.Test(t)
 	c := newCluster(t, "a", "b", "c")
 	c.elect("a")
 	c.settle()
@@ -191,6 +194,7 @@ func TestBlockedLeadersDeposeEachOtherLessAndLess(t *testing.T) {
 
 // The blocked member has the highest priority.
 func TestBlockedMemberDoesNotGetLeadershipBack(t *testing.T) {
+	slow.Test(t)
 	c := prioritized(t, 9, 0, 0)
 	c.pass(3 * testElection)
 	a := c.newestLeader()
@@ -211,6 +215,7 @@ func TestBlockedMemberDoesNotGetLeadershipBack(t *testing.T) {
 // after each attempt to hand over to it, the next leader needs that member to make way. Each
 // attempt must be short.
 func TestHandingOverInVainIsShort(t *testing.T) {
+	slow.Test(t)
 	c := prioritized(t, 9, 5, 5, raft.NeverLeader, 5)
 	c.pass(3 * testElection)
 	c.lose = func(m *raft.Message) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -292,6 +293,7 @@ func TestSilentLeaderIsGivenAnElectionTimeout(t *testing.T) {
 }
 
 func TestBrokenStreamsDoNotRaiseTheTerm(t *testing.T) {
+	slow.Test(t)
 	c := newCluster(t, "a", "b", "c", "d", "e")
 	a := c.elect("a")
 	c.settle()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core/forward"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -372,6 +373,7 @@ func TestForwardedEntriesThatAreRefused(t *testing.T) {
 
 // A member restarts again and again in one leader's term, and forwards a command each time.
 func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
+	slow.Test(t)
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	b := c.member("b")

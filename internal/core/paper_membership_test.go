@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -399,6 +400,7 @@ func TestJoinerThatNeverAnswersEndsTheChange(t *testing.T) {
 }
 
 func TestJoinerThatStopsHalfwayEndsTheChange(t *testing.T) {
+	slow.Test(t)
 	c := newClusterOf(t, func(o *Options) { o.Replication.BatchBytes = 200 }, "a")
 	a := c.elect("a")
 	a.fill(3000)
@@ -1077,6 +1079,7 @@ func TestJoinerIgnoresVotesOfAnOldConfiguration(t *testing.T) {
 }
 
 func TestJoinerThatLosesItsDiskStartsOver(t *testing.T) {
+	slow.Test(t)
 	c := newClusterOf(t, func(o *Options) { o.Replication.BatchBytes = 1000 }, "a", "b")
 	a := c.elect("a")
 	a.fill(3000)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -495,6 +496,7 @@ func TestChangeGoesOnAsSoonAsATransferHasFailed(t *testing.T) {
 
 // Only the voter of the second highest priority reaches that of the highest.
 func TestPriorityBehindABridge(t *testing.T) {
+	slow.Test(t)
 	for _, priorities := range [][]int{
 		{0, 0, 0, 0, 0}, {10, 5, 0, 0, 0}, {10, 0, 0, 0, 0}, {10, 5, 5, 5, 5},
 	} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -132,6 +133,7 @@ func TestLearnerCannotKeepTheGroupBusyWithElections(t *testing.T) {
 
 // Random messages come from every peer, also from the leader and other voters.
 func TestNoMessageBreaksAnInvariant(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		c := newCluster(t, "a", "b", "c")

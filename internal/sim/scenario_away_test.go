@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // A voter is away while the operator changes the others at random. Then the removed machines and
 // all that the majority can spare are switched off, and I38 must hold. Few seeds draw all of that.
 func TestScenarioAwayDuringRandomChanges(t *testing.T) {
+	slow.Test(t)
 	w := roomy(3, 4)
 	w.Length, w.Degraded = 15*w.Election, true
 	w.Membership = swarm.Membership{

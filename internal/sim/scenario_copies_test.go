@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var copiesFlag = flag.Int("copies", 0, "how many seeds each of the scenarios about copies runs")
@@ -35,11 +36,13 @@ func playSeeds(t *testing.T, play func(mistakes.Env) map[string]int, occur ...st
 }
 
 func TestScenarioDivergedStateStaysWhereItIs(t *testing.T) {
+	slow.Test(t)
 	playSeeds(t, mistakes.RunDiverged, "the odd member restarts",
 		"the copies are compared among themselves")
 }
 
 func TestScenarioCopyOfAMovedMember(t *testing.T) {
+	slow.Test(t)
 	playSeeds(t, mistakes.RunMoved, "a learner moves", "a member moves while it is down")
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -179,6 +180,7 @@ func TestScenarioHostsSleepBesideADeadOne(t *testing.T) {
 
 // CockroachDB 51894: a machine was unreachable for a moment, and all groups woke at once.
 func TestScenarioHostsWakeAtAPace(t *testing.T) {
+	slow.Test(t)
 	playOnHosts(t, calmHosts(80), func(s *site) {
 		h, first := s.hosts[0], 0
 		spared := slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // leased returns a calm cluster in which all machines run with Options.LeaseReads.
@@ -51,6 +52,7 @@ func (c *Cluster) holdsLeaseSoon(m *member) {
 // With leases the next leader has to wait until the promises to the last one end, by the slowest of
 // the clocks, and no longer.
 func TestScenarioFailoverWithLeases(t *testing.T) {
+	slow.Test(t)
 	seeds := sample(100)
 	for _, members := range []int{3, 5} {
 		var quick, slow []time.Duration
@@ -166,6 +168,7 @@ func TestScenarioSuspendedLeader(t *testing.T) {
 // Links are slow, and everybody writes and reads all the time. No state is older than a read
 // allows, although the answers that say how fresh it is are old when they come.
 func TestScenarioBoundedStaleness(t *testing.T) {
+	slow.Test(t)
 	w := leased(3, 0)
 	w.LinkDelay = w.Election / 8
 	w.Limits.ClockDrift = 0.01
@@ -189,6 +192,7 @@ func TestScenarioBoundedStaleness(t *testing.T) {
 // All members have work that only the leader may do. Whatever happens to the leader, the next one
 // begins soon, and never before the work of the last one must have ended.
 func TestScenarioOneTenure(t *testing.T) {
+	slow.Test(t)
 	w := leased(3, 0)
 	w.Leases.Reads, w.Leases.Work = 0, 1
 	playOften(t, w, func(c *Cluster) {

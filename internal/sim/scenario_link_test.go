@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/replicator"
 )
 
@@ -24,6 +25,7 @@ func slowLinks(queueBytes int) *swarm.Swarm {
 // of its capacity carries new entries, whether the queue is short, so that messages are lost, or so
 // long that they are many times later than expected.
 func TestScenarioSlowLink(t *testing.T) {
+	slow.Test(t)
 	for _, with := range []struct {
 		queueBytes int
 		share      float64 // of the link, at least

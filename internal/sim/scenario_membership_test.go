@@ -14,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -306,6 +307,7 @@ func TestScenarioFlappingMember(t *testing.T) {
 // One direction between the leader and a follower is cut: the follower does not hear the leader, or
 // is not heard (I34).
 func TestScenarioOneWayMember(t *testing.T) {
+	slow.Test(t)
 	for _, deaf := range []bool{true, false} {
 		quietly(t, 5, func(c *Cluster, l *member) {
 			from, to := l.Index, c.but(l)[1].Index
@@ -321,6 +323,7 @@ func TestScenarioOneWayMember(t *testing.T) {
 // Two sides see each other only through one member. The leader is on one side, or is that member
 // (I34).
 func TestScenarioBridge(t *testing.T) {
+	slow.Test(t)
 	for _, leads := range []bool{true, false} {
 		quietly(t, 5, func(c *Cluster, l *member) {
 			rest := c.but(l)
@@ -356,6 +359,7 @@ func failover(t *testing.T, w *swarm.Swarm, seed uint64, noticed bool) (took tim
 // A process that dies closes its connections. Then there is a new leader within milliseconds, not
 // only after an election timeout.
 func TestScenarioFailover(t *testing.T) {
+	slow.Test(t)
 	seeds := sample(100)
 	for _, members := range []int{3, 5} {
 		var quick, slow []time.Duration

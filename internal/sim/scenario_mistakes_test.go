@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes runs")
@@ -13,6 +15,7 @@ var mistakesFlag = flag.Int("mistakes", 0, "how many seeds TestScenarioMistakes 
 // TestScenarioMistakes runs only that phase of seeds, and sees that every mistake is made and
 // every outcome occurs.
 func TestScenarioMistakes(t *testing.T) {
+	slow.Test(t)
 	seen := map[string]int{}
 	for i := range cmp.Or(*mistakesFlag, 120) {
 		r := Run(Config{Seed: *fromFlag + uint64(i), Script: (*Cluster).mistakes})

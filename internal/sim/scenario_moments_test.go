@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // These are moments that only one seed in hundreds meets.
@@ -96,6 +97,7 @@ func TestScenarioLastChunkWithoutAnAnswer(t *testing.T) {
 // The state machines are so slow that clients of sessions repeat most commands, and the repetitions
 // meet them in one batch. I42 checks each answer.
 func TestScenarioSessionsInBatches(t *testing.T) {
+	slow.Test(t)
 	w := calm(3)
 	w.Visitors, w.Batchers, w.Results.Varied = 2, 0b011, true
 	w.ThinkTime, w.ApplyTime = w.Heartbeat, w.Election

@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var programsFlag = flag.Int("programs", 0, "how many seeds TestScenarioPrograms runs")
 
 // TestScenarioPrograms rolls out versions, labels and schemas amid faults, and tampers with states.
 func TestScenarioPrograms(t *testing.T) {
+	slow.Test(t)
 	seen := map[string]int{}
 	scripts := [...]func(*Cluster){
 		func(c *Cluster) { c.operate(mistakes.RunPrograms) },

@@ -11,6 +11,7 @@ import (
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -59,6 +60,7 @@ func (c *Cluster) busy(draw *swarm.Stream, m *member) {
 // on the survivor with the longest log, which may lose power during that. The group continues with
 // the log of that member, and another machine can join.
 func TestScenarioResetPeers(t *testing.T) {
+	slow.Test(t)
 	lost, crashed := 0, 0
 	for seed := range uint64(24) {
 		w := roomy(3+2*int(seed%2), 1)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -28,6 +29,7 @@ func (c *Cluster) olderBackup() (leader *member, r *restore) {
 // A member loses power after each file operation while a backup is restored: while it appends the
 // chunks to its log, stages them, and removes what was staged.
 func TestScenarioCrashAtEveryStepOfARestore(t *testing.T) {
+	slow.Test(t)
 	for _, leads := range []bool{true, false} {
 		everyStep(t, func(c *Cluster, n int) *member {
 			c.swarm.Limits.MaxCommandBytes = 80
@@ -98,6 +100,7 @@ func TestScenarioOrphanedRestore(t *testing.T) {
 
 // One byte of a backup is changed, here and there. The restore is refused, and changes nothing.
 func TestScenarioBadBackup(t *testing.T) {
+	slow.Test(t)
 	w := calm(3)
 	w.On[swarm.BadBackup], w.Rate[swarm.BadBackup] = true, 1
 	for i := range 20 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -34,6 +35,7 @@ func TestScenarioRivalsOnSlowLinks(t *testing.T) {
 // The same with every member up, so that two rivals could each get a quorum of pre-votes from the
 // others.
 func TestScenarioRivalsAmongFive(t *testing.T) {
+	slow.Test(t)
 	const starts, splits = 40, 3
 	w := calm(5)
 	w.LinkDelay = w.Election / 20
@@ -43,6 +45,7 @@ func TestScenarioRivalsAmongFive(t *testing.T) {
 // On slower links, a member often gives way to a better one and is then asked by a worse one. It
 // must keep waiting.
 func TestScenarioRivalInTheMiddle(t *testing.T) {
+	slow.Test(t)
 	const starts, splits = 100, 10
 	w := calm(5)
 	w.LinkDelay = w.Election / 10
@@ -69,6 +72,7 @@ func restartAll(t *testing.T, w *swarm.Swarm, starts, splits raft.Term) {
 // Only one member reaches a majority. It needs the pre-votes of two that can't win, and gets them
 // whether or not they have more merit.
 func TestScenarioBetterRivalCannotWin(t *testing.T) {
+	slow.Test(t)
 	for hub := range 3 {
 		play(t, 5, func(c *Cluster) {
 			c.elect()

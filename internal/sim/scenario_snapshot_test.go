@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -44,6 +45,7 @@ func (c *Cluster) mend() {
 // A member that installs a snapshot loses power after each file operation: while it receives the
 // snapshot, publishes it, resets its log, restores its state, and removes old files.
 func TestScenarioCrashAtEveryStepOfAnInstall(t *testing.T) {
+	slow.Test(t)
 	everyStep(t, func(c *Cluster, n int) *member {
 		_, late := c.behind()
 		late.disk.FS.StopAfter(n)
@@ -54,6 +56,7 @@ func TestScenarioCrashAtEveryStepOfAnInstall(t *testing.T) {
 
 // The same for a member that takes a snapshot, compacts its log and removes segments.
 func TestScenarioCrashAtEveryStepOfASave(t *testing.T) {
+	slow.Test(t)
 	everyStep(t, func(c *Cluster, n int) *member {
 		l, _ := c.behind()
 		for range 5 {
@@ -155,6 +158,7 @@ func TestScenarioSnapshotAgainstTheCommittedEntry(t *testing.T) {
 // reaches. If all are damaged, the member starts without their state, does not lead, and installs
 // the leader's.
 func TestScenarioDamagedSnapshot(t *testing.T) {
+	slow.Test(t)
 	for _, all := range []bool{false, true} {
 		swarm := calm(3)
 		swarm.Limits.TrailingEntries = 0

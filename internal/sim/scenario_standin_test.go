@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -119,6 +120,7 @@ func TestScenarioNobodyStandsInWithoutNeed(t *testing.T) {
 // The only voter that may lead lacks a quorum, and grants pre-votes between its campaigns. Then it
 // dies. When the others return, nobody stands in for it.
 func TestScenarioNobodyStandsInForTheDead(t *testing.T) {
+	slow.Test(t)
 	for lives := range 12 {
 		play(t, 5, func(c *Cluster) {
 			l, never := c.onlyCandidate()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/sim/mistakes"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var unattendedFlag = flag.Int("unattended", 0,
@@ -38,9 +39,15 @@ func runFleets(t *testing.T, seeds int, play func(mistakes.Env) map[string]int) 
 }
 
 // TestScenarioSeedsAgree has five or seven machines that expect three race to found a group.
-func TestScenarioSeedsAgree(t *testing.T) { runUnattended(t, 100, true) }
+func TestScenarioSeedsAgree(t *testing.T) {
+	slow.Test(t)
+	runUnattended(t, 100, true)
+}
 
-func TestScenarioUnattended(t *testing.T) { runUnattended(t, 12, false) }
+func TestScenarioUnattended(t *testing.T) {
+	slow.Test(t)
+	runUnattended(t, 12, false)
+}
 
 func TestScenarioVotersMove(t *testing.T) { runFleets(t, 4, mistakes.RunScattered) }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // docs/internals/SIMULATION.md explains the flags.
@@ -39,7 +40,7 @@ var (
 )
 
 // defaultSeeds keeps go test quick; .ci/run plays more.
-const defaultSeeds = 24
+const defaultSeeds = 8
 
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
@@ -372,6 +373,7 @@ func TestSilentClasses(t *testing.T) {
 }
 
 func TestShrinkingIsBoundedInAll(t *testing.T) {
+	slow.Test(t)
 	failures := []*record.Failure{{Seed: 1, Invariant: "none"}, {Seed: 2, Invariant: "none"}}
 	require.Equal(t, 2, shrinkAll(t, failures, time.Minute))
 	require.Zero(t, shrinkAll(t, failures, 0), "no time, no run")
@@ -379,6 +381,7 @@ func TestShrinkingIsBoundedInAll(t *testing.T) {
 
 // TestDeterminism runs some seeds twice.
 func TestDeterminism(t *testing.T) {
+	slow.Test(t)
 	for seed := uint64(1000); seed < 1000+uint64(sample(10)); seed++ {
 		a, b := Run(Config{Seed: seed}), Run(Config{Seed: seed})
 		require.Equal(t, a.Hash, b.Hash, "seed %d is not the same twice", seed)

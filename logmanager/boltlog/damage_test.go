@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -124,6 +125,7 @@ func (d *damaged) look(t *testing.T) (err error) {
 // TestEveryBit: a flipped bit anywhere in the file of a closed log is found, or does not matter.
 // Nothing panics, and no entry, vote or group is lost without an error.
 func TestEveryBit(t *testing.T) {
+	slow.Test(t)
 	d := newDamaged(t)
 	f, err := os.OpenFile(d.path, os.O_RDWR, 0)
 	require.NoError(t, err)
@@ -168,6 +170,7 @@ func TestEveryBit(t *testing.T) {
 
 // TestWriteOn: a log with damage that does not matter can be used further.
 func TestWriteOn(t *testing.T) {
+	slow.Test(t)
 	d := newDamaged(t)
 	for i := 0; i < 8*len(d.whole); i += 8*len(d.whole)/60 + 1 {
 		b := bytes.Clone(d.whole)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/netproxy"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -122,6 +123,7 @@ func checkFlat(before, after Usage, peers int) error {
 
 // The planted defect: members answer reads from their own state, without asking the leader.
 func TestPlantedStaleReadIsCaught(t *testing.T) {
+	slow.Test(t)
 	g := startGroup(t, 3, false)
 	g.net.SetDelay(netproxy.Any, netproxy.Any, 20*time.Millisecond)
 	c := startClients(g, node.Stale)

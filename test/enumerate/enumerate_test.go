@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -287,6 +288,7 @@ func live(t *testing.T, skip func(op vfs.Op, name string) bool) *walk {
 }
 
 func TestEveryCrashState(t *testing.T) {
+	slow.Test(t)
 	w := live(t, nil)
 	require.NoError(t, w.failure)
 	t.Logf("%d moments, %d states after a loss of power, %d more during recovery; %d moments with "+
@@ -297,6 +299,7 @@ func TestEveryCrashState(t *testing.T) {
 // TestMissingSync: the enumeration finds each sync that is left out. Otherwise it would prove
 // nothing.
 func TestMissingSync(t *testing.T) {
+	slow.Test(t)
 	names := func(ops []vfs.Op, pattern string) func(vfs.Op, string) bool {
 		return func(op vfs.Op, name string) bool {
 			ok, err := path.Match(pattern, name)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -238,6 +239,7 @@ func sharedWalk(t *testing.T) *logWalk {
 // TestEveryCrashStateOfASharedLog: a group is moved in several steps, across segments, and after
 // the first step something else happens to it.
 func TestEveryCrashStateOfASharedLog(t *testing.T) {
+	slow.Test(t)
 	for name, meanwhile := range map[string]func(w *logWalk){
 		"append":   func(w *logWalk) { w.append("large", 0, 100) },
 		"truncate": func(w *logWalk) { w.append("large", 3, 300, 300) },

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var (
@@ -18,7 +20,10 @@ var (
 	mostFlag   = flag.Int("most", 0, "give up after so many states; 0: far more than a world has")
 )
 
-func TestExplore(t *testing.T) { exploreAll(t, smallWorlds, 50_000) }
+func TestExplore(t *testing.T) {
+	slow.Test(t)
+	exploreAll(t, smallWorlds, 50_000)
+}
 
 func TestExploreLarge(t *testing.T) {
 	if !*largeFlag && *stepsFlag == "" {

@@ -24,6 +24,7 @@ var mayImport = map[string][]string{
 	"internal/invariant":           nil,
 	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
+	"internal/test/slow":           nil,
 	"internal/logs":                nil, // the logger of who sets none
 	"internal/netproxy":            nil,
 	"test/tidy":                    nil,
@@ -221,6 +222,9 @@ var testsMayImport = []string{
 	"raft", "internal/vfs", "internal/invariant", "transport/transporttest",
 }
 
+// testTools may be imported by any test.
+var testTools = []string{"internal/test/launch", "internal/test/slow", "internal/netproxy"}
+
 // publicOnly are the directories that show what a user can do, and import only what a user may.
 var publicOnly = []string{"examples", "test/compat"}
 
@@ -287,7 +291,7 @@ func forbidden(f *goFile, p string) string {
 	if !ok {
 		return ""
 	}
-	if f.test && (ours == "internal/test/launch" || ours == "internal/netproxy") {
+	if f.test && slices.Contains(testTools, ours) {
 		return "" // they know nothing of the library, so the tests of examples may use them, too
 	}
 	example := f.test && strings.HasPrefix(path.Base(f.path), "example")

@@ -133,6 +133,17 @@ func (g *gate) serve(ctx context.Context, _ *transport.Request) ([]byte, error) 
 	return nil, ctx.Err()
 }
 
+// await returns the context of the next call that arrives, unless a call returns first.
+func (g *gate) await(t *testing.T, returned <-chan error) (ctx context.Context) {
+	t.Helper()
+	select {
+	case ctx = <-g.entered:
+	case err := <-returned:
+		t.Fatalf("a call has returned before it was served: %v", err)
+	}
+	return ctx
+}
+
 func concurrentCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 	g := newGate()
 	a, b := servers(t, open, serverFunc(g.serve))
@@ -144,7 +155,7 @@ func concurrentCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 		}()
 	}
 	for range transport.MaxConcurrentRequests {
-		<-g.entered
+		g.await(t, errs)
 	}
 	_, err := a.Call(limited(t), b.Addr(), request(nil))
 	if !errors.Is(err, raft.ErrBusy) {
@@ -181,7 +192,7 @@ func endedCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 				_, err := a.Call(ctx, b.Addr(), request(nil))
 				failed <- err
 			}()
-			serving := <-g.entered
+			serving := g.await(t, failed)
 			end.by(cancel, a, b)
 			<-serving.Done()
 			err := <-failed

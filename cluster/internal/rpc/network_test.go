@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -48,6 +49,7 @@ func onSockets(t *testing.T, test func(t *testing.T, ca *tls.Certificate, start 
 }
 
 func TestOverSockets(t *testing.T) {
+	slow.Test(t)
 	onSockets(t, func(t *testing.T, ca *tls.Certificate, start starter) {
 		a, b := start("A", ca, "raft://c/A"), start("B", ca, "raft://c/B")
 		var callers sync.WaitGroup

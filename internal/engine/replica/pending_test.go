@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,6 +26,7 @@ type callback func(Result, error)
 func (f callback) Done(r Result, err error) { f(r, err) }
 
 func TestInboxIsBounded(t *testing.T) {
+	slow.Test(t)
 	heartbeat := raft.Message{Body: &message.Heartbeat{}}
 	bulk := func(bytes int) raft.Message {
 		return raft.Message{Body: &message.AppendEntries{Entries: []raft.Entry{{Data: make([]byte,

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -288,6 +289,7 @@ func TestLateWaiters(t *testing.T) {
 
 // TestHistoryMatchesAMap checks the bounded history against one without limits.
 func TestHistoryMatchesAMap(t *testing.T) {
+	slow.Test(t)
 	rapid.Check(t, func(t *rapid.T) {
 		var h history
 		type fact struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -73,6 +74,7 @@ func forbidElections(t *testing.T, v voter) func() {
 }
 
 func TestTenResetsOfTheLeader(t *testing.T) {
+	slow.Test(t)
 	betweenRegions(t, func(t *testing.T, w *wan) {
 		leader, followers := w.group("ABC")
 		defer forbidElections(t, leader)()
@@ -92,6 +94,7 @@ func TestTenResetsOfTheLeader(t *testing.T) {
 }
 
 func TestLargestCommandOnAThinUplink(t *testing.T) {
+	slow.Test(t)
 	betweenRegions(t, func(t *testing.T, w *wan) {
 		leader, _ := w.group("ABCDE")
 		defer forbidElections(t, leader)()
@@ -104,6 +107,7 @@ func TestLargestCommandOnAThinUplink(t *testing.T) {
 }
 
 func TestWritesResumeAfterALostBulkConnection(t *testing.T) {
+	slow.Test(t)
 	betweenRegions(t, func(t *testing.T, w *wan) {
 		leader, followers := w.group("ABC")
 		defer forbidElections(t, leader)()
@@ -121,6 +125,7 @@ func TestWritesResumeAfterALostBulkConnection(t *testing.T) {
 }
 
 func TestFailoverIsAsFastInAnOldGroup(t *testing.T) {
+	slow.Test(t)
 	for name, age := range map[string]time.Duration{"young": 0, "old": 65 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			betweenRegions(t, func(t *testing.T, w *wan) {
@@ -145,6 +150,7 @@ func TestFailoverIsAsFastInAnOldGroup(t *testing.T) {
 
 // The bound is far below the time after which silence alone would replace the leader.
 func TestFailoverOnALocalNetwork(t *testing.T) {
+	slow.Test(t)
 	for name, end := range map[string]func(voter) error{
 		"stop": func(v voter) error { return v.Stop(context.Background()) },
 		"kill": func(v voter) error { return v.transport.Close() },

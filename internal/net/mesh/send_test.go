@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -60,6 +61,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 // The receiver reads nothing until all is sent, which is more than the sockets hold. So a write by
 // the caller of Send is cut short, and the lane's goroutine has to go on with it.
 func TestAFullSocketBlocksNoSenderAndLosesNothing(t *testing.T) {
+	slow.Test(t)
 	const senders, each = 4, 200
 	patient := func(o *mesh.Options) { o.Times.Silence = time.Minute }
 	secure := mesh.WithTLS(meshtest.TLS(t, "c", "A", "B").Both())

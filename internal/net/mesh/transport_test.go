@@ -17,12 +17,14 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/transporttest"
 )
 
 func TestKeepsTheContract(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var opened sync.Map
 		onlyOpened := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {

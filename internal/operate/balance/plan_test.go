@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -177,6 +178,7 @@ func TestRebalanceIsEvenAndCopiesNoMoreThanNeeded(t *testing.T) {
 }
 
 func TestInterruptedRebalanceComesToRest(t *testing.T) {
+	slow.Test(t)
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
 		plan := w.cluster().Rebalance(true)

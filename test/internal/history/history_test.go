@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/test/internal/history"
@@ -71,6 +72,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestHistories(t *testing.T) {
+	slow.Test(t)
 	from := *fromFlag
 	if *freshFlag {
 		from = uint64(time.Now().Unix()) * 1000

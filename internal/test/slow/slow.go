@@ -1,0 +1,19 @@
+// Package slow keeps tests that compute for a second or so out of a plain "go test ./...".
+//
+// They belong to the long tests, but are short enough for the race detector, and keep their names.
+package slow
+
+import (
+	"flag"
+	"os"
+	"testing"
+)
+
+// Test skips t unless JRAFT_LONG is set, or tests are chosen with -run. It must be the first
+// statement of a test: that is how .ci/steps.sh finds these.
+func Test(t *testing.T) {
+	t.Helper()
+	if os.Getenv("JRAFT_LONG") == "" && flag.Lookup("test.run").Value.String() == "" {
+		t.Skip("a long test: set JRAFT_LONG=1, or choose it with -run")
+	}
+}
