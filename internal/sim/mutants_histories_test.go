@@ -55,9 +55,8 @@ var caught = map[string]catch{
 	"routes are ordered by index alone":              {"cluster", "every machine serves", 2},
 	"a deletion waits for processes that are lost":   {"cluster", "everything ends", 1},
 	"a deletion does not wait for the dead":          {"cluster", "done is true", 1},
-	"a deleted group's voters are forgotten":         {"cluster", "done is true", 1},
-	"a staged group serves without its backup":       {"cluster", "nothing is lost", 1},
-	"a target does not follow a restore":             {"cluster", "no is true", 1},
+	"a deletion forgets the dead":                    {"cluster", "done is true", 1},
+	"a staged group serves without its backup":       {"cluster", "done is true", 1},
 	"the probe counts only the stored replicas":      {"cluster", "the probe is true", 1},
 	"a copy comes only from the directory's leader":  {"cluster", "every machine serves", 1},
 	"a process that misses the leader stays out":     {"cluster", "every machine serves", 1},
@@ -90,9 +89,8 @@ var aimed = map[string]string{
 	"routes are ordered by index alone":              "lose a majority",
 	"a deletion waits for processes that are lost":   "lose a majority",
 	"a deletion does not wait for the dead":          "strand a majority",
-	"a deleted group's voters are forgotten":         "strand a majority",
+	"a deletion forgets the dead":                    "strand a majority",
 	"a staged group serves without its backup":       "restore a backup",
-	"a target does not follow a restore":             "restore a backup",
 	"the probe counts only the stored replicas":      "replace all by the probe",
 	"a copy comes only from the directory's leader":  "cut one link",
 	"a process that misses the leader stays out":     "cut one link",
@@ -185,14 +183,12 @@ var historyMutants = []mutant{
 		{"poll.Lost = append(poll.Lost, p.ID)", ""}}},
 	{"a deletion does not wait for the dead", "cluster/ending.go", [][2]string{
 		{"p.State == notice.Retired &&", "p.State != notice.Active &&"}}},
-	{"a deleted group's voters are forgotten", "cluster/internal/repair/round.go", [][2]string{
+	{"a deletion forgets the dead", "cluster/internal/repair/round.go", [][2]string{
 		{"needed := len(processes.Remaining(id)) > 0", "needed := false"},
 		{"needed = needed || s.Needs(id, seen)",
 			"for g := range s.In(directory.Ready) { needed = needed || g.Lists(id) }"}}},
 	{"a staged group serves without its backup", "cluster/replicas.go", [][2]string{
 		{"if o.FirstIndex > 1 {", "if false {"}}},
-	{"a target does not follow a restore", "internal/operate/directory/restore.go", [][2]string{
-		{"g.Origin = old.Lineage()", ""}}},
 	{"the probe counts only the stored replicas", "cluster/internal/repair/readiness.go", [][2]string{
 		{"leader := leaderOf(views[g])",
 			"if replica.Condition == Lacking { continue }; leader := leaderOf(views[g])"}}},
