@@ -177,3 +177,31 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 		require.NoError(t, c.Delete(r.within(5*time.Second), "acme"))
 	})
 }
+
+// Under version 1 no copy is trusted, so only the lost answer ties the target to its group.
+func TestARetryAfterALostAnswerNeitherReachesNorDeniesALaterGroup(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = true })
+		leader := r.member("n1", r.createWith("acme", 7)).Status().Leader.ID
+		c := r.up["n1"]
+		if leader == "n1" {
+			c = r.up["n2"]
+		}
+		_, err := tallyAdd.Do(r.minute(), c.Group("acme"), 1) // so the link is set up
+		require.NoError(t, err)
+		back := func(l transport.Link) { r.net.SetLink(rigAddr(leader), rigAddr(c.hostOpts.ID), l) }
+		back(transport.Link{Drop: 1})
+		target := c.Group("acme")
+		_, err = tallyAdd.Do(r.within(time.Second/2), target, 1)
+		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))
+		back(transport.Link{})
+
+		require.NoError(t, c.Delete(r.minute(), "acme"))
+		_, err = tallyAdd.Do(r.minute(), target, 1)
+		require.ErrorIs(t, err, ErrNoGroup)
+		require.NoError(t, c.Create(r.minute(), "acme"))
+		_, err = tallyAdd.Do(r.minute(), target, 1)
+		require.ErrorIs(t, err, errNameReused)
+		require.Zero(t, r.routedSum("n3", "acme"))
+	})
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,6 +77,9 @@ type route struct {
 
 	mu      sync.Mutex
 	lineage raft.GroupID // see [directory.Group.Lineage]
+	// guessed: it is pinned only because a command may have arrived there. The name came from a copy
+	// that was not trusted, and may have belonged to a later group even then.
+	guessed bool
 }
 
 // StateMachine implements bridge.Router.
@@ -98,36 +102,45 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 // record returns the record of the group that calls go to: Ready, Deleting or Restoring. A name
 // from a copy that is not trusted is only a place to try: it may belong to a later group by now.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
-	if r.pinned() == "" {
+	if lineage, _ := r.pinned(); lineage == "" {
 		trusted := r.c.upgraded() && r.c.trusted() // version 1 does not reserve names
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
 		}
-		r.pin(g.Lineage())
+		r.pin(g.Lineage(), false)
 	}
-	if g = r.c.dir.group(r.name); g.Lineage() != r.pinned() {
+	lineage, guessed := r.pinned()
+	switch g = r.c.dir.group(r.name); {
+	case g.Lineage() == lineage:
+		return g, nil
+	case !guessed:
 		return g, errDeleted
 	}
-	return g, nil
+	_, err = r.c.findGroup(ctx, r.name)
+	return g, cmp.Or(err, errNameReused)
 }
+
+var errNameReused = errors.New("an earlier attempt went to a group that was deleted, and the " +
+	"name has a new one; to reach that, call Cluster.Group again")
 
 // noGroup is the lineage of a route whose concurrent calls have met two groups of its name.
 const noGroup raft.GroupID = "/"
 
 // pin makes all later calls go to a group.
-func (r *route) pin(lineage raft.GroupID) {
+func (r *route) pin(lineage raft.GroupID, guessed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.guessed = guessed && (r.lineage == "" || r.guessed)
 	if r.lineage != "" && r.lineage != lineage {
 		lineage = noGroup
 	}
 	r.lineage = lineage
 }
 
-func (r *route) pinned() raft.GroupID {
+func (r *route) pinned() (lineage raft.GroupID, guessed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.lineage
+	return r.lineage, r.guessed
 }
 
 func (r *route) fail(call *groupCall, outcome raft.Outcome, cause error) error {

@@ -98,7 +98,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		attempt, begun := s.attempt(call, h), time.Now()
 		answer, err := c.sendSteps(ctx, &s, h, peer, &attempt)
 		if err == nil {
-			if r.pin(call.lineage); !call.anyVoter() && !attempt.followers {
+			if r.pin(call.lineage, false); !call.anyVoter() && !attempt.followers {
 				c.router.remember(call.group, h.to)
 			}
 			return answer, nil
@@ -108,7 +108,7 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		s.ended(call, err, begun, time.Now())
 		switch outcome, cause := call.judge(err); {
 		case outcome != raft.NotAppended:
-			r.pin(call.lineage)
+			r.pin(call.lineage, true)
 			return groupAnswer{}, r.fail(call, outcome, cause)
 		case errors.Is(err, ErrNoGroup):
 			s.refusal = cause // only the directory knows whether a restore has replaced the group
