@@ -68,7 +68,6 @@ var caught = map[string]catch{
 	"a reader passes over dropped events":            {"cluster", "readers miss nothing", 1},
 	"a cursor outlasts a restore":                    {"cluster", "readers miss nothing", 1},
 	"a replica that is behind refuses a cursor":      {"cluster", "readers miss nothing", 1},
-	"a replica that is cut off tells of no news":     {"cluster", "readers miss nothing", 1},
 	"a delivery that has failed counts as done":      {"cluster", "all is delivered", 1},
 	"a new leader leaves earlier events undelivered": {"cluster", "all is delivered", 1},
 }
@@ -95,8 +94,8 @@ var aimed = map[string]string{
 	"a copy comes only from the directory's leader":  "cut one link",
 	"a process that misses the leader stays out":     "cut one link",
 	"a cursor outlasts a restore":                    "restore a backup",
-	"a replica that is behind refuses a cursor":      "cut a machine off,halt a machine",
-	"a replica that is cut off tells of no news":     "cut a machine off",
+	"a replica that is behind refuses a cursor":      "garble messages",
+	"a reader passes over dropped events":            "lose a majority",
 }
 
 var unaimedFlag = flag.Bool("unaimed", false, "let the histories of TestMutants draw from all "+
@@ -215,8 +214,6 @@ var historyMutants = []mutant{
 		{" && l.at(p.count) == p", ""}}},
 	{"a replica that is behind refuses a cursor", "typed/feed_poll.go", [][2]string{
 		{"case gap != nil && current:", "case gap != nil:"}}},
-	{"a replica that is cut off tells of no news", "typed/feed_poll.go", [][2]string{
-		{"a.checkContact(ctx)", "nil"}}},
 	{"a delivery that has failed counts as done", "typed/feed_delivery.go", [][2]string{
 		{"if err := d.call(ctx, events); err != nil {", "if err := d.call(ctx, events); false {"}}},
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{

@@ -24,8 +24,9 @@ type Directed interface {
 	Append(ctx context.Context, via raft.PeerID, name raft.GroupID, item int, key bool) ([]int, error)
 	// Items returns the items of the group with a name.
 	Items(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) ([]int, error)
-	// Tail is a linearizable [Ledger.Tail], and Follow follows the ledger's feed.
+	// Tail is a linearizable [Ledger.Tail].
 	Tail(ctx context.Context, via raft.PeerID, name raft.GroupID) (Tail, error)
+	// Follow follows the ledger's feed.
 	Follow(ctx context.Context, via raft.PeerID, name raft.GroupID, prefix string,
 		after typed.Cursor) iter.Seq2[typed.Batch[Event], error]
 	// Names returns the names that the directory lists, sorted.
