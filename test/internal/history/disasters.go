@@ -192,6 +192,11 @@ func (r *run) loseDirectory(d dice) bool {
 		return false
 	}
 	all := filter(r.machines, (*machine).exists)
+	remains := filter(r.groups, func(g *group) bool {
+		holds := func(m *machine) bool { return r.system.Holds(m.ID, g.name) }
+		reused := func(other *group) bool { return other.alias == g.alias }
+		return g.deleted && slices.ContainsFunc(all, holds) && !slices.ContainsFunc(r.live(), reused)
+	})
 	for _, m := range all {
 		r.halt(m, d.oneIn(2))
 	}
@@ -208,5 +213,11 @@ func (r *run) loseDirectory(d dice) bool {
 		}
 	}
 	r.pause(d.upTo(lateness))
-	return r.insist(Command{Verb: Adopt}, 3, d)
+	adopted := r.insist(Command{Verb: Adopt}, 3, d)
+	if r.Excuse(checkers.StaleAfterDeletion, len(remains) > 0) {
+		for _, g := range remains {
+			r.insist(Command{Verb: Delete, Group: g.alias}, 1, d)
+		}
+	}
+	return adopted
 }
