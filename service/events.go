@@ -20,8 +20,8 @@ import (
 // The data of each event is a [typed.Event] as JSON, and its id is the cursor. The stream begins
 // after the cursor in the header Last-Event-ID, or else in the parameter "after", or else at the
 // end of the feed. So a client that reconnects to any member misses nothing. While nothing happens,
-// a bare id comes every few seconds. An event whose value JSON can't encode, such as NaN, has "error"
-// instead of "value".
+// a bare id comes every few seconds. An event whose value JSON can't encode, such as NaN, has
+// "error" instead of "value".
 //
 // A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later
 // one ends the stream with an event of the type "error", whose data is that same JSON.

@@ -134,8 +134,8 @@ func TestAReaderMissesNothingThatItsMemberGetsInASnapshot(t *testing.T) {
 	})
 }
 
-// The deliveries are new, and one entry after the other exceeds the limit before a receipt can come.
-// One of them is also slower than the other.
+// The deliveries are new, and one entry after the other exceeds the limit before a receipt can
+// come. One of them is also slower than the other.
 func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a, quick, slow := newLeases(), &receiver{}, &receiver{refuse: func(int) bool { return true }}

@@ -188,8 +188,8 @@ func (f *feed) cleaning() duty {
 }
 
 // needsCleaning reports whether a log has enough events to drop, or does not have the program's
-// deliveries. The next leader's program may have others. So a new one is noted with the first event,
-// and one that this program lacks is ended only when its room is used up.
+// deliveries. The next leader's program may have others. So a new one is noted with the first
+// event, and one that this program lacks is ended only when its room is used up.
 func (f *feed) needsCleaning(l *eventLog) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if !slices.Contains(f.deliveries, p.name) && l.backlogShare(p) >= 1 {
