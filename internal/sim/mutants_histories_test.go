@@ -65,7 +65,7 @@ var caught = map[string]catch{
 	"an alarm rings again when it is not due":        {"cluster", "alarms ring", 1},
 	"an alarm waits for the next command":            {"cluster", "alarms ring", 1},
 	"alarms ring only in the first term":             {"cluster", "alarms ring", 1},
-	"a reader passes over dropped events":            {"cluster", "readers miss nothing", 1},
+	"a reader passes over dropped events":            {"cluster", "readers miss nothing", 13},
 	"a cursor outlasts a restore":                    {"cluster", "readers miss nothing", 1},
 	"a replica that is behind refuses a cursor":      {"cluster", "readers miss nothing", 1},
 	"a delivery that has failed counts as done":      {"cluster", "all is delivered", 1},
@@ -95,7 +95,7 @@ var aimed = map[string]string{
 	"a process that misses the leader stays out":     "cut one link",
 	"a cursor outlasts a restore":                    "restore a backup",
 	"a replica that is behind refuses a cursor":      "garble messages",
-	"a reader passes over dropped events":            "lose a majority",
+	"a reader passes over dropped events":            "cut one link,break a tenant",
 }
 
 var unaimedFlag = flag.Bool("unaimed", false, "let the histories of TestMutants draw from all "+
