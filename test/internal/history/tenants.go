@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -191,7 +192,13 @@ func (r *run) breakTenant(d dice) bool {
 	pick(d, []func(dice) bool{r.upgradeByProbe, r.restartMachine, r.tendSoundTenant, r.addMachine})(d)
 	r.checkServed(filter(r.machines, (*machine).serves))
 	if r.awaitProbes(); d.oneIn(2) {
-		if !r.insist(Command{Verb: Delete, Group: g.alias}, 4, d) {
+		end := Command{Verb: Delete, Group: g.alias}
+		done := r.insist(end, 2, d)
+		silent := func(m *machine) bool { return m.gone && !m.retiredForSure }
+		if r.Excuse(checkers.MissedDeletion, !done && slices.ContainsFunc(r.machines, silent)) {
+			r.retireGone()
+		}
+		if !done && !r.insist(end, 2, d) {
 			r.failf(everythingEnds, "the broken group %s can't be deleted", g.name)
 		}
 		r.broken = nil
