@@ -159,7 +159,9 @@ func TestDeliveryGetsAllOfALargeFirstBurst(t *testing.T) {
 		slow.setRefusal(nil)
 		time.Sleep(10 * time.Second)
 		for _, r := range []*receiver{quick, slow} {
-			require.Len(t, must(r.got()), 20)
+			got, gap := r.got()
+			require.NoError(t, gap)
+			require.Len(t, got, 20)
 		}
 		requireEnds(t, a.follow(t.Context(), n, "", "0-0"), typed.ErrCursor, "were dropped")
 	})
