@@ -15,6 +15,7 @@ type call struct {
 	name         raft.GroupID
 	via          raft.PeerID
 	began, ended time.Duration // no two calls share a moment; ended is never while it runs
+	clock        time.Time     // when it began; began may be nanoseconds later, to order calls
 	err          error
 	noGroup      bool // err says that there is no such group
 

@@ -28,7 +28,7 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 		r.disturbed.Before(due.Add(-lateness)); {
 	case w == nil:
 		r.failf(alarmsRing, "an alarm has rung that was not set: %+v", e)
-	case e.Time.Before(due) || r.now() < w.began+delayOf(w.item):
+	case e.Time.Before(due) || time.Since(w.clock) < delayOf(w.item):
 		r.failf(alarmsRing, "the alarm of %v has rung %v early", w, due.Sub(e.Time))
 	case calm && w.succeeded() && !r.mayBeCopied(w):
 		r.Counts["alarms without faults"]++

@@ -24,7 +24,7 @@ func (r *run) now() time.Duration {
 }
 
 func (r *run) open(k kind, name raft.GroupID, via raft.PeerID) *call {
-	c := &call{kind: k, name: name, via: via, began: r.now(), ended: never}
+	c := &call{kind: k, name: name, via: via, began: r.now(), ended: never, clock: time.Now()}
 	r.judge.records[name] = append(r.judge.records[name], c)
 	return c
 }
