@@ -66,7 +66,9 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, err // a plan would misjudge a process that is heard, and has not reported
 	}
 	for id, p := range processes {
-		p.Version = r.pulses[id].Version
+		if pulse := r.pulses[id]; pulse.HasVersion {
+			p.Version = &pulse.Version
+		}
 	}
 	processes.Heed(processes.Notices())
 	if err := r.reassign(ctx, processes.Settled()); err != nil {

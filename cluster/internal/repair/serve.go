@@ -30,7 +30,7 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 		}
 		n := m.Member()
 		return json.Marshal(Pulse{Run: m.Start, Changes: notice.Unwrap(host).Changes(),
-			Led: n != nil && n.Status().Leader.ID != "", Version: &m.Version})
+			Led: n != nil && n.Status().Leader.ID != "", Version: m.Version, HasVersion: true})
 	}
 	e.Handle(pulseService, rpc.Service{Allow: allow, Serve: pulse})
 	handler := admin.HostHandler(host, admin.WithReplicas(r), admin.WithAuthorize(onlyPlacement))

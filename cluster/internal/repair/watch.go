@@ -14,8 +14,10 @@ type Pulse struct {
 	Changes uint64 `json:"changes,string"` // see notice.Keeper.Changes
 	// Led: its member of the directory knows a leader. The release 8c3307c8 does not say.
 	Led bool `json:"led,omitempty"`
-	// Version is that of its program. The release 8c3307c8 does not say.
-	Version *uint32 `json:"version,omitempty"`
+	// Version is that of its program, if HasVersion. The release 8c3307c8 does not say. It is no
+	// pointer, because pulses are compared.
+	Version    uint32 `json:"version,omitempty"`
+	HasVersion bool   `json:"has_version,omitempty"`
 }
 
 // Process is a process of the directory, and what the looks have shown of it.
