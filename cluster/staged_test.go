@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -96,6 +97,13 @@ func TestLongARestoreStaysFinishedWhenTheDirectoryGoesBack(t *testing.T) {
 
 		rewind()
 		require.NotContains(t, r.advice("staged"), "repeat it")
+		// The old group has no replicas, so it takes longer to end than a call waits for a leader.
+		r.eventually("the restore has the name", func() bool {
+			return !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool {
+				g, _ := r.state(id).Group("staged")
+				return g.ID != staged.Group
+			})
+		})
 		r.requireSum("staged", 8)
 		r.requireSum("reserved", 8)
 		require.Empty(t, r.advice("staged"))
