@@ -18,8 +18,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // process is a member in a process of its own.
@@ -110,7 +108,6 @@ func freeAddrs(t *testing.T, n int) (addrs []string) {
 // Then each is restarted in turn, the leader too. No request of a client fails in the meantime, and
 // each read has the write before it.
 func TestRollingRestart(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	var members balancer
 	addrs := freeAddrs(t, 8)

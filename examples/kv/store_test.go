@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
@@ -15,7 +14,6 @@ import (
 // TestStore runs the store in simulated groups whose members crash, lose power and restart, and
 // compares each result with that of a model.
 func TestStore(t *testing.T) {
-	slow.Test(t)
 	rafttest.Simulate(t, 10, func() fsm.StateMachine { return &store{} },
 		rafttest.WithCommands(anyCommand), rafttest.WithModel(versions))
 }

@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestMain(m *testing.M) {
@@ -22,7 +20,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestDemo(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	var out strings.Builder
 	require.NoError(t, runDemo(t.Context(), &out, []string{"--shards", "4"}), &out)
