@@ -48,7 +48,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (raft.SnapshotMeta, erro
 // BackupDiverged is [Node.Backup] for an operator who wants this member's state even if it has
 // diverged: to find the cause, or because it is the majority that is wrong.
 func (n *Node) BackupDiverged(ctx context.Context, w io.Writer) (raft.SnapshotMeta, error) {
-	return n.backup(ctx, w, func() error { return nil })
+	return n.backup(ctx, w, n.replica.CheckFull)
 }
 
 // backup writes a backup for as long as allowed returns nil: a finding may arrive meanwhile.

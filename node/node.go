@@ -29,7 +29,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		ID: o.ID, Group: o.Group, Cluster: o.Cluster, Dir: o.Dir,
 		First: o.firstConfiguration(), NeverFounds: o.Bootstrap == BootstrapNever, Origin: o.Origin,
 		StateMachine: o.StateMachine, Transport: o.Transport, Store: o.Store, Snapshots: o.Snapshots,
-		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex,
+		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex, Witness: o.Witness,
 		Labels: o.Labels, Version: o.Version, HoldsVersion: bridge.HoldOf(o.StateMachine),
 		Schema: schema, CheckCommand: checkCommand,
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,

@@ -58,6 +58,14 @@ type Options struct {
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine
+	// Witness makes this member a voter that keeps the log and no state. Peers, or the change that
+	// adds it, must give it the priority [raft.Witness]. StateMachine, Version and VerifyInterval are
+	// ignored, and calls that need the state fail with [raft.ErrNotLeader].
+	//
+	// While a full voter is down, the witness keeps the entries that it lacks. Once those exceed the
+	// witness's Snapshot.CatchUpBytes, by default 4 GiB, the group refuses commands with
+	// [raft.ErrDiskFull] until that voter has caught up or is replaced. See docs/NETWORKS.md.
+	Witness bool
 	// Transport connects the members: tcptransport.Listen or grpctransport.Listen makes one for
 	// production, and transport.NewNetwork one for tests. Several groups may share it, and
 	// [Node.Stop] does not close it.
@@ -177,6 +185,9 @@ func (o Options) withDefaults() Options {
 	}
 	o.Replication = o.Replication.WithDefaults()
 	o.Snapshot = o.Snapshot.WithDefaults()
+	if o.Witness {
+		o.StateMachine, o.Version, o.VerifyInterval = nil, 0, 0
+	}
 	if o.Logger == nil {
 		o.Logger = logs.Default()
 	}
@@ -201,7 +212,7 @@ func (o Options) Validate() error {
 	}
 	errs = append(errs, o.validateIdentity()...)
 	errs = append(errs, o.validateNotes()...)
-	if o.StateMachine == nil {
+	if o.StateMachine == nil && !o.Witness {
 		bad("StateMachine", "nil", "a state machine")
 	}
 	if o.Transport == nil {
@@ -227,6 +238,10 @@ func (o Options) Validate() error {
 	}
 	if o.FirstIndex > 1<<62 {
 		bad("FirstIndex", o.FirstIndex, "at most 1<<62")
+	}
+	first := o.firstConfiguration()
+	if p, listed := first.Peer(o.ID); listed && o.Witness != (p.Priority == raft.Witness) {
+		bad("Witness", o.Witness, "true exactly if Peers give this member the priority raft.Witness")
 	}
 	o.validateForeign(bad)
 	o.validateMessages(bad)

@@ -12,6 +12,14 @@ import (
 // other voter can be elected, and only until another one is up to date.
 const NeverLeader = -1
 
+// Witness is the [Peer].Priority of a member that keeps the log and no state, so that two full
+// voters and a small third machine can bear the loss of any one. It votes, serves no calls, and
+// leads only until a full voter is up to date. See node.Options.Witness.
+//
+// One voter may be a witness, beside two full voters or more. A member never becomes a witness, or
+// stops being one. Releases that know no witnesses refuse a configuration with this priority.
+const Witness = -1000
+
 const maxAddrBytes = 256
 
 // MaxMembers is the limit of voters plus learners of a group. A configuration is one entry, which
@@ -23,7 +31,7 @@ type Peer struct {
 	ID   PeerID
 	Addr string // host:port, with an IPv6 address in brackets
 	// Priority is the preference for leadership. Among the voters that can be elected, the one with
-	// the highest priority leads. 0: no preference. See also [NeverLeader].
+	// the highest priority leads. 0: no preference. See also [NeverLeader] and [Witness].
 	Priority int
 }
 
@@ -73,6 +81,12 @@ func (c *Configuration) IsVoter(id PeerID) bool {
 
 // IsLearner reports whether the peer is a learner.
 func (c *Configuration) IsLearner(id PeerID) bool { return hasPeer(c.Learners, id) }
+
+// IsWitness reports whether the peer is a member with the priority [Witness].
+func (c *Configuration) IsWitness(id PeerID) bool {
+	p, _ := c.Peer(id)
+	return p.Priority == Witness
+}
 
 // Peer returns the voter, learner or outgoing voter with that id.
 func (c *Configuration) Peer(id PeerID) (Peer, bool) {
@@ -141,6 +155,8 @@ func writePeers(b *strings.Builder, name string, list []Peer) {
 		switch {
 		case p.Priority == NeverLeader:
 			b.WriteString(" (never leader)")
+		case p.Priority == Witness:
+			b.WriteString(" (witness)")
 		case p.Priority != 0:
 			fmt.Fprintf(b, " (priority %d)", p.Priority)
 		}
@@ -149,8 +165,9 @@ func writePeers(b *strings.Builder, name string, list []Peer) {
 }
 
 // Validate returns an error that lists every problem: invalid or repeated ids, invalid addresses or
-// priorities, a peer that is both voter and learner, no voter that may lead. It rejects
-// configurations with more than [MaxMembers] members without looking at them.
+// priorities, a peer that is both voter and learner, no voter that may lead, a witness without two
+// full voters, or two witnesses. It rejects configurations with more than [MaxMembers] members
+// without looking at them.
 func (c *Configuration) Validate() error {
 	if n := len(c.Voters) + len(c.Learners); n > MaxMembers || len(c.Outgoing) > MaxMembers {
 		return fmt.Errorf("raft: configuration has %d members and %d outgoing voters, the limit is %d",
@@ -165,7 +182,7 @@ func (c *Configuration) Validate() error {
 	}
 	lead := false
 	for _, p := range c.Voters {
-		lead = lead || p.Priority != NeverLeader
+		lead = lead || p.Priority != NeverLeader && p.Priority != Witness
 		if hasPeer(c.Learners, p.ID) {
 			errs = append(errs, fmt.Errorf("raft: peer %s is both voter and learner", p.ID))
 		}
@@ -173,6 +190,7 @@ func (c *Configuration) Validate() error {
 	if !lead && len(c.Voters) > 0 {
 		errs = append(errs, errors.New("raft: every voter has priority NeverLeader"))
 	}
+	errs = append(errs, validWitnesses(c.Voters), validWitnesses(c.Outgoing))
 	for _, d := range c.Descriptions {
 		errs = append(errs, d.Validate())
 	}
@@ -200,12 +218,30 @@ func validPeers(what string, list []Peer) (errs []error) {
 			errs = append(errs, fmt.Errorf("raft: %s %s has address %q, need host:port of at most %d bytes",
 				what, p.ID, p.Addr, maxAddrBytes))
 		}
-		if p.Priority < NeverLeader {
+		if p.Priority < NeverLeader && p.Priority != Witness {
 			errs = append(errs, fmt.Errorf("raft: %s %s has priority %d, need -1 or more",
 				what, p.ID, p.Priority))
 		}
 	}
 	return errs
+}
+
+func validWitnesses(voters []Peer) error {
+	var ids []PeerID
+	for _, p := range voters {
+		if p.Priority == Witness {
+			ids = append(ids, p.ID)
+		}
+	}
+	switch {
+	case len(ids) > 1:
+		return fmt.Errorf("raft: the voters %s and %s are both witnesses, but only one may be: to "+
+			"replace a witness, remove it in the same change", ids[0], ids[1])
+	case len(ids) == 1 && len(voters) < 3:
+		return fmt.Errorf("raft: the witness %s needs two full voters beside it: add one in the same "+
+			"change, or leave the witness out", ids[0])
+	}
+	return nil
 }
 
 // SameMembers reports whether both have the same voters, learners and outgoing voters, in any

@@ -192,6 +192,6 @@ type SnapshotMeta struct {
 	Files         int           // how many files the state machine has added
 	State         Index         // the last entry that the state machine was given; at most Last
 	// Mark means that the snapshot does not contain the state, because the state machine keeps it
-	// itself, see fsm.Durable.
+	// itself (see fsm.Durable), or because the member is a [Witness].
 	Mark bool
 }

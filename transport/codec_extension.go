@@ -48,12 +48,18 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		supportFields(f, &b.Support)
+		if supportFields(f, &b.Support, b.KeepFrom != 0); f.reading || b.KeepFrom != 0 {
+			field(f, &b.KeepFrom)
+		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
-		supportFields(f, &b.Support)
+		witness := b.Witness != message.WitnessLog{}
+		if supportFields(f, &b.Support, witness); f.reading || witness {
+			field(f, &b.Witness.Bytes)
+			field(f, &b.Witness.Limit)
+		}
 	}
 }
 

@@ -73,10 +73,10 @@ func decodeHostHeartbeat(body []byte) (raft.Body, error) {
 	return b, nil
 }
 
-// supportFields ends the list of a heartbeat or its reply. Members outside Hosts leave it out,
-// which a field that is added after it must undo.
-func supportFields(f *fields, b *message.Support) {
-	if b.Run == 0 && !f.reading {
+// supportFields continues the list of a heartbeat or its reply. Members outside Hosts leave it out,
+// unless more follows.
+func supportFields(f *fields, b *message.Support, moreFollows bool) {
+	if b.Run == 0 && !f.reading && !moreFollows {
 		return
 	}
 	field(f, &b.Run)

@@ -197,6 +197,8 @@ func (c *Core) hindrance(p *follower) Hindrance {
 	switch {
 	case !p.HasReplied || c.now-p.LastReply > c.o.ElectionTimeout:
 		return ""
+	case c.misfit(p) != "":
+		return c.misfit(p)
 	case c.withholdsSnapshot(p):
 		return hinderedByDivergence
 	case k.outruns > 0:

@@ -74,6 +74,7 @@ func (c *Core) askForState() {
 // only now and then: a peer that lies must not keep it busy with snapshots.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	switch i = max(i, c.firstToOffer()); {
+	case c.o.Witness:
 	case c.snapshot.Last.Index >= i:
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})
 	case c.box.Commit() >= i:
@@ -83,7 +84,7 @@ func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 
 // saveAgain asks for a snapshot that followers can install.
 func (c *Core) saveAgain() {
-	if c.now >= c.saveAgainAt && !c.lacksState() {
+	if c.now >= c.saveAgainAt && !c.stateless() {
 		c.out.Save, c.saveAgainAt = true, c.now+c.times.saveAgain
 	}
 }

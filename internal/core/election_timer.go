@@ -103,7 +103,7 @@ func (c *Core) candidacyDue() {
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
 		f, age := c.fitness(), c.now-k.since // a lower fitness is better
-		ask = f == fit || f < stalled && age >= c.times.headStart
+		ask = f == fit || f < stalled && (age >= c.times.headStart || c.o.Witness)
 		c.plan(k.reason, c.now+max(c.allSlots(), age/2)) // others may begin to suspect it later
 	}
 	if ask {

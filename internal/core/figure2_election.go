@@ -67,7 +67,7 @@ func (c *Core) electable() bool {
 		return false
 	case c.foundedElsewhere(): // it has lost its disk, and has only the start of the log so far
 		return false
-	case c.lacksState() && !standsIn:
+	case c.stateless() && !standsIn:
 		return false
 	case standsIn && c.blocksFounding(): // the only case in which its own vote need not count
 		return true

@@ -71,7 +71,7 @@ func (c *Core) admit(bytes int, expect raft.Term) error {
 	switch {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
-	case c.role == Leader && c.lacksState():
+	case c.role == Leader && c.stateless():
 		return raft.ErrTransferring // it hands over soon, see stand_in.go
 	case bytes > c.o.MaxCommandBytes:
 		return raft.ErrTooLarge
@@ -80,6 +80,8 @@ func (c *Core) admit(bytes int, expect raft.Term) error {
 	case c.role == Leader && !c.roomFor(bytes):
 		c.room.noteRefusal(int64(raft.FrameHead + bytes))
 		return raft.ErrDiskFull
+	case c.role == Leader && c.witnessFull():
+		return errWitnessFull
 	case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:
 		return raft.ErrBusy
 	}
@@ -316,7 +318,7 @@ func (c *Core) endFetch(peer raft.PeerID) *follower {
 func (c *Core) FetchFailed(now time.Duration, f Fetch) bool {
 	c.advance(now)
 	p := c.endFetch(f.Peer)
-	if f.Peer == "" || f.Lo > c.snapshot.Last.Index {
+	if f.Peer == "" || f.Lo > c.snapshot.Last.Index || c.o.Witness {
 		return false
 	}
 	if p != nil && p.State != replicator.Snapshot && p.Next == f.Lo {

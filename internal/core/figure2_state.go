@@ -99,11 +99,12 @@ func New(
 	if s.HardState.Incarnation == 0 {
 		return nil, errors.New("core: the store has no incarnation: see logmanager.InitialWrite")
 	}
-	if err := message.CheckProgram(o.Version, tail.Configuration()); err != nil {
+	if err := message.CheckProgram(o.Version, tail.Configuration()); err != nil && !o.Witness {
 		return nil, err
 	}
 	o.Replication = o.Replication.WithDefaults()
 	o.ClockDrift = cmp.Or(o.ClockDrift, 0.1)
+	o.DurableState = o.DurableState || o.Witness // a snapshot ahead of the log would reset the log
 	c := &Core{
 		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.StartNonce)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
@@ -193,6 +194,7 @@ type roleState struct {
 	appendCommit raft.Index    // the highest one in its AppendEntries, which may be beyond this log
 	reportAt     time.Duration // when the leader may be sent the next report of metadata
 	toldSchema   bool          // this member has reported its schema to this leader
+	toldWitness  bool          // this leader has said that this member is a witness
 }
 
 // leadership is what a member keeps while it leads.
@@ -349,7 +351,8 @@ type follower struct {
 	support followerSupport
 	report  *message.Report // its newest report of metadata
 	schema  string          // the schema that it has reported, until a configuration has it
-	waits   bool            // it has asked for a heartbeat, which leaves with the next output
+	witness message.WitnessLog
+	waits   bool // it has asked for a heartbeat, which leaves with the next output
 }
 
 func (c *Core) newFollower(id raft.PeerID) *follower {

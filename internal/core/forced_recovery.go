@@ -43,6 +43,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if c.heardLately() {
 		return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, c.leader)
 	}
+	if err := message.CheckNoWitness(c.configuration(), voters); err != nil {
+		return err
+	}
 	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	message.CopyMetadata(&next, c.configuration())
@@ -53,6 +56,10 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if p, voter := peerOf(next.Voters, c.o.ID); !voter || p.Priority == raft.NeverLeader {
 		return fmt.Errorf("%w: %s, on which the peers are reset, must be one of them and may not have "+
 			"priority NeverLeader", raft.ErrBadConfiguration, c.o.ID)
+	}
+	if c.o.Witness {
+		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member",
+			raft.ErrBadConfiguration, c.o.ID)
 	}
 	if c.lacksState() {
 		return fmt.Errorf("%w: the newest snapshot of %s is damaged, and its log begins with entry %d; "+

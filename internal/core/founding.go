@@ -162,10 +162,12 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// delaysCommands reports whether this member leads a new group, and must not append commands yet:
-// its life is tentative, or it waits for the founders' schemas.
+// delaysCommands reports whether this member leads, and must not append commands yet: the life of
+// its new group is tentative, or it waits for the founders' schemas, or for the voters of a change.
 func (c *Core) delaysCommands() bool {
-	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas
+	l := c.leading
+	return c.role == Leader && c.tentativeFrom() != 0 ||
+		l != nil && (l.awaitsSchemas || l.change != nil && l.change.drains)
 }
 
 // A member that was started to found a group which exists already.

@@ -82,6 +82,9 @@ type extensions struct {
 	refused         []Refused     // the first peers that asked for more than they may
 	refusals        uint64        // how many messages were refused in all
 
+	// witness.go
+	droppable raft.Index // a full voter of every majority has the log up to here
+
 	// compatibility.go
 	revisions []peerRevision
 
@@ -112,6 +115,9 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	c.box.Learn(c.earlierLifeEnd()) // the end of an earlier life is always committed
 	c.wasMember = o.wasMember(s, c.snapshot)
 	c.founding = c.newFounding()
+	if err := c.checkKind(); err != nil {
+		return err
+	}
 	if o.Foreign && c.lacksState() {
 		return errForeignLost(c.snapshot.Last.Index, tail.First())
 	}
@@ -177,6 +183,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.startReads()
 	c.trackCatchUp()
 	c.advanceChange()
+	c.advanceWitness()
 	c.advanceTransfer()
 }
 
@@ -220,6 +227,12 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 	}
 	if !c.authorize(m) {
 		return false
+	}
+	switch m.Body.(type) {
+	case *message.AppendEntries, *message.InstallSnapshot:
+		if c.mistakenForFull() {
+			return false
+		}
 	}
 	c.learnWallClock(m)
 	return true
@@ -295,7 +308,7 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.Blocked, heartbeat.Lease = c.blocked(), c.leaseWanted()
 	heartbeat.Fresh = message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex}
 	heartbeat.Pace = c.pace(p)
-	heartbeat.Support = c.offerSupport(p)
+	heartbeat.Support, heartbeat.KeepFrom = c.offerSupport(p), c.keepFrom(p.ID)
 	if heartbeat.Blocked {
 		c.releaseLease()
 	}
@@ -324,12 +337,13 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	c.detector.expect(b.Pace)
 	c.noteLeaderBlocked(b.Blocked, b.Round)
 	c.learnFreshness(b.Fresh)
+	c.learnDroppable(b.KeepFrom)
 	c.askForState()
 	return &message.HeartbeatReply{
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
 		Applied: max(c.applied, 1), Replaying: c.needsReplay(),
-		Support: c.answerSupport(b),
+		Support: c.answerSupport(b), Witness: c.witnessLog(),
 	}
 }
 
@@ -338,7 +352,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
-	p.Applied = b.Applied
+	p.Applied, p.witness = b.Applied, b.Witness
 	c.noteSupport(p, b)
 }
 

@@ -45,7 +45,7 @@ import (
 // lease read is compared with it.
 func (c *Core) leaseEnd() time.Duration {
 	l := c.leading
-	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.lacksState() {
+	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.stateless() {
 		return 0
 	}
 	began, promiseLength := uint64(c.now), c.o.ElectionTimeout

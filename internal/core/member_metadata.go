@@ -29,7 +29,7 @@ import (
 // the answer to a heartbeat. Reads may cause many heartbeats, so reports have their own pace.
 func (c *Core) report(round uint64) {
 	conf := c.configuration()
-	c.metadata.RequestRecheck(conf, c.applied, c.wasCurrent && !c.needsReplay())
+	c.metadata.RequestRecheck(conf, c.applied, c.wasCurrent && !c.needsReplay() && !c.o.Witness)
 	schema := c.schemaNews()
 	if c.now >= c.reportAt && (c.metadata.HasNews(conf) || schema != "") &&
 		c.understands(c.leader, envelope.Revision1) {
@@ -143,8 +143,8 @@ func (c *Core) versionRises() bool {
 	conf := c.configuration()
 	holdsBack := func(p raft.Peer) bool {
 		f := c.peer(p.ID)
-		return conf.Description(p.ID).Version <= conf.Version ||
-			f != nil && f.report != nil && f.report.Allows() <= conf.Version
+		return !isWitness(p) && (conf.Description(p.ID).Version <= conf.Version ||
+			f != nil && f.report != nil && f.report.Allows() <= conf.Version)
 	}
 	return c.metadata.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
@@ -164,7 +164,7 @@ func (c *Core) admitVersion(needs uint32) error {
 // means that it does not: it would stop as soon as the group depends on it.
 func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 	conf := c.configuration()
-	if conf.Version == 0 {
+	if conf.Version == 0 || isWitness(j.peer) {
 		return true, nil
 	}
 	runs, r := conf.Description(j.peer.ID).Version, c.reportOf(j.peer.ID)
@@ -252,7 +252,8 @@ func (c *Core) advanceSchemas() {
 // owesSchema reports whether a peer has just agreed to found the group, and has no schema yet.
 func (c *Core) owesSchema(p *follower) bool {
 	conf := c.configuration()
-	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == ""
+	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == "" &&
+		!conf.IsWitness(p.ID)
 }
 
 // openSchemas shows in the first entry of a term whether this leader records schemas, by having one

@@ -47,6 +47,9 @@ type Options struct {
 	// StrictMembership: a member with data accepts no unconfirmed leader or candidate, see
 	// unknown_peers.go.
 	StrictMembership bool
+	// Witness: this member has no state machine, see witness.go. It has no Version and no Schema, and
+	// CatchUpBytes bounds what it keeps for full voters.
+	Witness bool
 
 	Version        uint32            // of the state machine, see package metadata
 	Labels         map[string]string // valid, and never changed

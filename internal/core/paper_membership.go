@@ -46,7 +46,9 @@ type change struct {
 	ids      []uint64 // of the callers that wait for it
 	target   raft.Configuration
 	joiners  []joiner
+	since    time.Duration
 	appended bool // the log has a configuration that was made for it
+	drains   bool // commands wait until the new voters have the whole log, see witness.go
 
 	addresses addressCheck
 	askedIn   uint64        // the round in which the new voters were asked whether they are there
@@ -88,8 +90,8 @@ func (c *Core) beginChange(ch *Change) error {
 		return raft.ErrNoLeader
 	case l == nil:
 		return raft.ErrNotLeader
-	case l.transfer.until != 0 || !c.votes():
-		return raft.ErrTransferring // a leader without a vote is about to hand over
+	case l.transfer.until != 0 || !c.votes() || c.o.Witness:
+		return raft.ErrTransferring // such a leader is about to hand over
 	}
 	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
 		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
@@ -101,6 +103,9 @@ func (c *Core) beginChange(ch *Change) error {
 	}
 	if err == nil {
 		err = c.checkIDs(conf, &target)
+	}
+	if err == nil {
+		err = c.checkWitnesses(conf, &target)
 	}
 	if err != nil {
 		return err
@@ -114,7 +119,7 @@ func (c *Core) beginChange(ch *Change) error {
 	case conf.Joint() && !leadsTo(conf, &target):
 		return fmt.Errorf("%w: from %s", raft.ErrChangeInProgress, conf.String())
 	}
-	l.change = &change{ids: []uint64{ch.ID}, target: target, appended: conf.Joint()}
+	l.change = &change{ids: []uint64{ch.ID}, target: target, since: c.now, appended: conf.Joint()}
 	for _, p := range target.Voters {
 		if !conf.IsVoter(p.ID) {
 			l.change.joiners = append(l.change.joiners, joiner{peer: p, since: c.now})
@@ -250,13 +255,17 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 	if message.SameVoters(c.configuration(), &ch.target) {
 		return c.awaitAddresses(ch)
 	}
+	ch.drains = false
 	if ready, err = c.awaitJoiners(ch); !ready {
 		return false, err
 	}
 	if ready, err = c.awaitNewVoters(ch); !ready {
 		return false, err
 	}
-	return c.awaitAddresses(ch)
+	if ready, err = c.awaitAddresses(ch); !ready {
+		return false, err
+	}
+	return c.awaitFullVoters(ch)
 }
 
 // awaitJoiners follows the progress of the joiners, and reports whether all have caught up.
@@ -274,6 +283,9 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 		j := &ch.joiners[i]
 		p := c.peer(j.peer.ID)
 		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
+		if why := c.misfit(p); why != "" {
+			return false, fmt.Errorf("%w: %s: %s; nothing was changed", raft.ErrBadConfiguration, p.ID, why)
+		}
 		known, err := c.checkJoinerVersion(j)
 		if err != nil {
 			return false, err
@@ -294,7 +306,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 // is of use as a voter at once. One that was rolled back is about to get another
 // incarnation.
 func (c *Core) caughtUp(p *follower) bool {
-	return !p.LostLog() && p.State == replicator.Replicate &&
+	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
 }
 

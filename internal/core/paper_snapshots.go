@@ -60,7 +60,7 @@ func (c *Core) compact() {
 	if !c.room.full() {
 		to = c.keepForInstalls(min(tail, older), tail)
 	}
-	if to >= c.tail.First() {
+	if to = min(to, c.compactable()); to >= c.tail.First() {
 		invariant.Check(to <= c.applied, "only applied entries are compacted",
 			uint64(to), uint64(c.applied))
 		invariant.Check(to <= c.snapshot.Last.Index, "only what a snapshot covers is compacted",
@@ -124,6 +124,9 @@ func (c *Core) largestInstall() (bytes int64) {
 // longer in the log. The follower then fetches the snapshot in chunks. If that snapshot is of an
 // earlier life or of a diverged state, or there is none, the follower waits for the next one.
 func (c *Core) startInstall(p *follower) {
+	if c.o.Witness {
+		return
+	}
 	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
 		if c.applied >= end {
 			c.saveFor(p)

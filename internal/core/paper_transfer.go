@@ -90,6 +90,8 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	case to == c.o.ID:
 		c.callOffTransfer()
 		return to, nil
+	case isWitness(p):
+		return to, fmt.Errorf("%w: %s is a witness", raft.ErrNotElectable, to)
 	case c.ranking().priority(p) != p.Priority:
 		return to, fmt.Errorf("%w: the state of %s has diverged", raft.ErrNotElectable, to)
 	case p.Priority == raft.NeverLeader:

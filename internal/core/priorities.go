@@ -76,13 +76,13 @@ func (l ranking) tieBreak(id raft.PeerID) uint64 {
 
 // priority returns the priority that a member has now. One whose state has diverged does not lead,
 // because it can't send snapshots (member_metadata.go), unless the group has no other voter that
-// may.
+// may. Nor does a witness.
 func (l ranking) priority(p raft.Peer) int {
 	diverged := l.Verification.Diverged
 	sound := func(v raft.Peer) bool {
-		return v.Priority != raft.NeverLeader && !slices.Contains(diverged, v.ID)
+		return v.Priority > raft.NeverLeader && !slices.Contains(diverged, v.ID)
 	}
-	if slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound) {
+	if isWitness(p) || slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound) {
 		return raft.NeverLeader
 	}
 	return p.Priority
@@ -155,7 +155,7 @@ func (c *Core) fitness() fitness {
 }
 
 // takesNoCommands reports whether this member would refuse commands as a leader.
-func (c *Core) takesNoCommands() bool { return c.room.full() || c.lacksState() }
+func (c *Core) takesNoCommands() bool { return c.room.full() || c.stateless() }
 
 // applyStalled reports whether the state machine has had work for d, and made no progress.
 func (c *Core) applyStalled(d time.Duration) bool {

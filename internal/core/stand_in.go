@@ -36,8 +36,9 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	if !member { // it is being removed, and its vote may still be needed
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
-	if c.role != Follower || c.leader != "" && c.candidacy.reason != leaderBlocked ||
-		c.ranking().priority(self) != raft.NeverLeader && !c.lacksState() && !c.blocksFounding() ||
+	led := c.leader != "" && c.candidacy.reason != leaderBlocked && (!c.o.Witness || c.hearsLeader())
+	if c.role != Follower || led ||
+		c.ranking().priority(self) != raft.NeverLeader && !c.stateless() && !c.blocksFounding() ||
 		!c.ranking().letsLead(candidate) {
 		return
 	}
@@ -48,10 +49,11 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 
 // mustStandIn reports whether this member campaigns although it normally may not lead, because it
 // has seen one of the two signs long enough ago. A voter that has not campaigned may just have been
-// started, and still wait for higher priorities.
+// started, and still wait for higher priorities. A witness does not wait after the first sign:
+// under load it is ahead of the other follower half of the time, so this is an ordinary failover.
 func (c *Core) mustStandIn() bool {
 	l := &c.leaderless
-	return l.refusedAt != 0 && c.now-l.refusedAt >= c.times.standIn ||
+	return l.refusedAt != 0 && (c.o.Witness || c.now-l.refusedAt >= c.times.standIn) ||
 		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.standIn &&
 			c.now-l.grants.last < c.grantLife()
 }
@@ -71,7 +73,7 @@ func (c *Core) lastPriorityDelay() time.Duration {
 func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
-	return self.Priority == raft.NeverLeader && c.role == Follower && c.leader == "" && c.founded() &&
+	return self.Priority <= raft.NeverLeader && c.role == Follower && c.leader == "" && c.founded() &&
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
@@ -124,7 +126,7 @@ func (c *Core) askForStandIn() {
 	p, _ := conf.Peer(c.o.ID)
 	diverged := c.ranking().priority(p) != p.Priority
 	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
-		p.Priority == raft.NeverLeader {
+		p.Priority <= raft.NeverLeader {
 		return
 	}
 	addr, _ := c.Address(c.o.ID)

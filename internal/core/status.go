@@ -63,6 +63,8 @@ type Status struct {
 	Asleep          bool          // see [Core.Asleep]
 	LeaderLive      bool          // the leader's Host is live, so there is no election timer
 
+	Witness message.WitnessLog // zero: this member is not a witness
+
 	GivenUp          bool        // it has stopped for good, see forced_recovery.go
 	RecoveredWithout raft.PeerID // this voter says that the group was recovered without it
 }
@@ -84,6 +86,8 @@ type PeerStatus struct {
 	Snapshot      raft.SnapshotMeta // what it is installing, in state snapshot
 	SnapshotBytes int64             // of it, received so far
 	Hindrance     Hindrance
+
+	Witness message.WitnessLog // by its last reply; zero: it is not a witness
 }
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
@@ -112,7 +116,7 @@ func (c *Core) Status() Status {
 		LeaderHeardAt: c.detector.heardAt,
 		LeaderCommit:  max(c.box.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
-		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(),
+		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.voteStatus(p.ID).suspended() {
@@ -135,6 +139,7 @@ func (c *Core) Status() Status {
 			DiskFull: p.DiskFull, Incarnation: p.Incarnation,
 			NoVote: slices.Contains(s.NoVote, p.ID), LostLog: c.voteStatus(p.ID) == mustRenew,
 			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.hindrance(p),
+			Witness: p.witness,
 		})
 	}
 	return s
@@ -203,7 +208,7 @@ func (c *Core) stable() bool {
 		return true
 	}
 	for _, p := range l.peers {
-		if c.hindrance(p) != "" {
+		if c.hindrance(p) != "" || p.witness.Full() {
 			return false
 		}
 	}

@@ -13,8 +13,9 @@ const (
 	Revision0 Revision = iota // of members that don't say what they understand
 	Revision1
 	Revision2
+	Revision3
 
-	Newest = Revision2
+	Newest = Revision3
 )
 
 // MaxBytes bounds what an Envelope adds to a message with entries.

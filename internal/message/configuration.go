@@ -1,6 +1,7 @@
 package message
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -78,6 +79,19 @@ func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
 	if next.Life != PortableLife {
 		next.Recovery = entry
 	}
+}
+
+// CheckNoWitness returns an error if a witness is among the voters with which a group begins anew,
+// after a recovery or an import. Before is the configuration that the group had.
+func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
+	for _, p := range voters {
+		if p.Priority == raft.Witness || before.IsWitness(p.ID) {
+			return fmt.Errorf("%w: %s is a witness, which has no state to begin from: name only full "+
+				"members, and add the witness afterwards with an empty directory",
+				raft.ErrBadConfiguration, p.ID)
+		}
+	}
+	return nil
 }
 
 // Successor returns a number that a directory may take after a move, see [raft.Incarnation].

@@ -48,12 +48,23 @@ func ApplyEdits(c *raft.Configuration, edits []Edit) (raft.Configuration, error)
 		err = apply(&target, &edits[i])
 	}
 	if err == nil {
-		err = errors.Join(target.Validate(), checkAddrs(&target))
+		err = errors.Join(target.Validate(), checkAddrs(&target), checkKinds(c, &target))
 	}
 	if err != nil {
 		return raft.Configuration{}, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}
 	return target, nil
+}
+
+// checkKinds returns an error if a full member would become a witness, or the reverse.
+func checkKinds(before, next *raft.Configuration) error {
+	for _, p := range next.Members() {
+		if _, stays := before.Peer(p.ID); stays && before.IsWitness(p.ID) != next.IsWitness(p.ID) {
+			return fmt.Errorf("%s would change between a witness and a full member: remove it, and add a "+
+				"new member with an empty directory", p.ID)
+		}
+	}
+	return nil
 }
 
 // checkConflicts returns an error if two edits of the same peer contradict each other. Otherwise

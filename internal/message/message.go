@@ -88,6 +88,9 @@ type Heartbeat struct {
 	Acked   Acked
 	Renew   bool
 	Support Support
+	// KeepFrom tells a witness the first entry that it must keep; 0: the receiver is not meant to be
+	// a witness.
+	KeepFrom raft.Index
 }
 
 // Pace is what a follower needs to judge the silence of its leader.
@@ -138,9 +141,17 @@ type HeartbeatReply struct {
 	Replaying bool
 	Wall      uint64 // the follower's wall clock, see [raft.EncodeTime]; 0: it does not say
 	Support   Support
+	Witness   WitnessLog
 
 	Incarnation uint64 // of the follower, see [raft.Incarnation]
 }
+
+// WitnessLog is how many bytes of entries a witness keeps because a full voter lacks them, and how
+// many it may keep. A full member has the zero value.
+type WitnessLog struct{ Bytes, Limit int64 }
+
+// Full reports whether a witness has reached its limit.
+func (w WitnessLog) Full() bool { return w.Limit > 0 && w.Bytes >= w.Limit }
 
 // ReadIndex asks the leader for a read index (thesis §6.4). Every request has its own ID.
 type ReadIndex struct {

@@ -53,6 +53,7 @@ func (r *Review) collectDigests(
 	var awaited []raft.PeerID
 	for _, p := range conf.Members() {
 		switch said := h.Reports[p.ID]; {
+		case p.Priority == raft.Witness:
 		case said == nil || said.Digest.Index != r.index:
 			if slices.Contains(h.Expected, p.ID) {
 				awaited = append(awaited, p.ID)
@@ -103,7 +104,7 @@ func majorityDigest(
 	for _, p := range conf.Voters {
 		r := digests[p.ID]
 		same := func(id raft.PeerID) bool { return digests[id] != nil && digests[id].Digest == r.Digest }
-		dissents := func(v raft.Peer) bool { return !same(v.ID) }
+		dissents := func(v raft.Peer) bool { return !same(v.ID) && v.Priority != raft.Witness }
 		confirms := func(id raft.PeerID) bool {
 			return same(id) && !slices.Contains(conf.Verification.Diverged, id)
 		}

@@ -47,7 +47,7 @@ func (o *Own) Report(round uint64) *message.Report {
 
 // HasNews reports whether the member knows something that the configuration lacks.
 func (o *Own) HasNews(conf *raft.Configuration) bool {
-	return o.self.Version != conf.Version || o.unnoted(conf)
+	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
 // Waits reports whether the member waits for a configuration with new metadata. A version above the

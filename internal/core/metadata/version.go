@@ -17,7 +17,10 @@ import (
 // its way back to the earlier program.
 func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
-	for _, r := range h.Reports { // order: it takes the minimum
+	for id, r := range h.Reports { // order: it takes the minimum
+		if next.IsWitness(id) { // it has no state machine
+			continue
+		}
 		if r == nil {
 			return false
 		}
@@ -35,7 +38,7 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error {
 	var lagging []string
 	for _, p := range conf.Members() {
-		if v := conf.Description(p.ID).Version; v < needs {
+		if v := conf.Description(p.ID).Version; v < needs && p.Priority != raft.Witness {
 			lagging = append(lagging, fmt.Sprintf("%s (version %d)", p.ID, v))
 		}
 	}

@@ -67,7 +67,7 @@ func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
 		return 0
 	}
 	defer func() { _ = s.Close() }() // it was only read
-	return Covered(s)
+	return Covered(s, d.Member.ID)
 }
 
 func (d Dir) has(folder string) bool {

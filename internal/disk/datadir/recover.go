@@ -70,6 +70,9 @@ func (r *recovery) add(
 		return next, err
 	}
 	before := tail.Configuration().Clone()
+	if err := message.CheckNoWitness(&before, voters); err != nil {
+		return next, err
+	}
 	next = raft.Configuration{
 		Voters: message.AsVoters(&before, voters),
 		Origin: before.Origin, Life: before.Life, Version: before.Version,
@@ -113,13 +116,14 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 		return 0 // tail will return the error
 	}
 	defer s.Close()
-	return Covered(s)
+	return Covered(s, d.Member.ID)
 }
 
-// Covered returns the last index of the newest sound snapshot; 0: there is none.
-func Covered(s snapshot.Store) raft.Index {
+// Covered returns up to where a member can do without its log: the last index of its newest sound
+// snapshot; 0: there is none. A witness can do without none of it, since others may need it.
+func Covered(s snapshot.Store, id raft.PeerID) raft.Index {
 	for _, meta := range s.All() {
-		if s.Verify(meta.Last) == nil {
+		if !meta.Configuration.IsWitness(id) && s.Verify(meta.Last) == nil {
 			return meta.Last.Index
 		}
 	}

@@ -27,7 +27,8 @@ type Options struct {
 	NeverFounds bool               // the replica may not found the group from First
 	Origin      uint32
 
-	StateMachine fsm.StateMachine
+	Witness      bool
+	StateMachine fsm.StateMachine // nil for a witness
 	Transport    transport.Transport
 	Store        logmanager.Store // nil: files in Dir, or the log of the Host
 	Snapshots    snapshot.Store   // nil: files in Dir

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ func (r *Replica) Read(ctx context.Context, o ReadOptions) (raft.Index, error) {
 
 // AwaitFresh waits until this member has applied what the read must see.
 func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, error) {
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(ctx.Err(), r.CheckFull()); err != nil {
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
 	from, local := r.localReadIndex(&o)
@@ -105,8 +106,8 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 
 // WaitApplied does the work of node.Node.WaitApplied, which documents it.
 func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
-	var err error
-	if i > r.applied.Load() {
+	err := r.CheckFull()
+	if err == nil && i > r.applied.Load() {
 		_, err = r.awaitApplied(ctx, i, Stale)
 	}
 	if err == nil {

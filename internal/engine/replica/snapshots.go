@@ -2,18 +2,32 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Sound returns an error while this member's state is known to have diverged.
+// errWitness is for calls that need the state. Callers that try other members treat it like the
+// refusal of a follower.
+var errWitness = fmt.Errorf("%w: this member is a witness, which has no state; call a full member",
+	raft.ErrNotLeader)
+
+// CheckFull returns an error if this member is a witness.
+func (r *Replica) CheckFull() error {
+	if r.opts.Witness {
+		return errWitness
+	}
+	return nil
+}
+
+// Sound returns an error while this member has no state, or one that is known to have diverged.
 func (r *Replica) Sound() error {
 	if slices.Contains(r.view.Load().Configuration.Verification.Diverged, r.opts.ID) {
 		return raft.ErrDiverged
 	}
-	return nil
+	return r.CheckFull()
 }
 
 // Snapshotter returns what takes and serves the replica's snapshots, and restores backups.

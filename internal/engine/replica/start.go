@@ -107,7 +107,7 @@ func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	if id != r.opts.Group || r.openSnapshots(dir) != nil { // openStores will return the error
 		return 0
 	}
-	return datadir.Covered(r.snapshots)
+	return datadir.Covered(r.snapshots, r.opts.ID)
 }
 
 // closeStores waits for readers of the log, which the Host closes, and closes the snapshots unless
@@ -127,9 +127,13 @@ func (r *Replica) boot() error {
 	if err != nil {
 		return err
 	}
-	a := apply.New(r.opts.StateMachine, 0)
+	a := r.newApplier(0)
 	r.ledger = a.Ledger()
-	a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
+	if r.opts.Witness {
+		r.snapshots = member.WitnessStore(r.snapshots)
+	} else {
+		a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
+	}
 	state, err := member.Recover(a, r.snapshots, &stored, r.passOver)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -150,7 +154,8 @@ func (r *Replica) boot() error {
 	r.applied, r.published = &l.member.Applied, &l.member.Readable
 	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
 		Member: r.opts.member(), Store: r.snapshots, Transport: r.opts.Transport,
-		Policy: r.tuned.Load().Snapshot, Marks: r.durable(), Seed: random(), Logger: r.log,
+		Policy: r.tuned.Load().Snapshot, Marks: r.durable() || r.opts.Witness, Seed: random(),
+		Logger:   r.log,
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
@@ -168,6 +173,13 @@ func (r *Replica) boot() error {
 	}
 	r.log.Info("raft: member has started", "applied", uint64(applied))
 	return nil
+}
+
+func (r *Replica) newApplier(applied raft.Index) *apply.Applier {
+	if r.opts.Witness {
+		return apply.NewWitness(applied)
+	}
+	return apply.New(r.opts.StateMachine, applied)
 }
 
 func (r *Replica) newLoop(
@@ -197,7 +209,7 @@ func (r *Replica) coreOptions() core.Options {
 		Revision:   r.opts.revision(),
 		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift,
 		Origin: r.opts.Origin,
-		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds,
+		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
 		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand,
 		StrictMembership: r.opts.StrictMembership,

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -47,7 +46,7 @@ func (r *Replica) saveEmptyState(meta raft.SnapshotMeta) (err error) {
 			err = fmt.Errorf("raft: begin the log at Options.FirstIndex: %w", err)
 		}
 	}()
-	a := apply.New(r.opts.StateMachine, meta.Last.Index)
+	a := r.newApplier(meta.Last.Index)
 	if kept, err := a.Begin(); err != nil {
 		return err
 	} else if kept > 0 {
@@ -58,6 +57,7 @@ func (r *Replica) saveEmptyState(meta raft.SnapshotMeta) (err error) {
 		return err
 	}
 	defer cut.Saver.Release()
+	meta.Mark = cut.Mark
 	w, err := r.snapshots.Create(meta)
 	if err != nil {
 		return err

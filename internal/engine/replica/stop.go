@@ -67,7 +67,7 @@ func endedBy(fault error) error {
 // removed from its group, see node.Status.Removed; nil if it was not, or was added again.
 func (r *Replica) CheckMember() error {
 	if !r.view.Load().Removed {
-		return nil
+		return r.CheckFull()
 	}
 	return cmp.Or(r.ended(), raft.ErrRemoved)
 }

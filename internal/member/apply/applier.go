@@ -33,6 +33,7 @@ type Applier struct {
 	batcher fsm.BatchApplier         // nil: not implemented
 	leader  fsm.LeaderWatcher        // nil: not implemented
 	watcher fsm.ConfigurationWatcher // nil: not implemented
+	witness bool                     // see [NewWitness]
 
 	// Progress, if set, is called for every entry, before its waiter is notified.
 	Progress func(applied raft.Index)
@@ -182,6 +183,7 @@ func (a *Applier) applySingly(entries []raft.Entry, waiters []Waiter) {
 // one applies a single entry; false: the member has failed.
 func (a *Applier) one(e *raft.Entry) (value any, ok bool) {
 	switch {
+	case a.witness && e.Kind != raft.EntryConfiguration:
 	case e.Kind == raft.EntryCommand && e.Index <= a.kept: // nobody waits for it since the start
 	case e.Kind == raft.EntryCommand:
 		value = a.machine.Apply(*e)

@@ -34,14 +34,16 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 
 // Lacks reports whether a snapshot contains no state (see [Cut].Mark), and the state machine has
 // lost the state that the snapshot stands for.
-func (a *Applier) Lacks(meta raft.SnapshotMeta) bool { return meta.Mark && meta.State > a.kept }
+func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
+	return meta.Mark && meta.State > a.kept && !a.witness
+}
 
 // NeedsState reports whether Restore would read the state in a snapshot, and not only its
 // configuration and sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
 	// No command has an index between these two, so the state may be that of a [Trial].
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
-	return a.durable == nil || meta.State > a.kept || doubtful
+	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }
 
 // makeDurable has a [fsm.Durable] state machine make everything durable that was applied.

@@ -57,6 +57,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		return Cut{}, ErrCatchingUp
 	case a.applied.Index == 0:
 		return Cut{}, errors.New("no snapshot: nothing is applied yet")
+	case a.witness:
+		return a.mark(), nil
 	case a.staging.backup != nil:
 		restoring := a.staging.RestoringError
 		return Cut{}, &restoring

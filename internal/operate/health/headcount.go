@@ -14,7 +14,7 @@ func (h *Headcount) Add(priority int, up bool) {
 	h.Voters++
 	if up {
 		h.Up++
-		if priority != raft.NeverLeader {
+		if priority > raft.NeverLeader {
 			h.MayLead++
 		}
 	}

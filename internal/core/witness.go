@@ -1,0 +1,270 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A witness is a voter that keeps the log and no state. Its snapshots only name an entry and a
+// configuration, and it makes one of those in place of each snapshot that it is told to install.
+// The other voters are full voters.
+//
+// Without it two machines could not bear the loss of either, and a third would have to hold the
+// whole state.
+//
+// Votes and commits are the paper's. But where the paper lets any voter bring another up to date,
+// a witness can only send entries. So this has to hold:
+//
+//	Every majority has a full voter whose log reaches the beginning of the witness's.
+//
+// Then a majority whose longest log is the witness's elects it as a stand-in (stand_in.go), and it
+// sends the rest and hands over. Four decisions keep that true:
+//
+//   - The witness compacts only what is droppable: stored by a full voter of every majority.
+//   - When it keeps more than its limit, the leader takes no commands.
+//   - There is one witness among the voters. So an entry that was committed without it is
+//     droppable, and it may skip what a snapshot covers.
+//   - The voters change only when the whole log is droppable among the new ones.
+//
+// Docs: docs/internals/decisions/0026-witnesses.md.
+
+// defaultWitnessBytes is the limit of a witness's log unless Options.CatchUpBytes was chosen. It
+// does not know the size of the state, with which that option scales elsewhere.
+const defaultWitnessBytes = 4 << 30
+
+var (
+	errWitnessFull = fmt.Errorf("%w: the witness keeps as many entries as it may for a full voter "+
+		"that is down or behind; start or replace that voter", raft.ErrDiskFull)
+	errWitnessHasMore = errors.New("only the witness has the entries that a full voter needs")
+)
+
+// stateless reports whether this member has no state to serve calls from, or to pass on.
+func (c *Core) stateless() bool { return c.o.Witness || c.lacksState() }
+
+// The witness's side.
+
+// checkKind refuses to start a witness on the data of a full member, whose state would be lost, and
+// a full member on the data of a witness.
+func (c *Core) checkKind() error {
+	conf := c.configuration()
+	own := conf.Founded() && conf.Counts(c.o.ID, c.incarnation())
+	switch listed := conf.IsWitness(c.o.ID); {
+	case c.o.Witness && (own && !listed || c.snapshot.Last.Index > 0 && !c.snapshot.Mark):
+		return fmt.Errorf("%w: %s was started as a witness, but has the data of a full member, which is "+
+			"intact; start it as before, or give the witness another id and an empty directory",
+			raft.ErrBadConfiguration, c.o.ID)
+	case !c.o.Witness && own && listed:
+		return fmt.Errorf("%w: %s is the witness of its group, but was started as a full member; start "+
+			"it as a witness, or give the full member another id and an empty directory",
+			raft.ErrBadConfiguration, c.o.ID)
+	}
+	return nil
+}
+
+// mistakenForFull reports whether this member is a witness, and its leader may not know. Then it
+// takes no entries. So it never catches up, and not even a leader of an earlier release, which
+// knows no witnesses, makes it a full voter.
+func (c *Core) mistakenForFull() bool {
+	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
+}
+
+// learnDroppable lets a witness compact the entries before the one that a heartbeat names.
+func (c *Core) learnDroppable(keepFrom raft.Index) {
+	if !c.o.Witness || keepFrom == 0 {
+		return
+	}
+	c.toldWitness = true
+	if i := min(keepFrom-1, c.box.Commit()); i > c.droppable {
+		c.droppable = i
+		c.compact()
+	}
+}
+
+// compactable returns the last entry that no other member may need from this one.
+func (c *Core) compactable() raft.Index {
+	if c.o.Witness {
+		return c.droppable
+	}
+	return math.MaxUint64
+}
+
+// witnessLog returns how much this member keeps for full voters; zero: it is not a witness.
+func (c *Core) witnessLog() (log message.WitnessLog) {
+	switch {
+	case !c.o.Witness:
+		return log
+	case c.o.CatchUpScales:
+		log.Limit = defaultWitnessBytes
+	case c.o.CatchUpBytes > 0:
+		log.Limit = c.o.CatchUpBytes
+	default:
+		log.Limit = math.MaxInt64
+	}
+	log.Bytes = c.tail.BytesAfter(c.droppable)
+	return log
+}
+
+// advanceWitness lets a witness hand over as soon as a full voter can take over. It also makes a
+// leader that has lost its state give way to the witness, if it can't bring a full voter up to
+// date: the witness keeps a longer log.
+func (c *Core) advanceWitness() {
+	l, last := c.leading, c.tail.Last().Index
+	if l == nil || !c.stateless() || l.transfer.until != 0 {
+		return
+	}
+	current := func(p *follower) bool {
+		return p.witness.Limit > 0 && p.Match == last && c.voteStatus(p.ID) == counts
+	}
+	stranded := func(p *follower) bool {
+		return p.Next < c.firstToSend() && c.ranking().letsLead(p.ID) && c.voteStatus(p.ID) == counts
+	}
+	switch p := c.peer(c.successor()); {
+	case p != nil && c.o.Witness && p.Match+yieldEntries >= last && !c.configuration().Joint():
+		c.startTransfer(p.ID)
+	case p == nil && !c.o.Witness && slices.ContainsFunc(l.peers, current) &&
+		slices.ContainsFunc(l.peers, stranded):
+		c.becomeFollower(c.term(), "", errWitnessHasMore)
+	}
+}
+
+// The leader's side.
+
+// inEveryMajority returns the highest index that a full voter of every majority has reached: the
+// lowest one that some majority does not exceed.
+func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) raft.Index {
+	conf := raft.Configuration{Voters: voters}
+	return ^ballotbox.Reached(&conf, func(id raft.PeerID) raft.Index {
+		if conf.IsWitness(id) {
+			return ^raft.Index(0)
+		}
+		return ^reached(id)
+	})
+}
+
+// stored returns up to where a full voter is known to have the log.
+func (c *Core) stored(id raft.PeerID) raft.Index {
+	switch p := c.peer(id); {
+	case c.voteStatus(id).suspended():
+		return 0
+	case id == c.o.ID:
+		return c.tail.Durable()
+	case p != nil && p.witness.Limit == 0:
+		return p.Match
+	}
+	return 0
+}
+
+// keepFrom returns the first entry that a peer must keep; 0: it is not meant to be a witness.
+func (c *Core) keepFrom(id raft.PeerID) raft.Index {
+	if p, _ := c.intended(id); p.Priority != raft.Witness {
+		return 0
+	}
+	conf := c.configuration()
+	i := min(c.box.Commit(), inEveryMajority(conf.Voters, c.stored))
+	if conf.Joint() {
+		i = min(i, inEveryMajority(conf.Outgoing, c.stored))
+	}
+	return i + 1
+}
+
+// intended returns a peer as the configuration lists it, or the change in progress.
+func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
+	p, member := c.configuration().Peer(id)
+	if ch := c.leading.change; !member && ch != nil {
+		return ch.target.Peer(id)
+	}
+	return p, member
+}
+
+// witnessFull reports whether a witness says that it has reached its limit. It still takes what is
+// in flight, and configurations, so the voter that it waits for can be replaced.
+func (c *Core) witnessFull() bool {
+	return slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
+		return p.witness.Full() && c.configuration().IsVoter(p.ID) &&
+			c.now-p.LastReply < c.o.ElectionTimeout
+	})
+}
+
+// Changes of the membership.
+
+func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
+
+func hasWitness(conf *raft.Configuration) bool {
+	return slices.ContainsFunc(conf.Voters, isWitness) || slices.ContainsFunc(conf.Learners, isWitness)
+}
+
+// checkWitnesses returns why a group can't get its first witness.
+func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
+	switch {
+	case !hasWitness(to) || hasWitness(from):
+		return nil
+	case c.o.Links != nil || c.o.Foreign || c.portable():
+		return fmt.Errorf("%w: a group in a Host or a cluster can't have a witness, nor can one that "+
+			"shares its members or its data with another library; add a full voter",
+			raft.ErrBadConfiguration)
+	}
+	for _, p := range from.Members() {
+		if !c.understands(p.ID, envelope.Revision3) {
+			return fmt.Errorf("%w: earlier releases know no witnesses, and %s runs one or does not answer: "+
+				"upgrade, start or remove that member first", raft.ErrBadConfiguration, p.ID)
+		}
+	}
+	return nil
+}
+
+// runsAsIntended reports whether a peer has said that it is a witness if it is meant to be one, and
+// has not otherwise.
+func (c *Core) runsAsIntended(p *follower) bool {
+	meant, member := c.intended(p.ID)
+	return !member || isWitness(meant) == (p.witness.Limit > 0)
+}
+
+// misfit returns why a peer can't be the member that it is meant to be; empty: it can, or has not
+// answered yet.
+func (c *Core) misfit(p *follower) Hindrance {
+	switch {
+	case p.AnsweredRound == 0:
+	case !c.runsAsIntended(p) && p.witness.Limit > 0:
+		return "it runs as a witness, but is to be a full member; add it as a witness, or start it " +
+			"empty as a full member"
+	case !c.runsAsIntended(p):
+		return "it is to be a witness, but runs as a full member; add it as a full member, or start it " +
+			"empty as a witness"
+	case (hasWitness(c.configuration()) || c.leading.change != nil &&
+		hasWitness(&c.leading.change.target)) && c.peerRevision(p.ID) != nil &&
+		!c.understands(p.ID, envelope.Revision3):
+		return "it runs an earlier release, which knows no witnesses; upgrade it"
+	}
+	return ""
+}
+
+// awaitFullVoters reports whether the whole log is droppable among the new voters, if one of them
+// is a witness. It may have skipped or dropped any entry. Under load that moment might never come,
+// so commands wait while enough full voters keep pace. An error means that they make no progress.
+func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
+	voters, last := ch.target.Voters, c.tail.Last().Index
+	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {
+		return true, nil
+	}
+	ch.drains = last == inEveryMajority(voters, func(id raft.PeerID) raft.Index {
+		if id == c.o.ID || c.caughtUp(c.peer(id)) && !c.voteStatus(id).suspended() {
+			return last
+		}
+		return 0
+	})
+	for _, v := range voters {
+		if p := c.peer(v.ID); !ch.drains && p != nil && !isWitness(v) && !c.caughtUp(p) {
+			if err = c.checkJoiner(&joiner{peer: v, since: ch.since}, &p.catchUp); err == nil {
+				break
+			}
+		}
+	}
+	return false, err
+}
