@@ -84,6 +84,9 @@ type wireMembers struct {
 type wireReadIndex struct {
 	ID    uint64 `codec:"id,omitempty"`
 	Lease bool   `codec:"lease,omitempty"`
+
+	Incarnation uint64 `codec:"incarnation,omitempty"`
+	Received    uint64 `codec:"received,omitempty"`
 }
 
 type wireReadIndexReply struct {
@@ -150,7 +153,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
 			uint64(b.Last.Term), uint64(b.Last.Index), b.Led}
 	case *message.ReadIndex:
-		w = &wireReadIndex{b.ID, b.Lease}
+		w = &wireReadIndex{b.ID, b.Lease, b.Incarnation, uint64(b.Received)}
 	case *message.ReadIndexReply:
 		w = &wireReadIndexReply{b.ID, uint64(b.Index), b.Refused}
 	case *message.InstallSnapshot:
@@ -223,7 +226,9 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	case kindReadIndex:
 		var w wireReadIndex
 		err := decodeMap(body, &w)
-		return &message.ReadIndex{ID: w.ID, Lease: w.Lease}, err
+		return &message.ReadIndex{
+			ID: w.ID, Lease: w.Lease, Incarnation: w.Incarnation, Received: raft.Index(w.Received),
+		}, err
 	case kindReadIndexReply:
 		var w wireReadIndexReply
 		err := decodeMap(body, &w, &w.Index)

@@ -140,3 +140,16 @@ func goldenOfRevision2() map[string]raft.Message {
 	}
 	return all
 }
+
+// goldenOfRevision3 returns a message of each form that revision 3 has added.
+func goldenOfRevision3() map[string]raft.Message {
+	all := map[string]raft.Message{}
+	for name, body := range map[string]raft.Body{
+		"read_index_received": &message.ReadIndex{ID: 7, Incarnation: 1 << 63, Received: 8},
+	} {
+		e := fullEnvelope
+		e.Understands, e.Revision = envelope.Revision3, envelope.Revision3
+		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
+	}
+	return all
+}

@@ -71,7 +71,8 @@ var kinds = map[string]func(t *rapid.T, term raft.Term) raft.Body{
 			Failed: flag(t), Match: raft.Index(number(t)), Incarnation: incarnation(t)}
 	},
 	"ReadIndex": func(t *rapid.T, _ raft.Term) raft.Body {
-		return &message.ReadIndex{ID: rapid.Uint64().Draw(t, "id")}
+		return &message.ReadIndex{ID: rapid.Uint64().Draw(t, "id"), Lease: flag(t),
+			Incarnation: incarnation(t), Received: raft.Index(number(t))}
 	},
 	"ReadIndexReply": func(t *rapid.T, _ raft.Term) raft.Body {
 		return &message.ReadIndexReply{ID: rapid.Uint64().Draw(t, "id"), Index: raft.Index(number(t)),
@@ -531,6 +532,7 @@ func golden() map[string]raft.Message {
 	all := goldenOfRevision0()
 	maps.Copy(all, goldenOfRevision1())
 	maps.Copy(all, goldenOfRevision2())
+	maps.Copy(all, goldenOfRevision3())
 	return all
 }
 

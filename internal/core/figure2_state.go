@@ -190,7 +190,7 @@ type roleState struct {
 	// While another member leads:
 	forwards     forward.Sender
 	support      leaderSupport // see quiescence.go
-	leaderCommit raft.Index    // the highest commit index in the leader's heartbeats
+	leaderCommit raft.Index    // the highest commit index in the leader's heartbeats and read indexes
 	appendCommit raft.Index    // the highest one in its AppendEntries, which may be beyond this log
 	reportAt     time.Duration // when the leader may be sent the next report of metadata
 	toldSchema   bool          // this member has reported its schema to this leader

@@ -16,7 +16,8 @@ import (
 
 // reads are linearizable reads that wait for an index (thesis §6.4). A leader confirms that it
 // still leads with a round of heartbeats that begins after the read came. A follower asks its
-// leader for the index. Rounds and questions are pipelined, see forward/pipeline.go.
+// leader for the index, which needs no round if the two are a quorum. Rounds and questions are
+// pipelined, see forward/pipeline.go.
 type reads struct {
 	// On a leader:
 	waiting    []read // reads that wait for the next round of heartbeats
@@ -187,7 +188,8 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		slices.ContainsFunc(c.reads.inRound, asked) {
 		return
 	}
-	if b.Lease && c.now < c.leaseEnd() { // now is after the follower's read began
+	leased := b.Lease && c.now < c.leaseEnd() // now is after the follower's read began
+	if leased || c.confirmedByQuestion(c.peer(from), b) {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
 		return
 	}
@@ -202,6 +204,29 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		return
 	}
 	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from, lease: b.Lease})
+}
+
+// confirmedByQuestion reports whether a question needs no round, because this leader and the
+// follower that asks are a quorum.
+//
+// The follower has sent the question in this term, after the reads that it is for began. That is
+// all that its answer to a round would prove, and it stays true however late or often the question
+// arrives. So the question counts like such an answer, on the same terms: it comes from the data
+// directory that counts, and that directory has all that it has acknowledged. Otherwise the
+// follower may have forgotten a later term, and a round finds out (see disk_identity.go).
+//
+// It says nothing about any other read, so it is not recorded.
+func (c *Core) confirmedByQuestion(p *follower, b *message.ReadIndex) bool {
+	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
+		return false
+	}
+	remembers := b.Incarnation == p.Incarnation && b.Received >= p.Match
+	return remembers && c.quorumRound(func(other *follower) uint64 {
+		if other == p {
+			return c.leading.round
+		}
+		return 0
+	}) != 0
 }
 
 // A follower asks its leader for the index.
@@ -246,6 +271,9 @@ func (c *Core) ask(q *questions, lease bool) {
 	}
 	c.lastQuestion++
 	next := question{&message.ReadIndex{ID: c.lastQuestion, Lease: lease}, c.now, len(q.ids) - q.asked}
+	if c.understands(c.leader, envelope.Revision3) { // see confirmedByQuestion
+		next.Incarnation, next.Received = c.incarnation(), c.verified
+	}
 	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()
 	c.send(c.leader, next.ReadIndex)
 }
@@ -268,8 +296,18 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 		case c.contradictsReadIndex(b.Index):
 			c.dropMessage(from, contradiction)
 		default:
+			c.learnReadIndex(b.Index)
 			c.settleQuestions(q, at, b.Index)
 		}
+	}
+}
+
+// learnReadIndex takes a read index for the leader's commit index, which no heartbeat may have
+// brought. A member of another library may pass on the index of a later leader, with another log.
+func (c *Core) learnReadIndex(i raft.Index) {
+	if !c.o.Foreign {
+		c.leaderCommit = max(c.leaderCommit, i) // it may have overtaken the entries
+		c.learnCommit(min(i, c.verified))
 	}
 }
 

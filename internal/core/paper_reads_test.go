@@ -1,12 +1,14 @@
 package core
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core/forward"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -135,4 +137,231 @@ func TestFollowerHasOnePendingReadIndex(t *testing.T) {
 	c.pass(2 * testHeartbeat)
 	require.Len(t, a.reads, 1)
 	require.NoError(t, a.reads[0].Err)
+}
+
+// readsAtOnce lets a follower read while no heartbeat is answered, and reports whether it was
+// served.
+func (m *member) readsAtOnce() bool {
+	c, lose, served := m.c, m.c.lose, len(m.reads)
+	defer func() { c.lose = lose }()
+	c.lose = func(msg *raft.Message) bool {
+		return only[*message.HeartbeatReply](msg) || lose != nil && lose(msg)
+	}
+	m.Read(c.now, uint64(served))
+	c.settle()
+	return len(m.reads) > served && m.reads[served].Err == nil
+}
+
+func TestFollowerReadsAtOnceIfItIsAQuorumWithItsLeader(t *testing.T) {
+	withLearner := func(ids ...raft.PeerID) raft.Configuration {
+		return raft.Configuration{Voters: peersOf(ids...), Learners: peersOf("b")}
+	}
+	for name, test := range map[string]struct {
+		conf   raft.Configuration
+		atOnce bool
+	}{
+		"two voters":           {voters("a", "b"), true},
+		"three voters":         {voters("a", "b", "c"), true},
+		"four voters":          {voters("a", "b", "c", "d"), false},
+		"five voters":          {voters("a", "b", "c", "d", "e"), false},
+		"learner of one voter": {withLearner("a"), true},
+		"learner of two":       {withLearner("a", "c"), false},
+		"learner of three":     {withLearner("a", "c", "d"), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClusterWith(t, nil, test.conf)
+			a, b := c.elect("a"), c.member("b")
+			c.pass(testHeartbeat)
+			require.Equal(t, test.atOnce, b.readsAtOnce())
+			c.pass(2 * testHeartbeat)
+			require.Equal(t, []ReadReady{{Index: a.box.Commit()}}, b.reads)
+		})
+	}
+}
+
+// The change stops at a configuration that the leader has appended, and can't commit.
+func TestQuestionCountsByTheNewestConfiguration(t *testing.T) {
+	for name, test := range map[string]struct {
+		to     []raft.PeerID
+		joint  bool
+		atOnce []raft.PeerID
+	}{
+		"joint: d replaces c":        {[]raft.PeerID{"a", "b", "d"}, true, []raft.PeerID{"b"}},
+		"joint: d is added":          {[]raft.PeerID{"a", "b", "c", "d"}, true, nil},
+		"joint: the leader leaves":   {[]raft.PeerID{"b", "c", "d"}, true, nil},
+		"d has replaced c":           {[]raft.PeerID{"a", "b", "d"}, false, []raft.PeerID{"b", "d"}},
+		"the leader has no vote":     {[]raft.PeerID{"b", "c"}, false, nil},
+		"b is the only voter by now": {[]raft.PeerID{"b"}, false, []raft.PeerID{"b"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, "a", "b", "c")
+			c.add("d")
+			a := c.elect("a")
+			first := a.configuration().Index
+			reached := func() bool {
+				return a.configuration().Index > first && a.configuration().Joint() == test.joint
+			}
+			c.lose = func(m *raft.Message) bool { return only[*message.AppendEntries](m) && reached() }
+			a.change(replace(test.to...))
+			c.pass(3 * testHeartbeat)
+			require.True(t, reached())
+			require.Greater(t, a.configuration().Index, a.box.Commit())
+			var atOnce []raft.PeerID
+			for _, m := range c.members[1:] {
+				if m.readsAtOnce() {
+					atOnce = append(atOnce, m.id)
+				}
+			}
+			require.Equal(t, test.atOnce, atOnce)
+		})
+	}
+}
+
+// c has voted for b, which has committed "y", and has forgotten that. It hears a again, and asks
+// before a has learned from any answer what has happened to c.
+func TestQuestionOfAForgetfulFollowerDoesNotCount(t *testing.T) {
+	for name, forget := range map[string]func(a, f *member){
+		"older copy": func(_, _ *member) {},
+		"new disk that has caught up": func(a, f *member) {
+			f.wipe()
+			f.stored, f.hard.Term = slices.Clone(a.stored), a.term()
+			f.restart()
+			f.from("a", a.term(), &message.AppendEntries{Prev: a.tail.Last()})
+			f.c.inFlight = nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, f := forgottenVote(t)
+			forget(a, f)
+			c, lose := a.c, a.c.lose
+			c.lose = func(m *raft.Message) bool { return lose(m) || m.From == f.id }
+			c.pass(2 * testHeartbeat)
+			require.Equal(t, a.id, f.leader)
+			c.lose = lose
+			require.False(t, f.readsAtOnce())
+			for id := range uint64(100) {
+				f.Read(c.now, 1+id)
+				c.passBy(testHeartbeat/10, testHeartbeat/10)
+			}
+			c.pass(2 * testElection)
+			require.NotEmpty(t, f.reads)
+			for _, r := range f.reads {
+				require.Error(t, r.Err, "another leader has committed y")
+			}
+		})
+	}
+}
+
+// The new leader has "x", and does not know that it is committed.
+func TestQuestionWaitsForTheFirstCommitOfANewLeader(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b, f := c.elect("a"), c.member("b"), c.member("c")
+	c.lose = only[*message.Heartbeat]
+	a.propose("x")
+	c.settle()
+	a.crash()
+	c.lose = only[*message.AppendEntries]
+	c.now += testElection
+	c.elect("b")
+	c.pass(2 * testHeartbeat)
+	require.Equal(t, b.id, f.leader)
+	require.Less(t, b.box.Commit(), a.box.Commit())
+	require.False(t, f.readsAtOnce())
+	c.lose = nil
+	c.pass(testElection)
+	require.Equal(t, []ReadReady{{Index: b.tail.Last().Index}}, f.reads)
+}
+
+// A question arrives late and twice, when the other two have a new leader. It was true of the read
+// that it was sent for, and confirms no other.
+func TestLateQuestionConfirmsNoLaterRead(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	c.pass(testHeartbeat)
+	held := intercept[*message.ReadIndex](c)
+	f.Read(c.now, 1)
+	c.settle()
+	c.only("b", "c")
+	c.breakFrom("a")
+	c.passBy(2*testHeartbeat, testHeartbeat/10)
+	c.member("b").propose("y")
+	c.settle()
+	require.ErrorIs(t, f.reads[0].Err, raft.ErrNoLeader)
+
+	c.lose = func(m *raft.Message) bool { return !only[*message.ReadIndexReply](m) }
+	f.Read(c.now, 2)
+	a.Read(c.now, 3)
+	c.settle()
+	c.inFlight = []raft.Message{(*held)[0], (*held)[0]}
+	c.lose = func(m *raft.Message) bool { return only[*message.Heartbeat](m) }
+	c.settle()
+	require.Equal(t, Leader, a.role)
+	require.Empty(t, a.reads)
+	require.Len(t, f.reads, 1)
+}
+
+func TestReadIndexTellsTheCommitIndex(t *testing.T) {
+	for _, overtakes := range []bool{false, true} {
+		c := newCluster(t, "a", "b", "c")
+		a, b := c.elect("a"), c.member("b")
+		c.pass(testHeartbeat)
+		var late []raft.Message
+		c.lose = func(m *raft.Message) bool {
+			if overtakes && m.To == "b" && only[*message.AppendEntries](m) {
+				late = append(late, *m)
+				return true
+			}
+			return only[*message.Heartbeat](m)
+		}
+		a.propose("x")
+		c.settle()
+		require.Empty(t, b.commands())
+		require.True(t, b.readsAtOnce())
+		for _, m := range late {
+			b.Receive(c.now, m)
+			b.pump()
+		}
+		require.Equal(t, []string{"x"}, b.commands())
+	}
+}
+
+// A deposed leader of another library passes the question on to the next one.
+func TestForeignReadIndexCommitsNothing(t *testing.T) {
+	c := foreignCluster(t, "a", "b", "c", "d", "e")
+	a, b := c.elect("a"), c.member("b")
+	c.only("a", "b")
+	a.propose("lost")
+	b.Read(c.now, 1)
+	c.settle()
+	b.from("a", a.term(), &message.ReadIndexReply{ID: b.lastQuestion, Index: b.index() + 1})
+	require.Len(t, b.reads, 1)
+	require.Empty(t, b.commands())
+}
+
+func TestEarlierReleaseOnEitherSideReadsWithARound(t *testing.T) {
+	for _, old := range []raft.PeerID{"a", "b"} {
+		c := newClusterOf(t, func(o *Options) {
+			if o.ID == old {
+				o.Revision = envelope.Revision2
+			}
+		}, "a", "b", "c")
+		a, b := c.elect("a"), c.member("b")
+		c.pass(testHeartbeat)
+		require.False(t, b.readsAtOnce())
+		c.pass(2 * testHeartbeat)
+		require.Equal(t, []ReadReady{{Index: a.box.Commit()}}, b.reads)
+	}
+}
+
+func TestFollowerReadsWithoutWakingItsGroup(t *testing.T) {
+	h := newHosts(t, nil)
+	h.run(5 * testElection)
+	h.requireSleep()
+	leader, others := h.roles()
+	f, sent := others[0], h.sent
+	h.turn(f).Read(h.now, 1)
+	h.settle()
+	require.Equal(t, []ReadReady{{ID: 1, Index: leader.box.Commit()}}, f.reads)
+	require.Equal(t, sent+2, h.sent)
+	h.requireSleep()
 }

@@ -157,6 +157,11 @@ func (w WitnessLog) Full() bool { return w.Limit > 0 && w.Bytes >= w.Limit }
 type ReadIndex struct {
 	ID    uint64
 	Lease bool // a leader that has a lease need not ask a quorum
+
+	// With these the request counts like a [HeartbeatReply] toward the quorum that confirms it. They
+	// are 0 before revision 3.
+	Incarnation uint64
+	Received    raft.Index
 }
 
 // ReadIndexReply answers [ReadIndex]. Refused means that the receiver can't serve it now: retry, or

@@ -14,7 +14,7 @@ var pipelineScripted = []mutant{
 		[][2]string{{"c.settleQuestions(q, at, b.Index)",
 			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
 	{"a lease that has run out serves a follower's read", "internal/core/paper_reads.go", [][2]string{
-		{"if b.Lease && c.now < c.leaseEnd() {", "if b.Lease && c.leaseEnd() != 0 {"}}},
+		{"b.Lease && c.now < c.leaseEnd()", "b.Lease && c.leaseEnd() != 0"}}},
 	{"a voter that a read has spared is never asked", "internal/core/forwarding.go", [][2]string{
 		{", c.skippedUntil())", ")"}}},
 	{"a batch forwarded before a restart is appended twice",
