@@ -226,6 +226,7 @@ type leadership struct {
 	forwarded forward.Receiver
 
 	change   *change // of the membership; nil: none
+	drained  bool    // commands waited for it at the last Take, see witness.go
 	leavers  []leaver
 	transfer transfer
 

@@ -165,9 +165,8 @@ func (c *Core) openingConfiguration() raft.Configuration {
 // delaysCommands reports whether this member leads, and must not append commands yet: the life of
 // its new group is tentative, or it waits for the founders' schemas, or for the voters of a change.
 func (c *Core) delaysCommands() bool {
-	l := c.leading
-	return c.role == Leader && c.tentativeFrom() != 0 ||
-		l != nil && (l.awaitsSchemas || l.change != nil && l.change.drains)
+	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas ||
+		c.drains()
 }
 
 // A member that was started to found a group which exists already.

@@ -183,6 +183,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.startReads()
 	c.trackCatchUp()
 	c.advanceChange()
+	c.resumeCommands()
 	c.advanceWitness()
 	c.advanceTransfer()
 }

@@ -245,6 +245,22 @@ func (c *Core) misfit(p *follower) Hindrance {
 	return ""
 }
 
+// drains reports whether this member leads, and commands wait for [Core.awaitFullVoters].
+func (c *Core) drains() bool {
+	return c.leading != nil && c.leading.change != nil && c.leading.change.drains
+}
+
+// resumeCommands takes the commands that have waited, once they no longer need to.
+func (c *Core) resumeCommands() {
+	if l := c.leading; l != nil {
+		drained := l.drained
+		if l.drained = c.drains(); drained && !l.drained {
+			c.releaseProposals()
+			c.takeWaiting()
+		}
+	}
+}
+
 // awaitFullVoters reports whether the whole log is droppable among the new voters, if one of them
 // is a witness. It may have skipped or dropped any entry. Under load that moment might never come,
 // so commands wait while enough full voters keep pace. An error means that they make no progress.

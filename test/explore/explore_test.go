@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,14 +23,14 @@ var (
 
 func TestExplore(t *testing.T) {
 	slow.Test(t)
-	exploreAll(t, smallWorlds, 50_000)
+	exploreAll(t, slices.Concat(smallWorlds, smallWitnessWorlds), 50_000)
 }
 
 func TestExploreLarge(t *testing.T) {
 	if !*largeFlag && *stepsFlag == "" {
 		t.Skip("takes minutes: run it with -large, as .ci/run nightly does")
 	}
-	exploreAll(t, largeWorlds, 5_000_000)
+	exploreAll(t, slices.Concat(largeWorlds, largeWitnessWorlds), 5_000_000)
 }
 
 // exploreAll searches worlds, none of which should have more than so many states.

@@ -1,6 +1,8 @@
 package explore
 
 import (
+	"strings"
+
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -57,9 +59,13 @@ func firstIncarnation(id raft.PeerID) uint64 { return 10 * uint64(id[0]) }
 // firstStart returns the members as they are started for the first time.
 func (e *explorer) firstStart() (p position) {
 	first := raft.Configuration{Voters: []raft.Peer{peer("a"), peer("b"), peer("c")}}
+	if strings.Contains(e.witnesses, "c") {
+		first.Voters[2] = witness("c")
+	}
 	first = message.WithOrigin(first)
 	for i, id := range ids[:e.members] {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
+		o.witness = strings.Contains(e.witnesses, string(id))
 		if first.IsVoter(id) {
 			o.peers = first
 		}

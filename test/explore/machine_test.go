@@ -53,6 +53,7 @@ type options struct {
 	peers       raft.Configuration
 	neverFounds bool
 	leases      bool
+	witness     bool
 }
 
 // start starts the member from its disk. Unfinished writes are lost.
@@ -61,8 +62,8 @@ func (m *machine) start() {
 	m.applied = m.disk.newest.Last
 	m.member = must(membertest.Start(core.Options{
 		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, StartNonce: 1,
-		Revision: envelope.Newest,
-		Peers:    m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
+		Revision: envelope.Newest, Witness: m.options.witness,
+		Peers: m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message
 		MaxCommandBytes: 1 << 10, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 9,
@@ -109,8 +110,9 @@ func (m *machine) carryOut() {
 			m.apply(o.Restore.Last)
 		}
 		if o.Install != nil && o.Install.From != "" {
-			m.disk.publish(o.Install.Meta)
-			m.member.Installed(m.now, o.Install.Meta, true)
+			s := m.asKept(o.Install.Meta)
+			m.disk.publish(s)
+			m.member.Installed(m.now, s, true)
 		}
 		if o.Save {
 			m.save()
@@ -176,7 +178,7 @@ func (m *machine) save() {
 	if list := configurations(log.between(s.Last.Index+1, m.applied.Index)); len(list) > 0 {
 		s.Configuration = list[len(list)-1]
 	}
-	s.Last = m.applied
+	s.Last, s.Mark = m.applied, m.options.witness
 	m.disk.publish(s)
 	m.member.Saved(m.now, s)
 }

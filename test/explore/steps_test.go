@@ -26,7 +26,7 @@ func (s *step) ofTwo() bool { return strings.Contains(s.name, "Y") }
 // allSteps are in the order in which the search tries them.
 var allSteps = []*step{
 	campaign, timeOut, ask, talk, finishWrite, command, handOver, keepLeading,
-	addD, addLearnerD, replaceCByD, removeA,
+	addD, addLearnerD, replaceCByD, removeA, replaceBByD, replaceWitness,
 	restart, hangDisk, wipe, rollBack, takeSnapshot, loseSnapshot, damageSnapshot,
 	loseStream, wait, loseMessage, arriveLate,
 }

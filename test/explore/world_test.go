@@ -16,7 +16,8 @@ type world struct {
 	only    takers
 	goals   []goal
 
-	allMayFound bool // else only a may found the group
+	witnesses   string // the ids of the members that run as witnesses
+	allMayFound bool   // else only a may found the group
 	leases      bool
 	safetyOnly  bool // liveness is not checked
 }
