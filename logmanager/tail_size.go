@@ -66,10 +66,11 @@ func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	return marks[n-1].Index
 }
 
-// BytesAfter returns how many bytes the entries after i take, roughly, and never more than they do.
+// BytesAfter returns how many bytes the entries after i take, roughly; 0 if there are none.
 func (t *Tail) BytesAfter(i raft.Index) int64 {
 	marks := t.sizes.marks
-	if n := sort.Search(len(marks), func(n int) bool { return marks[n].Index >= i }); n < len(marks) {
+	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index >= i })
+	if n < len(marks) && i < t.last.Index {
 		return t.sizes.total - marks[n].Total
 	}
 	return 0

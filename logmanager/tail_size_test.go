@@ -58,6 +58,15 @@ func TestTrailing(t *testing.T) {
 					require.GreaterOrEqual(t, size+slack, limit, "enough is kept")
 				}
 				require.LessOrEqual(t, size, limit+slack, "not much more is kept")
+
+				after := int64(0)
+				for _, n := range sizes[i+1:] {
+					after += int64(n)
+				}
+				require.InDelta(t, after, tail.BytesAfter(i), slack)
+				if after == 0 {
+					require.Zero(t, tail.BytesAfter(i))
+				}
 			},
 		})
 	})

@@ -79,6 +79,22 @@ func TestConfigurationValidateReportsAll(t *testing.T) {
 	}
 }
 
+func TestConfigurationHasOneWitnessBesideTwoFullVoters(t *testing.T) {
+	w, x := member("w"), member("x")
+	w.Priority, x.Priority = raft.Witness, raft.Witness
+	c := raft.Configuration{Voters: append(members("a", "b"), w), Learners: []raft.Peer{x}}
+	require.NoError(t, c.Validate())
+	require.Contains(t, c.String(), "(witness)")
+	decoded, err := raft.DecodeConfiguration(0, raft.EncodeConfiguration(c))
+	require.NoError(t, err)
+	require.True(t, decoded.IsWitness("w") && decoded.IsWitness("x") && !decoded.IsWitness("a"))
+
+	c.Outgoing = append(members("a"), w)
+	require.ErrorContains(t, c.Validate(), "needs two full voters")
+	c = raft.Configuration{Voters: append(members("a", "b", "c"), w, x)}
+	require.ErrorContains(t, c.Validate(), "only one may be")
+}
+
 func TestConfigurationIsBounded(t *testing.T) {
 	many := make([]raft.Peer, 1000)
 	for i := range many {

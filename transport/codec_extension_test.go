@@ -146,6 +146,10 @@ func goldenOfRevision3() map[string]raft.Message {
 	all := map[string]raft.Message{}
 	for name, body := range map[string]raft.Body{
 		"read_index_received": &message.ReadIndex{ID: 7, Incarnation: 1 << 63, Received: 8},
+		"heartbeat_witness":   &message.Heartbeat{Round: 5, Commit: 9, KeepFrom: 7},
+		"heartbeat_reply_witness": &message.HeartbeatReply{
+			Round: 5, Match: 9, Witness: message.WitnessLog{Bytes: 300, Limit: 4 << 30},
+		},
 	} {
 		e := fullEnvelope
 		e.Understands, e.Revision = envelope.Revision3, envelope.Revision3

@@ -28,6 +28,12 @@ var searched = map[string]string{
 	"a member campaigns with a lost configuration":             "lost_snapshot",
 	"a voter forgets its promise when it restarts":             "leases",
 	"a lease outlives a transfer":                              "lease_transfer",
+
+	"a witness is not told what to keep":            "witness",
+	"a witness never stands in":                     "witness",
+	"a new witness need not wait for a full voter":  "witness_replaced",
+	"a witness is taken at its leader's word":       "witness_mistaken",
+	"a leader without state keeps the witness idle": "witness_lost_state",
 }
 
 // searchMutants are those of them that the simulator is not asked to find.
@@ -38,6 +44,18 @@ var searchMutants = []mutant{
 		[][2]string{{"c.startOver(p)", ""}}},
 	{"a leader sleeps through the write that commits", "internal/core/fast_paths.go",
 		[][2]string{{"if p.Match > commit {", "if p.Match > commit && false {"}}},
+	{"a witness is not told what to keep", "internal/core/witness.go",
+		[][2]string{{"min(c.box.Commit(), inEveryMajority(conf.Voters, c.stored))", "c.box.Commit()"}}},
+	{"a witness never stands in", "internal/core/stand_in.go",
+		[][2]string{{"if c.role != Follower || led ||", "if c.role != Follower || led || c.o.Witness ||"},
+			{"self.Priority <= raft.NeverLeader", "self.Priority == raft.NeverLeader"}}},
+	{"a new witness need not wait for a full voter", "internal/core/witness.go",
+		[][2]string{{"c.stored) >= last {", "c.stored) <= last {"}}},
+	{"a witness is taken at its leader's word", "internal/core/witness.go",
+		[][2]string{{"return c.o.Witness && !c.toldWitness", "return false && !c.toldWitness"},
+			{"return !member || isWitness(meant)", "return true || !member || isWitness(meant)"}}},
+	{"a leader without state keeps the witness idle", "internal/core/witness.go",
+		[][2]string{{`c.becomeFollower(c.term(), "", errWitnessHasMore)`, ""}}},
 }
 
 var (
