@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/engine/shard"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,13 +34,13 @@ func (m *member) resolve(msg *raft.Message) *member {
 	return nil
 }
 
-// peers returns all machines that follow the protocol, each with its address.
+// peers returns all machines that follow the protocol, each with its address and its kind.
 func (c *Cluster) peers() (list []raft.Peer) {
 	for _, m := range c.members {
 		if m.Hostile {
 			continue // nobody would add it
 		}
-		list = append(list, raft.Peer{ID: m.ID, Addr: m.addr})
+		list = append(list, raft.Peer{ID: m.ID, Addr: m.addr, Priority: swarm.Kind(m.Witness)})
 	}
 	return list
 }

@@ -91,6 +91,9 @@ func (m *member) apply(batch []raft.Entry, waiters []apply.Waiter) {
 	}
 	m.c.check(err == nil, "I22 exactly-once apply", "m%d: %v", m.Index, err)
 	m.note("apply", uint64(batch[0].Index), uint64(len(batch)))
+	if m.Witness {
+		return // it passes over commands
+	}
 	m.staged(batch)
 	for i := range batch {
 		_, command, err := m.snapshots.Applier.Ledger().Command(&batch[i])

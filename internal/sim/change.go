@@ -19,6 +19,7 @@ var errImpatient = errors.New("the caller has stopped waiting")
 type operator struct {
 	c    *Cluster
 	draw *swarm.Stream
+	aims *swarm.Stream  // for what only seeds with witnesses draw
 	last []message.Edit // the last edits that it asked for
 	from raft.Index     // the index of the configuration that they were meant for
 }
@@ -27,7 +28,7 @@ func (c *Cluster) startOperator() {
 	if !c.swarm.Membership.Changes {
 		return
 	}
-	o := &operator{c: c, draw: swarm.NewStream(c.Seed, 7000)}
+	o := &operator{c: c, draw: swarm.NewStream(c.Seed, 7000), aims: swarm.NewStream(c.Seed, 7008)}
 	o.next()
 }
 
@@ -59,7 +60,7 @@ func (o *operator) act() {
 		return
 	}
 	conf := m.machine.Status().Configuration
-	edits := c.swarm.Edits(o.draw, &conf, c.peers())
+	edits := c.withWitnesses(o.aims, &conf, c.swarm.Edits(o.draw, &conf, c.peers()))
 	if again = again && o.last != nil; again {
 		edits = o.last
 	} else {

@@ -140,6 +140,9 @@ func (c *Cluster) writeOne(m *member) *op {
 // propose gives commands to the member.
 func (m *member) propose(ops []*op, ps []core.Proposal) {
 	m.note("propose", ops[0].Serial, uint64(len(ops)))
+	if m.refusesCalls(ops...) {
+		return
+	}
 	for i, o := range ops {
 		o.proposal = ps[i]
 	}

@@ -25,6 +25,8 @@ type Config struct {
 	User   *User          // if not nil, takes part
 	Finish func(*Cluster) // if not nil, called at the end
 
+	OneGroup bool // the run ends before the phases that have other groups
+
 	Protocol Protocol // if not nil, all messages pass through it
 }
 
@@ -102,7 +104,7 @@ func Run(cfg Config) (r record.Report) {
 	if cfg.Finish != nil {
 		cfg.Finish(c)
 	}
-	if cfg.User == nil && cfg.Protocol == nil {
+	if cfg.User == nil && cfg.Protocol == nil && !cfg.OneGroup {
 		c.mistakes()
 		c.hosts()
 	}
@@ -138,6 +140,10 @@ func (c *Cluster) build() {
 	} else {
 		c.swarm = swarm.Draw(c.Seed)
 	}
+	if c.drawsWitnesses() {
+		c.swarm.DrawWitnesses(c.Seed)
+		c.report.Witnesses.Runs++
+	}
 	if c.Protocol != nil {
 		c.swarm.MakeForeign()
 	}
@@ -154,9 +160,11 @@ func (c *Cluster) build() {
 	var watched []*checkers.Member
 	for i := range n {
 		watched = append(watched, checkers.NewMember(i, c.swarm.ID(i)))
+		watched[i].Witness = c.swarm.Witnesses.Machines>>i&1 == 1
 	}
 	c.history = checkers.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
 	c.history.Results, c.history.Databases = c.swarm.Results, c.swarm.Databases != 0
+	c.history.Witnesses = c.swarm.Witnesses.On()
 	c.histories = append(c.histories, c.history)
 	for _, w := range watched {
 		c.members = append(c.members, newMember(c, w))
@@ -196,7 +204,10 @@ func (c *Cluster) firstConfiguration() raft.Configuration {
 		conf.Learners = []raft.Peer{{ID: last.ID, Addr: last.addr}}
 	}
 	for i, p := range c.peers()[:c.swarm.Members] {
-		if p.Priority = c.swarm.Priority(draw); i == 0 {
+		switch p.Priority = c.swarm.Priority(draw); {
+		case c.swarm.Witnesses.Machines>>i&1 == 1:
+			p.Priority = raft.Witness
+		case i == 0:
 			p.Priority = max(p.Priority, 0) // one voter must be able to lead
 		}
 		conf.Voters = append(conf.Voters, p)

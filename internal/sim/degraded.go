@@ -48,6 +48,9 @@ func (c *Cluster) degraded() {
 		// the ten election timeouts.
 		must = min(must, servingTries/3)
 	}
+	if d.Served < must && c.witnessAtLimit(healthy) {
+		must = 0
+	}
 	c.excuse(d.Served >= must)
 	c.check(d.Served >= must, "I38 a healthy majority serves",
 		"%d of %d writes were acknowledged; the healthy majority is %v%s", d.Served, d.Asked,
@@ -108,7 +111,7 @@ func (c *Cluster) prefersUnhealthy(healthy []*member) bool {
 		return slices.Contains(c.unhealthy, c.member(p.ID)) &&
 			slices.ContainsFunc(healthy, func(m *member) bool {
 				q, _ := conf.Peer(m.ID)
-				return q.Priority != raft.NeverLeader && q.Priority < p.Priority
+				return q.Priority > raft.NeverLeader && q.Priority < p.Priority
 			})
 	})
 }

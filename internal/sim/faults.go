@@ -57,6 +57,9 @@ func (c *Cluster) startFaults() {
 	} {
 		c.schedule(swarm.NewStream(c.Seed, 4000+uint64(x.class)), x.class, x.run)
 	}
+	if c.swarm.Witnesses.On() {
+		c.schedule(swarm.NewStream(c.Seed, 7009), swarm.Lag, c.leaveToWitness)
+	}
 }
 
 func drawEpisode(draw *swarm.Stream, span time.Duration) episode {

@@ -73,6 +73,7 @@ func (c *Cluster) repairMembership() time.Duration {
 		return l != nil && l.Status.Changing == nil && !l.Status.Configuration.Joint() &&
 			l.Status.Configuration.Index <= l.Status.Committed && l.Status.Transferring == ""
 	}, deadline)
+	c.correctKinds()
 	c.retryChange(deadline, c.repairs)
 	draw := swarm.NewStream(c.Seed, 7003)
 	which, who := draw.Unit(), draw.Unit()
@@ -131,7 +132,7 @@ func (c *Cluster) repairs(conf *raft.Configuration) (edits []message.Edit) {
 			edits = append(edits, message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{p}})
 		}
 	}
-	return edits
+	return c.keepTwoFullVoters(conf, edits)
 }
 
 // oneMore returns one more change of the voters: it adds a machine, removes one, or replaces one.
@@ -150,8 +151,8 @@ func (c *Cluster) oneMore(conf *raft.Configuration, which, who float64) (edits [
 		p := conf.Voters[swarm.Scale(who, len(conf.Voters))]
 		edits = append(edits, message.Edit{Kind: message.EditRemove, Peers: []raft.Peer{p}})
 	}
-	if _, err := message.ApplyEdits(conf, edits); err != nil { // none of the remaining voters may lead
-		p := conf.Voters[0]
+	if _, err := message.ApplyEdits(conf, edits); err != nil { // for instance, nobody may lead
+		p := conf.Voters[slices.IndexFunc(conf.Voters, func(p raft.Peer) bool { return !isWitness(p) })]
 		p.Priority = 0
 		return []message.Edit{{Kind: message.EditPriority, Peers: []raft.Peer{p}}}
 	}

@@ -20,6 +20,7 @@ func (c *Cluster) liveness() {
 	healed := c.now
 	deadline := healed + c.convergenceBound()
 	c.await("one leader that all follow", c.allFollowLeader, deadline)
+	c.correctKinds()
 	c.await("every voter counts", c.allVotersListed, deadline+4*c.swarm.Election)
 	handover := c.repairMembership()
 	deadline = max(deadline, c.now+c.convergenceBound())
@@ -31,7 +32,7 @@ func (c *Cluster) liveness() {
 	})
 	led := func() bool { return c.leader() != nil }
 	c.await("one leader", led, deadline)
-	for _, m := range c.group() {
+	for _, m := range c.fullMembers() {
 		c.retryUntilAcked("a read is served by m"+string('0'+rune(m.Index)), deadline, func() *op {
 			if m.up() {
 				return c.readIn(mode{}, nil, m, 0)

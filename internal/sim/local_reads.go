@@ -32,6 +32,9 @@ func (c *Cluster) drawMode(draw *swarm.Stream) mode {
 // state is, and the leader if not.
 func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	o := c.newOp(cl, m, key, false)
+	if m.refusesCalls(o) {
+		return o
+	}
 	if by == (mode{}) {
 		m.note("read", o.Serial)
 		m.askLeader(o, by)
@@ -94,7 +97,7 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 			!l.levels.WantsTenure && !c.swarm.Leases.LeaseReads(l.Index))
 	}, deadline)
 	c.await("every state is known to be fresh", func() bool {
-		return !slices.ContainsFunc(c.group(), func(m *member) bool {
+		return !slices.ContainsFunc(c.fullMembers(), func(m *member) bool {
 			if !m.up() {
 				return true
 			}

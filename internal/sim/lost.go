@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,6 +25,11 @@ func (c *Cluster) loseDisk(e *episode) {
 	if m.gone || !c.survivesLossOf(m) {
 		return
 	}
+	if e.sides[4] < c.swarm.Witnesses.Mistaken {
+		c.report.Witnesses.Misfits++
+		m.changeKind(e)
+		return
+	}
 	first := c.first
 	switch lives := c.history.Commit() > 1; {
 	case m.Index >= c.swarm.Members || lives && (e.sides[0] < 0.3 || c.swarm.Members == 1):
@@ -33,14 +39,22 @@ func (c *Cluster) loseDisk(e *episode) {
 	case lives && e.sides[0] < 0.6:
 		first = c.firstConfiguration() // with the present addresses
 	}
+	if first.IsWitness(m.ID) != m.Witness { // such options are refused
+		first = raft.Configuration{}
+	}
 	m.loseDisk(first, e)
 }
 
-func (m *member) loseDisk(first raft.Configuration, e *episode) {
+func (m *member) loseDisk(first raft.Configuration, e *episode) { m.emptyAs(m.Witness, first, e) }
+
+// emptyAs restarts the member with an empty directory, as a witness or as a full member.
+func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.note("loses its disk")
+	m.c.report.Witnesses.Emptied += int(record.Bit(m.Witness))
 	m.c.report.Membership.DisksLost++
 	m.crash(true, m.c.restartAfter(e))
 	m.c.history.LostDisk(m.Member)
+	m.Witness = witness
 	m.OtherPeers = m.OtherPeers || len(first.Voters) > 0 && first.Origin != m.c.first.Origin
 	m.disk.Replace(first)
 }

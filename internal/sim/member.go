@@ -204,6 +204,7 @@ func (m *member) boot() {
 	}
 	if stored.Base.Index > newest.Last.Index {
 		m.c.report.Snapshots.Lacking++
+		m.c.report.Witnesses.Lacking += int(record.Bit(m.Witness))
 	}
 	m.cause = nil
 	if m.c.Protocol != nil {
@@ -238,7 +239,8 @@ func (m *member) options() core.Options {
 	o.Addr, o.Seed = m.addr, checkers.Mix(m.c.Seed)+twin
 	o.StartNonce = checkers.Mix(m.c.Seed ^ m.Life<<8 ^ twin)
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
-	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1
+	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1 && !m.Witness
+	o.Witness = m.Witness
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// A hostile peer could pose as the old group of a lone founder.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1

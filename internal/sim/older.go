@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,6 +23,7 @@ func (m *member) copyDisk() *olderCopy { return &olderCopy{m.disk.FS.Clone(), m.
 func (c *Cluster) putBack(m *member, older *olderCopy) {
 	m.note("older copy", uint64(older.content.Last()))
 	c.report.Membership.PutBack++
+	c.report.Witnesses.Emptied += int(record.Bit(m.Witness))
 	m.crash(true, c.swarm.Election/10)
 	older.files.Crash(vfs.KeepNone)
 	m.disk.PutBack(older.files)
@@ -45,10 +47,11 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 		c.swarm.Databases>>m.Index&1 == 1 {
 		return
 	}
-	older := m.copyDisk()
+	older, witness := m.copyDisk(), m.Witness
 	c.after(time.Duration(e.sides[2]*5*float64(c.swarm.Election)), func() {
 		l := c.anyLeader(e.sides[3])
 		if !c.firing || l == nil || l == m || m.gone || !m.up() || c.forgetful != nil ||
+			m.Witness != witness ||
 			m.snapshots.EverDamaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
 			return
 		}

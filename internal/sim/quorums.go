@@ -46,7 +46,7 @@ func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*membe
 func (c *Cluster) canLead(left func(*member) bool) bool {
 	for _, k := range append(c.upcoming(), c.history.Members()) {
 		if len(k.Voters) > 0 && !slices.ContainsFunc(k.Voters, func(p raft.Peer) bool {
-			return p.Priority != raft.NeverLeader && c.counts(k, p.ID, left)
+			return p.Priority > raft.NeverLeader && c.counts(k, p.ID, left)
 		}) {
 			return false
 		}

@@ -53,7 +53,7 @@ func (c *Cluster) restoreOld(e *episode) {
 	}
 	c.after(e.span, func() {
 		m := c.members[swarm.Scale(e.sides[4], len(c.members))]
-		if !m.up() || !c.firing {
+		if !m.up() || !c.firing || m.Witness {
 			return
 		}
 		r.begin(m)

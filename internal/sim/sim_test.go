@@ -165,6 +165,7 @@ type totals struct {
 	excused    [checkers.Excuses]int // runs
 	degraded   record.Degraded
 	leases     record.Leases
+	witnesses  record.Witnesses
 	settled    [checkers.Fates]int
 	fired      [swarm.Classes]int
 	virtual    time.Duration
@@ -198,6 +199,7 @@ func (s *totals) add(r *record.Report) {
 	}
 	s.degraded.Add(&r.Degraded)
 	s.leases.Add(&r.Leases)
+	s.witnesses.Add(&r.Witnesses)
 	for what, n := range r.Hosts {
 		s.hosts[what] += n
 	}
@@ -232,6 +234,7 @@ func (s *totals) String() string {
 	for e := range checkers.Excuses {
 		fmt.Fprintf(&b, "\n%6d %s", s.excused[e], e)
 	}
+	fmt.Fprintf(&b, "\nwitnesses: %+v", s.witnesses)
 	b.WriteString("\nfaults:")
 	for c := range swarm.Classes {
 		fmt.Fprintf(&b, " %s %d,", c, s.fired[c])
@@ -350,6 +353,7 @@ func (s *totals) requireTraffic(t *testing.T, n int) {
 	}
 	require.Greater(t, s.fetches, n/4, "I35 not vacuous: old entries read from disk")
 	s.requireChanges(t, n)
+	requireWitnesses(t, &s.witnesses)
 }
 
 // silent returns the classes of faults that never fired.

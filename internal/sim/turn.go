@@ -127,14 +127,15 @@ func (m *member) observe(o *core.Output) {
 	for i := range out.Placed { // the history knows commands by their serial numbers
 		out.Placed[i].ID = m.machine.Unplaced(out.Placed[i].ID).Serial
 	}
-	committed := m.c.history.Members().Index
+	committed := m.c.history.Members()
 	m.c.history.Observe(m.Member, &out, m.machine.Status(), m.received, m.inputs == 1)
-	if k := m.c.history.Members(); k.Index != committed && k.Life == 0 && m.c.mixesReleases() {
+	if k := m.c.history.Members(); k.Index != committed.Index && k.Life == 0 && m.c.mixesReleases() {
 		m.c.after(0, m.c.emptyRemoved)
 	}
 	m.inputs, m.received = 0, nil
 	m.c.history.Remembers(m.Member, m.machine.Sizes())
 	m.countChanges(&before)
+	m.countWitnesses(&before, o, committed)
 	if m.Status.Role == core.Leader {
 		m.ledAt = m.c.now
 	}

@@ -15,6 +15,7 @@ const (
 	UnnoticedRollback                // a rolled-back member meets only the leader that can notice it
 	DamagedState                     // I38: such a member is not healthy. Only a minority is damaged
 	NobodyMayLead                    // I33, I38, I92: one of the healthy voters must be electable
+	WitnessAtLimit                   // I38: a degraded group may refuse commands
 	UnfinishedChange                 // I33, I38: they must be a quorum of the new voters, too
 	StrictMembers                    // I33, I38: and of outdated voters; removed machines keep running
 	StateWithheld                    // I33, I38, I92: the run ends
@@ -49,6 +50,7 @@ func (e Excuse) String() string {
 		UnnoticedRollback:  "A rollback goes unnoticed",
 		DamagedState:       "A snapshot is damaged",
 		NobodyMayLead:      "No running voter may lead",
+		WitnessAtLimit:     "A witness is at its limit",
 		UnfinishedChange:   "A change of the voters is unfinished",
 		StrictMembers:      "A strict member has missed a change",
 		StateWithheld:      "A restore withholds the state",

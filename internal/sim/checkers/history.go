@@ -19,6 +19,9 @@ type Member struct {
 	Durable Shadow      // as of the last write that is known to be on its disk
 	Status  core.Status // as of the last look
 
+	Witness       bool // it was started as one, with its present directory
+	witnessReport witnessReport
+
 	Hostile     bool                    // it sends what it likes
 	OtherPeers  bool                    // it was once started with other first peers
 	startedAs   uint64                  // its incarnation at its start
@@ -73,6 +76,7 @@ type History struct {
 	Now       time.Duration
 	Results   Results
 	Databases bool // some state machines keep their state themselves
+	Witnesses bool // some machines are witnesses
 
 	absent     []raft.PeerID        // the machines that some committed configuration lacks
 	forgetful  []raft.Incarnation   // the directories that have lost what they may have acknowledged
@@ -214,6 +218,7 @@ func (h *History) Observe(
 	h.bounds(s)
 	h.refusedForAReason(s)
 	h.claims(s)
+	h.witnesses(s)
 	m.proposed, m.ShortOfRoom = 0, false
 }
 
@@ -224,6 +229,7 @@ func (h *History) Sent(m *Member, msg *raft.Message) {
 	h.batchBounds(m, msg)
 	h.forwarded(msg)
 	h.busyIsTrue(m, msg)
+	h.reportsItsLog(m, msg)
 }
 
 // Durable records that a write of a member is durable.

@@ -14,9 +14,9 @@ import (
 //
 // A member campaigns only if it is an electable voter in its current configuration, or in an
 // earlier one whose replacement it does not know to be committed. A voter with the priority
-// NeverLeader may also campaign after it refused an electable candidate with a shorter log, or has
-// just got the pre-vote of an electable voter, because nobody else may be able to win then. Before
-// that it asks only electable voters, and only for pre-votes.
+// NeverLeader, or a witness, may also campaign after it refused an electable candidate with a
+// shorter log, or has just got the pre-vote of an electable voter, because nobody else may be able
+// to win then. Before that it asks only electable voters, and only for pre-votes.
 //
 // A leader writes only to members, to peers that are being added, and for two election timeouts to
 // those that it has removed.
@@ -25,7 +25,7 @@ func (h *History) nonMembers(s *step) {
 	electable := func(c *raft.Configuration) bool {
 		p, _ := c.Peer(s.m.ID)
 		return c.IsVoter(s.m.ID) && h.counts(c, s.m.ID, func(m *Member) bool { return m == s.m }) &&
-			(p.Priority != raft.NeverLeader || h.needed(s.m))
+			(p.Priority > raft.NeverLeader || h.needed(s.m))
 	}
 	h.noteNeeded(s)
 	now := s.m.Configuration()
@@ -102,7 +102,7 @@ func (h *History) timeoutOf(m *Member) time.Duration {
 
 func mayLead(c *raft.Configuration, id raft.PeerID) bool {
 	p, _ := c.Peer(id)
-	return c.IsVoter(id) && p.Priority != raft.NeverLeader
+	return c.IsVoter(id) && p.Priority > raft.NeverLeader
 }
 
 // mayWrite reports whether a leader has a reason to write to a peer.

@@ -11,7 +11,9 @@ import "github.com/jraft-go/jraft/raft"
 // A state machine that keeps its state itself may be ahead: at is the last entry in its state.
 func (h *History) Loaded(m *Member, meta raft.SnapshotMeta, at raft.Index, got *State) {
 	h.described(m, meta)
-	h.equivalent(m, at, got)
+	if !m.Witness {
+		h.equivalent(m, at, got)
+	}
 }
 
 // Cell is the value of one key: the serial of the last write, and its index.
@@ -66,13 +68,14 @@ func (h *History) StateAt(i raft.Index) State {
 }
 
 // described checks that a snapshot's last entry was committed, and that it has the newest
-// configuration and the latest time up to there.
+// configuration and the latest time up to there. The time is a part of the state, which a witness
+// does not have.
 func (h *History) described(m *Member, meta raft.SnapshotMeta) {
 	i := meta.Last.Index
 	h.Check(i > 0 && i <= h.Commit() && h.committed[i-1].term == meta.Last.Term,
 		"I26 snapshot equivalence", "m%d has a snapshot at %v, which was not committed", m.Index,
 		meta.Last)
-	h.Check(meta.Time.Equal(h.committed[i-1].latest), "I26 snapshot equivalence",
+	h.Check(m.Witness || meta.Time.Equal(h.committed[i-1].latest), "I26 snapshot equivalence",
 		"m%d: the snapshot at %v has time %v, not %v", m.Index, meta.Last, meta.Time,
 		h.committed[i-1].latest)
 	at := h.configurationAt(i)

@@ -16,7 +16,7 @@ func (h *History) replicasAgree(
 			m.Durable.chain(commit) == h.committed[commit-1].chain, "I30 replicas agree",
 			"m%d has applied %d of its log, has %d on disk, and %d are committed; or its log differs",
 			m.Index, applied[i], m.Durable.Last(), commit)
-		h.Check(state[i] == h.StateAt(commit).Hash, "I30 replicas agree",
+		h.Check(m.Witness || state[i] == h.StateAt(commit).Hash, "I30 replicas agree",
 			"m%d: the state differs from the result of the log", m.Index)
 		h.Check(back[i].Same(&m.Durable), "I30 replicas agree",
 			"m%d: the store holds %v and %d entries, written were %v and %d", m.Index, back[i].Hard,

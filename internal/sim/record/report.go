@@ -36,6 +36,7 @@ type Report struct {
 	Batches    Batches
 	Degraded   Degraded
 	Leases     Leases
+	Witnesses  Witnesses
 	Mistakes   map[string]int // of the operator, and what came of them
 	Hosts      map[string]int // what happened on the machines with several groups
 	Fired      [swarm.Classes]int

@@ -52,7 +52,7 @@ func (i *install) run() {
 		case member.InstallOpen:
 			env.check(!i.gone, "I31 bounds", "m%d requests snapshot %v again, which is gone", env.Index,
 				i.Meta.Last)
-			in, err := s.Files.Install(i.Meta)
+			in, err := s.store().Install(i.Meta)
 			if env.Powerless(err) {
 				return
 			}

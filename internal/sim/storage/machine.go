@@ -12,6 +12,10 @@ import (
 // newApplier makes an applier with an empty state machine, or with the database.
 func (s *Snapshots) newApplier() {
 	env := s.env
+	if env.Witness {
+		s.Machine, s.Applier = register.NewMachine(env.Swarm.Keys), apply.NewWitness(0)
+		return
+	}
 	var machine interface {
 		fsm.StateMachine
 		InBatches(begin func(*fsm.Batch) error) fsm.StateMachine

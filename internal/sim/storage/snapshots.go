@@ -85,8 +85,9 @@ func newSnapshots(env *Env) *Snapshots {
 
 // newDatabase makes an empty database, if the member has one.
 func (s *Snapshots) newDatabase() {
-	if s.env.Swarm.Databases>>s.env.Index&1 == 1 {
-		s.base, s.lost = register.NewDatabase(s.env.Swarm.Keys), nil
+	s.base, s.lost = nil, nil
+	if s.env.Swarm.Databases>>s.env.Index&1 == 1 && !s.env.Witness {
+		s.base = register.NewDatabase(s.env.Swarm.Keys)
 	}
 }
 
@@ -97,6 +98,14 @@ func (s *Snapshots) openIn(files vfs.FS) (*snapshot.Files, error) {
 	return snapshot.Open(files, snapshotDir, snapshot.Options{
 		Cluster: "sim", Group: s.env.group(), Peer: s.env.ID, Keep: s.env.Swarm.KeepSnapshots,
 	})
+}
+
+// store returns the store into which the member installs snapshots.
+func (s *Snapshots) store() snapshot.Store {
+	if s.env.Witness {
+		return member.WitnessStore(s.Files)
+	}
+	return s.Files
 }
 
 // run carries out one step after a while. If the member crashes before that, the step may get half
@@ -185,7 +194,7 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 	}
 	env.History.SnapshotRecovered(env.Member, newest, state.Damaged, s.Damaged())
 	s.every = env.Swarm.SnapshotEvery
-	s.schedule = member.NewSaveSchedule(s.policy(), s.base != nil,
+	s.schedule = member.NewSaveSchedule(s.policy(), s.base != nil || env.Witness,
 		checkers.Mix(env.Seed^env.Life<<8^uint64(env.Index)), s.scheduleClock(), newest)
 	s.wakeSaverAt = 0
 	return state, nil
@@ -255,7 +264,7 @@ func (s *Snapshots) audit() {
 	if ok {
 		err = snapshots.Verify(meta.Last)
 	}
-	env.check(!meta.Mark || s.base.Synced() >= meta.State, name,
+	env.check(!meta.Mark || env.Witness || s.base.Synced() >= meta.State, name,
 		"m%d: after a crash the state of mark %v is lost", env.Index, meta.Last)
 	env.check(err == nil && meta.Last.Index >= stored.Base.Index, name,
 		"m%d: after a crash the log begins after %v, the newest snapshot is at %v: %v", env.Index,

@@ -113,6 +113,7 @@ func (w *Swarm) edit(draw *Stream, c *raft.Configuration, pool []raft.Peer) mess
 	}
 	p := fit[Scale(who, len(fit))]
 	switch {
+	case p.Priority == raft.Witness && kind != message.EditAddr:
 	case kind == message.EditPriority, kind == message.EditAdd && sense:
 		if _, member := c.Peer(p.ID); !member || kind == message.EditPriority {
 			p.Priority = priority

@@ -145,6 +145,7 @@ type Swarm struct {
 	Degraded   bool // only a majority heals at first
 	Hostile    Hostile
 	Leases     Leases
+	Witnesses  Witnesses
 
 	Limits core.Options
 

@@ -1,0 +1,182 @@
+package checkers
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The invariants of docs/internals/decisions/0026-witnesses.md. They go by what each machine was
+// started as, and by the checkers' own copies of the logs.
+const (
+	rebuilds = "I76 every majority can rebuild the state"
+	noState  = "I77 a witness is no source of state"
+	bounded  = "I78 a witness keeps a bounded log, and leads briefly"
+)
+
+// witnesses runs these checkers on a step.
+func (h *History) witnesses(s *step) {
+	if !h.Witnesses {
+		return
+	}
+	h.majoritiesRebuild(h.Members())
+	h.kindsAreTrue(s)
+	h.givesNoState(s)
+	h.stopsAtLimit(s)
+	h.leadsBriefly(s)
+}
+
+// majoritiesRebuild is I76: every majority of the committed voters that has kept its data can
+// rebuild every committed entry. Its longest log has them all (I9), but if that is the witness's,
+// another member of the majority must have the entries before it, in its log or in its state.
+//
+// So the witness and the full voters that don't reach its log must be no majority. While
+// joint, the new voters are about to decide alone, and the old ones no longer can.
+func (h *History) majoritiesRebuild(k *raft.Configuration) {
+	for _, w := range h.members {
+		if !w.Witness || !h.keptData(k, w) {
+			continue
+		}
+		base := w.Current.base
+		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
+			base = max(base, i) // a restart resets the log
+		}
+		cutOff := func(id raft.PeerID) bool {
+			m := h.member(id)
+			return h.keptData(k, m) && (m.Witness || !h.stores(m, base))
+		}
+		if base > 0 && Quorum(settled(k), cutOff) &&
+			(settled(k).IsVoter(w.ID) || Quorum(k, cutOff)) {
+			h.fail(rebuilds, "the log of the witness m%d begins after %d, and a majority of %v has no full "+
+				"voter with the entries up to there", w.Index, base, k)
+		}
+	}
+}
+
+// keptData reports whether a voter has the directory that k lists, with all that it acknowledged.
+func (h *History) keptData(k *raft.Configuration, m *Member) bool {
+	directory := m.Durable.Hard.Incarnation
+	return directory != 0 && Same(directory, Listed(k, m.ID)) && !h.forgot(m.ID, directory)
+}
+
+// stores reports whether a member's disk has the committed entries up to i, which is not 0.
+func (h *History) stores(m *Member, i raft.Index) bool {
+	return h.durableChain(m, i) == h.committed[i-1].chain
+}
+
+// kindsAreTrue is the first part of I77: a leader gives a vote only to a directory of the kind that
+// its configuration names. Otherwise the group would count on a state that does not exist.
+func (h *History) kindsAreTrue(s *step) {
+	k := s.m.Configuration()
+	if k == s.config || s.after.Role != core.Leader {
+		return
+	}
+	for _, n := range k.Incarnations {
+		for _, m := range h.lives(n.ID) {
+			h.Check(!Same(m.Durable.Hard.Incarnation, n.Number) || m.Witness == k.IsWitness(n.ID), noState,
+				"m%d gives m%d a vote in %v, as the wrong kind of member", s.m.Index, m.Index, k)
+		}
+	}
+}
+
+// givesNoState is the second part: a witness offers no snapshot, appends no command, and holds no
+// lease. All that it publishes are marks, see [History.Published].
+func (h *History) givesNoState(s *step) {
+	if !s.m.Witness {
+		return
+	}
+	for i := range s.out.Messages {
+		_, offers := s.out.Messages[i].Body.(*message.InstallSnapshot)
+		h.Check(!offers, noState, "m%d offers a snapshot", s.m.Index)
+	}
+	h.Check(!s.appendsCommands(), noState, "m%d takes a command", s.m.Index)
+	h.Check(!s.m.holdsLease(), noState, "m%d holds a lease", s.m.Index)
+}
+
+// appendsCommands reports whether the member has appended more than its own entries as the leader.
+func (s *step) appendsCommands() bool {
+	return s.after.Role == core.Leader && slices.ContainsFunc(s.out.Write.Entries,
+		func(e raft.Entry) bool {
+			return e.Term == s.after.Term && e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
+		})
+}
+
+// sizeError is by how much a log may underestimate a part of itself: a step at each end.
+const sizeError = 2 * 256 << 10
+
+// reportsItsLog is the first part of I78: a witness tells its leader of the entries that it keeps.
+// It may leave out those that a full voter of every majority has ever had.
+func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
+	b, ok := msg.Body.(*message.HeartbeatReply)
+	if !ok || !m.Witness || b.Round == 0 { // in the last case it only tells its term
+		return
+	}
+	keeps, k := 0, h.Members()
+	for i := min(b.Received, h.Commit(), m.Current.Last()); i > m.Current.base; i-- {
+		if Majority(k.Voters, func(id raft.PeerID) bool {
+			return slices.ContainsFunc(h.lives(id), func(x *Member) bool {
+				return !x.Witness && h.stores(x, i)
+			})
+		}) {
+			break
+		}
+		keeps += m.Current.log[i-1].bytes
+	}
+	h.Check(b.Witness.Limit > 0 && (!k.IsVoter(m.ID) || k.Joint() ||
+		int64(keeps) <= b.Witness.Bytes+sizeError+int64(2*h.valueBytes)), bounded,
+		"m%d keeps %d bytes for full voters, and reports %+v", m.Index, keeps, b.Witness)
+}
+
+// witnessReport is the newest heartbeat reply that a leader has of a witness among its voters.
+type witnessReport struct {
+	from  raft.PeerID
+	term  raft.Term
+	round uint64
+	at    time.Duration
+	full  bool
+	match raft.Index
+}
+
+// stopsAtLimit is the second part: a leader takes no command while the witness says that it has
+// reached its limit, and has an entry that no majority of full voters has.
+func (h *History) stopsAtLimit(s *step) {
+	k, last := s.m.Configuration(), s.m.witnessReport
+	for _, msg := range s.received {
+		b, ok := msg.Body.(*message.HeartbeatReply)
+		r := &s.m.witnessReport
+		if ok && k.IsVoter(msg.From) && k.IsWitness(msg.From) && msg.Term == s.after.Term &&
+			(msg.Term != r.term || msg.From != r.from || b.Round >= r.round) {
+			*r = witnessReport{msg.From, msg.Term, b.Round, h.Now, b.Witness.Full(), b.Match}
+		}
+	}
+	if !s.leads() || !s.appendsCommands() || last != s.m.witnessReport || !last.full ||
+		last.term != s.after.Term || !k.IsVoter(last.from) || h.member(last.from).LostBefore() ||
+		h.Now-last.at > h.limits.ElectionTimeout*8/10 { // the leader's clock may be fast
+		return
+	}
+	h.Check(last.match == 0 || Majority(k.Voters, func(id raft.PeerID) bool {
+		return h.counts(k, id, func(x *Member) bool {
+			return !x.Witness && h.durableChain(x, last.match) == s.m.Current.chain(last.match)
+		})
+	}), bounded, "m%d takes a command although the witness %s is at its limit", s.m.Index, last.from)
+}
+
+// leadsBriefly is the third part: a witness hands over once a full voter that may lead has
+// acknowledged its whole log.
+func (h *History) leadsBriefly(s *step) {
+	k := s.m.Configuration()
+	if !s.m.Witness || !s.leads() || k != s.config || k.Joint() {
+		return
+	}
+	for _, msg := range s.received {
+		b, ok := msg.Body.(*message.AppendEntriesReply)
+		current := ok && msg.Term == s.after.Term && !b.Reject && b.Match == s.m.Current.Last() &&
+			mayLead(k, msg.From) && b.Incarnation == Listed(k, msg.From) &&
+			!h.member(msg.From).LostBefore() && !h.forgot(msg.From, b.Incarnation)
+		h.Check(!current || s.before.Transferring != "" || s.after.Transferring != "", bounded,
+			"the witness m%d goes on leading although %s is up to date", s.m.Index, msg.From)
+	}
+}

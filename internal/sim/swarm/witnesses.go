@@ -1,0 +1,57 @@
+package swarm
+
+import "github.com/jraft-go/jraft/raft"
+
+// Witnesses is what a seed draws about witnesses. Their limit is Limits.CatchUpBytes.
+type Witnesses struct {
+	Machines uint    // those that begin as witnesses, as bits; 0: the seed has none
+	Aimed    float64 // probability that a change adds or replaces a witness, or a voter beside one
+	Mistaken float64 // probability that a machine is added, or started empty, as the wrong kind
+}
+
+// On reports whether the seed has witnesses.
+func (x *Witnesses) On() bool { return x.Machines != 0 }
+
+const witnessStream = 258
+
+// HasWitnesses reports whether [Swarm.DrawWitnesses] gives a seed any.
+func HasWitnesses(seed uint64) bool { return NewStream(seed, witnessStream).Chance(0.19) }
+
+// DrawWitnesses turns the group into one with a witness: two, three or four full voters, and a
+// witness that is among the first voters or waits to be added.
+func (w *Swarm) DrawWitnesses(seed uint64) {
+	r, m := NewStream(seed, witnessStream+1), &w.Membership
+	w.Members = [...]int{2, 2, 2, 2, 3, 4, 4}[r.Pick(7)]
+	w.Witnesses = Witnesses{Machines: 1 << w.Members, Aimed: r.rate(0.2, 0.9)}
+	if later := r.Chance(0.3); !later || !m.Changes {
+		w.Members++
+	}
+	if m.Changes { // a spare of each kind, at least
+		m.Spares = max(min(m.Spares, maxMachines-w.Members), 3)
+		w.Witnesses.Machines |= 1 << (w.Members + m.Spares - 1)
+	}
+	if some, often := r.Chance(0.5), r.rate(0.05, 0.4); some {
+		w.Witnesses.Mistaken = often
+	}
+	if quiet := (w.On == [Classes]bool{}); !quiet {
+		lag, lose := r.Chance(0.5), r.Chance(0.3)
+		w.On[Lag], w.On[LoseDisk] = w.On[Lag] || lag, w.On[LoseDisk] || lose
+	}
+	// A log knows its size only in steps of 256 KiB, so it takes large commands to reach a limit.
+	small, limit := r.Chance(0.3), r.Number(1<<10, 128<<10)
+	if small {
+		w.Limits.CatchUpBytes = int64(limit)
+	}
+	if small && w.LinkBytesPerSecond == 0 {
+		w.MakeRoom(16 << 10)
+		w.SegmentBytes = max(w.SegmentBytes, 32<<10)
+	}
+}
+
+// Kind returns the priority of a machine that has no preference: that of a witness, or none.
+func Kind(witness bool) int {
+	if witness {
+		return raft.Witness
+	}
+	return 0
+}

@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// drawsWitnesses reports whether the seed gets witnesses, which one in six does. They are refused
+// beside earlier releases and other libraries.
+func (c *Cluster) drawsWitnesses() bool {
+	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil &&
+		!c.mixesReleases() && swarm.HasWitnesses(c.Seed)
+}
+
+// refusesCalls answers operations as the replica of a witness does, before its member sees them. It
+// reports whether this member is one.
+func (m *member) refusesCalls(ops ...*op) bool {
+	if !m.Witness {
+		return false
+	}
+	for _, o := range ops {
+		o.Refused(raft.NotAppended, raft.ErrNotLeader)
+	}
+	return true
+}
+
+// fullMembers returns the group without its witnesses.
+func (c *Cluster) fullMembers() []*member {
+	return slices.DeleteFunc(c.group(), func(m *member) bool { return m.Witness })
+}
+
+// leaveToWitness keeps the leader's entries from most full voters for a while. Then the leader
+// crashes, and the witness may have the longest log.
+func (c *Cluster) leaveToWitness(e *episode) {
+	l := c.leader()
+	if l == nil {
+		return
+	}
+	var slow []int
+	for _, m := range c.members {
+		if !m.Witness && e.sides[m.Index] < 0.75 {
+			slow = append(slow, m.Index)
+		}
+	}
+	mend := c.cut([]int{l.Index}, slow, bulk, fetches)
+	c.after(e.span/4, func() {
+		if mend(); c.firing {
+			l.crash(e.which < 0.5, c.restartAfter(e)+time.Duration(e.who*float64(4*c.swarm.Election)))
+		}
+	})
+}
+
+// The operator.
+
+// withWitnesses replaces some of the operator's edits by those that matter to a witness, and names
+// some machines as the wrong kind.
+func (c *Cluster) withWitnesses(
+	draw *swarm.Stream, conf *raft.Configuration, edits []message.Edit,
+) []message.Edit {
+	w := &c.swarm.Witnesses
+	aimed, mistaken := draw.Chance(w.Aimed), draw.Chance(w.Mistaken)
+	witness, who, whom := draw.Chance(0.5), draw.Unit(), draw.Unit()
+	if aimed {
+		witness = witness || !slices.ContainsFunc(conf.Voters, isWitness)
+		if swap := c.replacement(conf, witness, who, whom); swap != nil {
+			edits = swap
+		}
+	}
+	if e := &edits[0]; mistaken && e.Kind != message.EditRemove {
+		e.Peers[0].Priority = swarm.Kind(!isWitness(e.Peers[0]))
+		c.report.Witnesses.Misfits++
+	}
+	return edits
+}
+
+// replacement returns the edits that add a machine of one kind, and remove a voter of that kind if
+// there is any; nil: there is no such machine.
+func (c *Cluster) replacement(
+	conf *raft.Configuration, witness bool, who, whom float64,
+) []message.Edit {
+	outside := c.spares(conf, witness)
+	if len(outside) == 0 {
+		return nil
+	}
+	edits := []message.Edit{editOf(message.EditAdd, outside[swarm.Scale(who, len(outside))])}
+	otherKind := func(p raft.Peer) bool { return isWitness(p) != witness }
+	if old := slices.DeleteFunc(slices.Clone(conf.Voters), otherKind); len(old) > 0 {
+		edits = append(edits, editOf(message.EditRemove, old[swarm.Scale(whom, len(old))]))
+	}
+	return edits
+}
+
+// spares returns the machines of one kind that could be added.
+func (c *Cluster) spares(conf *raft.Configuration, witness bool) []raft.Peer {
+	return slices.DeleteFunc(c.peers(), func(p raft.Peer) bool {
+		_, member := conf.Peer(p.ID)
+		return member || c.member(p.ID).gone || isWitness(p) != witness
+	})
+}
+
+// keepTwoFullVoters completes edits that would leave a witness beside a single full voter: another
+// one is added, or the witness goes, too.
+func (c *Cluster) keepTwoFullVoters(conf *raft.Configuration, edits []message.Edit) []message.Edit {
+	at := slices.IndexFunc(conf.Voters, isWitness)
+	if _, err := message.ApplyEdits(conf, edits); err == nil || at < 0 {
+		return edits
+	}
+	if outside := c.spares(conf, false); len(outside) > 0 {
+		return append(edits, editOf(message.EditAdd, outside[0]))
+	}
+	witness := conf.Voters[at]
+	edits = slices.DeleteFunc(edits, func(e message.Edit) bool { return e.Peers[0].ID == witness.ID })
+	return append(edits, editOf(message.EditRemove, witness))
+}
+
+func editOf(kind message.EditKind, p raft.Peer) message.Edit {
+	return message.Edit{Kind: kind, Peers: []raft.Peer{p}}
+}
+
+func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
+
+// changeKind empties a member's directory, and starts it as the other kind. It is given no first
+// voters, since options that contradict those are refused.
+func (m *member) changeKind(e *episode) {
+	m.emptyAs(!m.Witness, raft.Configuration{}, e)
+}
+
+// correctKinds does what the leader's status asks of an operator: a member that does not run as the
+// kind that it is listed as is emptied, and started as that kind.
+func (c *Cluster) correctKinds() {
+	if !c.swarm.Witnesses.On() {
+		return
+	}
+	c.await("the leader's configuration is committed", func() bool {
+		l := c.leader()
+		return l != nil && l.Status.Configuration.Index <= l.Status.Committed &&
+			!l.Status.Configuration.Joint()
+	}, c.now+c.convergenceBound())
+	conf := c.leader().Status.Configuration
+	for _, m := range c.group() {
+		if conf.IsWitness(m.ID) != m.Witness {
+			m.changeKind(&episode{})
+		}
+	}
+}
+
+// witnessAtLimit reports whether a degraded group may refuse commands: the healthy full voters are
+// no majority, and the log of the witness has reached its limit.
+func (c *Cluster) witnessAtLimit(healthy []*member) bool {
+	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
+	full := func(m *member) bool { return !m.Witness && slices.Contains(healthy, m) }
+	atLimit := func(m *member) bool {
+		return m.Witness && conf.IsVoter(m.ID) && int64(c.history.Bytes(m.Member)) >= limit
+	}
+	return c.history.Excuse(checkers.WitnessAtLimit,
+		limit > 0 && !c.isQuorum(conf, full) && slices.ContainsFunc(c.members, atLimit))
+}
+
+// countWitnesses counts what a step shows of witnesses. Committed is the configuration that was
+// committed before the step.
+func (m *member) countWitnesses(
+	before *core.Status, o *core.Output, committed *raft.Configuration,
+) {
+	n := &m.c.report.Witnesses
+	count := func(n *int, happened bool) { *n += int(record.Bit(happened)) }
+	if m.Witness {
+		count(&n.Led, m.Status.Role == core.Leader && before.Role != core.Leader)
+		count(&n.Compacted, o.Write.Compact > 0)
+		count(&n.Skipped, o.Write.Reset.Index > 0)
+	}
+	for i := range o.Placed {
+		count(&n.Refused, errors.Is(o.Placed[i].Err, raft.ErrDiskFull) &&
+			slices.ContainsFunc(m.Status.Peers, func(p core.PeerStatus) bool { return p.Witness.Full() }))
+	}
+	if k := m.c.history.Members(); k != committed && k.Joint() && !committed.Joint() {
+		was, is := witnessAmong(k.Outgoing), witnessAmong(k.Voters)
+		count(&n.Added, was == "" && is != "")
+		count(&n.Replaced, was != "" && is != "" && was != is)
+		count(&n.Removed, was != "" && is == "")
+		count(&n.Beside, was != "" && was == is)
+	}
+}
+
+func witnessAmong(voters []raft.Peer) raft.PeerID {
+	if at := slices.IndexFunc(voters, isWitness); at >= 0 {
+		return voters[at].ID
+	}
+	return ""
+}
