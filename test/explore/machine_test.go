@@ -37,6 +37,7 @@ type machine struct {
 	applied   raft.LogID
 	leaseEnd  time.Duration
 	changing  bool // a change of the membership was asked for, and has not ended
+	reading   reading
 
 	// requests are those of the last round of votes or pre-votes. They stay in the network, and may
 	// arrive at any time and repeatedly, until that election is over for this member.
@@ -69,7 +70,7 @@ func (m *machine) start() {
 		MaxCommandBytes: 1 << 10, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 9,
 		CacheBytes: 1 << 20, KeepSnapshots: 1, Damaged: m.disk.damaged,
 	}, m.now, m.disk.stored(), m.disk.newest))
-	m.drawFrom(fixedDraw(1<<32 + m.disk.hard.Incarnation<<4))
+	m.drawFrom(m.usualDraw())
 	m.carryOut()
 }
 
@@ -78,6 +79,8 @@ func (m *machine) start() {
 type fixedDraw uint64
 
 func (d fixedDraw) Uint64() uint64 { return uint64(d) }
+
+func (m *machine) usualDraw() fixedDraw { return fixedDraw(1<<32 + m.disk.hard.Incarnation<<4) }
 
 // drawFrom replaces the core's source of randomness, for which it has no option.
 func (m *machine) drawFrom(source rand.Source) {
@@ -123,6 +126,7 @@ func (m *machine) carryOut() {
 		}
 		for _, r := range o.Reads {
 			m.readIndex = r.Index
+			m.reading.note(r)
 		}
 		for !m.hangs && len(m.writes) > 0 {
 			m.completeWrite()

@@ -13,6 +13,7 @@ type past struct {
 	committed  int32              // the number of a history
 	commitTerm uint8              // in which its last entry was committed
 	leaders    [maxTerm + 1]uint8 // by term: the member plus one; 0: there was none
+	reads      [len(ids)]readFloors
 }
 
 // history is a series of committed entries, from the first on.
@@ -89,8 +90,8 @@ func (s *safety) observe(p *past, i int, m *state) (fault string) {
 			p.committed, p.commitTerm = s.extend(p.committed, e), uint8(m.Term)
 		}
 	}
-	if !m.leads() {
-		return ""
+	if fault := p.reads[i].observe(m, length); fault != "" || !m.leads() {
+		return fault
 	}
 	if other := p.leaders[m.Term]; other != 0 && other != uint8(i+1) {
 		return fmt.Sprintf("Election Safety: %s and %s lead term %d", ids[other-1], m.id, m.Term)
