@@ -160,6 +160,7 @@ func (s *site) end(finish func(*Cluster)) {
 		}
 		s.counts["a write"] += g.history.Writes
 		s.counts["a read"] += g.history.Reads
+		s.counts["a read that its question confirms"] += g.history.ReadsAtOnce
 		s.counts["a read under a lease"] += g.report.Leases.Local
 		s.counts["a change of the membership"] += g.report.Membership.Done
 		s.counts["a transfer"] += g.report.Membership.Transferred

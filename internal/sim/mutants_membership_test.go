@@ -127,12 +127,12 @@ var memberScripted = []mutant{
 func everyMutant() []mutant {
 	return slices.Concat(mutants, memberMutants, lostMutants, claimMutants, requestMutants,
 		snapshotMutants, commandMutants, sessionMutants, leaseMutants, electionMutants,
-		healthMutants, machineMutants, turnMutants, everyScripted())
+		healthMutants, machineMutants, turnMutants, readMutants, everyScripted())
 }
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
-	return slices.Concat(identityScripted,
+	return slices.Concat(identityScripted, readScripted,
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
 		pipelineScripted, programScripted, autopilotScripted, hostScripted, roomScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)

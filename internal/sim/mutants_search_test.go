@@ -34,6 +34,12 @@ var searched = map[string]string{
 	"a new witness need not wait for a full voter":  "witness_replaced",
 	"a witness is taken at its leader's word":       "witness_mistaken",
 	"a leader without state keeps the witness idle": "witness_lost_state",
+
+	"the question of an older copy confirms its read":                  "read_rollback",
+	"the question of another directory confirms its read":              "read_wiped_disk",
+	"a question is enough wherever there are three voters":             "read_joint",
+	"a new leader answers a question before it has committed an entry": "read_recovery",
+	"a read index also serves reads that came after the question":      "read_late",
 }
 
 // searchMutants are those of them that the simulator is not asked to find.

@@ -157,6 +157,7 @@ func shrinkAll(t *testing.T, failures []*record.Failure, budget time.Duration) i
 type totals struct {
 	runs, events, writes, reads, elections, crashes int
 	stopped, restarts, fetches, cuts, overflows     int
+	readsAtOnce                                     int
 
 	snapshots  record.Snapshots
 	membership record.Membership
@@ -183,6 +184,7 @@ func (s *totals) add(r *record.Report) {
 	s.events += r.Events
 	s.writes += r.Writes
 	s.reads += r.Reads
+	s.readsAtOnce += r.AtOnce
 	s.elections += r.Elections
 	s.crashes += r.Crashes
 	s.stopped += r.Stopped
@@ -235,6 +237,7 @@ func (s *totals) String() string {
 		fmt.Fprintf(&b, "\n%6d %s", s.excused[e], e)
 	}
 	fmt.Fprintf(&b, "\nwitnesses: %+v", s.witnesses)
+	fmt.Fprintf(&b, "\nread indexes that the follower's question has confirmed: %d", s.readsAtOnce)
 	b.WriteString("\nfaults:")
 	for c := range swarm.Classes {
 		fmt.Fprintf(&b, " %s %d,", c, s.fired[c])
@@ -320,6 +323,7 @@ func (s *totals) requireTraffic(t *testing.T, n int) {
 	}
 	require.Greaterf(t, s.writes, 40*n, "I35 not vacuous: writes acknowledged in %d seeds", n)
 	require.Greaterf(t, s.reads, 10*n, "I35 not vacuous: reads served in %d seeds", n)
+	require.Greater(t, s.readsAtOnce, n/4, "I35 not vacuous: reads that their question confirms")
 	require.Greater(t, s.elections, 2*n, "I35 not vacuous: elections")
 	require.Greater(t, s.overflows, n/4, "I35 not vacuous: messages dropped by full links")
 	require.Greater(t, s.cuts, n/4, "I35 not vacuous: truncations")

@@ -13,6 +13,7 @@ func (c *Cluster) finish(r *record.Report) {
 	r.Members, r.Hash, r.Virtual = c.swarm.Members, c.trace.Hash, c.now
 	if h := c.history; h != nil {
 		r.Writes, r.Reads, r.Elections, r.Outcomes = h.Writes, h.Reads, h.Elections, h.Outcomes
+		r.AtOnce = h.ReadsAtOnce
 	}
 	for _, h := range c.histories {
 		for e, used := range h.Excused {

@@ -72,6 +72,8 @@ type History struct {
 	Outcomes  [Fates]int
 	Excused   [Excuses]bool
 
+	ReadsAtOnce int // read indexes that a follower's question has confirmed, without a round
+
 	// These are set by who runs the cluster.
 	Now       time.Duration
 	Results   Results
@@ -135,6 +137,7 @@ type leadership struct {
 	life   uint64
 	first  raft.Index // of its entries; 0: none yet
 	chains []uint64   // of index i+1
+	rounds rounds
 }
 
 // chain returns the hash of the leader's log up to i, 0 if the log is shorter.
@@ -213,6 +216,7 @@ func (h *History) Observe(
 	h.leaderCompleteness(s)
 	h.commits(s)
 	h.followerCommit(s)
+	h.readQuorum(s)
 	h.oldTermInert(s)
 	h.stateOrder(s)
 	h.bounds(s)

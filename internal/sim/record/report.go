@@ -21,6 +21,7 @@ type Report struct {
 	Election   time.Duration // the election timeout
 	Writes     int           // acknowledged
 	Reads      int           // served
+	AtOnce     int           // read indexes that a follower's question has confirmed
 	Outcomes   [checkers.Fates]int
 	Elections  int // won
 	Term       uint64

@@ -1,0 +1,125 @@
+package checkers
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// readQuorum is the reason for I23 (thesis §6.4): before it answers a read, a leader makes sure
+// that it has not been superseded, by hearing from a majority.
+//
+// A stale read needs a second leader at the right moment, so [History.Served] seldom sees a wrong
+// quorum. This checker sees it in every answer that a follower gets without a lease. A voter counts
+// if its listed directory has answered a round that was first sent after the question. The follower
+// that asks counts by its question, unless its directory was rolled back behind what the leader
+// knows it to have acknowledged.
+func (h *History) readQuorum(s *step) {
+	for _, msg := range s.received {
+		b, ok := msg.Body.(*message.HeartbeatReply)
+		if l := h.leaders[msg.Term]; ok && l != nil && l.m == s.m {
+			l.rounds.noteAnswer(raft.Incarnation{ID: msg.From, Number: b.Incarnation}, b.Round)
+		}
+	}
+	for i := range s.out.Messages {
+		msg := &s.out.Messages[i]
+		l := h.leaders[msg.Term]
+		if l == nil {
+			continue
+		}
+		switch b := msg.Body.(type) {
+		case *message.Heartbeat:
+			l.rounds.sent = max(l.rounds.sent, b.Round)
+		case *message.ReadIndex:
+			if !b.Lease {
+				l.rounds.noteQuestion(s.m, b.ID)
+			}
+		case *message.ReadIndexReply:
+			if q, asked := l.rounds.questions[questionID{msg.To, b.ID}]; asked && !b.Refused {
+				h.confirmed(s, &l.rounds, q)
+			}
+		}
+	}
+}
+
+// rounds is what a leader has been told by its followers.
+type rounds struct {
+	sent      uint64 // the newest round of heartbeats
+	answers   []roundAnswer
+	questions map[questionID]question // looked up, never ranged over
+}
+
+// roundAnswer is the newest round that a directory has answered.
+type roundAnswer struct {
+	from  raft.Incarnation
+	round uint64
+}
+
+type questionID struct {
+	from raft.PeerID
+	id   uint64
+}
+
+// question is a request for a read index, as things were when it was first sent.
+type question struct {
+	from  raft.Incarnation
+	last  raft.Index // of the follower's log
+	after uint64     // the leader's newest round
+}
+
+func (r *rounds) noteAnswer(from raft.Incarnation, round uint64) {
+	if at := slices.IndexFunc(r.answers, func(a roundAnswer) bool { return a.from == from }); at >= 0 {
+		r.answers[at].round = max(r.answers[at].round, round)
+	} else {
+		r.answers = append(r.answers, roundAnswer{from, round})
+	}
+}
+
+func (r *rounds) noteQuestion(m *Member, id uint64) {
+	if r.questions == nil {
+		r.questions = map[questionID]question{}
+	}
+	if _, repeated := r.questions[questionID{m.ID, id}]; !repeated {
+		from := raft.Incarnation{ID: m.ID, Number: m.Current.Hard.Incarnation}
+		r.questions[questionID{m.ID, id}] = question{from, m.Current.Last(), r.sent}
+	}
+}
+
+// confirmed checks that a quorum stands behind the answer to a question, by the configuration
+// before the step or by the one after it.
+func (h *History) confirmed(s *step, r *rounds, q question) {
+	quorum := func(c *raft.Configuration, withAsker bool) bool {
+		return Quorum(c, func(id raft.PeerID) bool {
+			listed := func(n raft.Incarnation) bool { // it may have moved since
+				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
+			}
+			answered := func(a roundAnswer) bool { return a.round > q.after && listed(a.from) }
+			return id == s.m.ID || withAsker && listed(q.from) || slices.ContainsFunc(r.answers, answered)
+		})
+	}
+	now := s.m.Configuration()
+	if quorum(s.config, false) || quorum(now, false) {
+		return
+	}
+	const name = "I23 read quorum"
+	h.Check(quorum(s.config, true) || quorum(now, true), name,
+		"m%d gives %s a read index, and has not heard a quorum of %v since the question", s.m.Index,
+		q.from.ID, now)
+	acked := min(matchOf(&s.before, q.from), matchOf(&s.after, q.from))
+	h.Check(q.last >= acked || !h.forgot(q.from.ID, q.from.Number), name,
+		"m%d counts the question of %s, which has acknowledged %d and was rolled back to %d", s.m.Index,
+		q.from.ID, acked, q.last)
+	h.ReadsAtOnce++
+}
+
+// matchOf returns what a leader knows a directory to have acknowledged.
+func matchOf(leader *core.Status, of raft.Incarnation) raft.Index {
+	for i := range leader.Peers {
+		if p := &leader.Peers[i]; p.ID == of.ID && p.Incarnation == of.Number {
+			return p.Match
+		}
+	}
+	return 0
+}
