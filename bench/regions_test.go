@@ -23,7 +23,7 @@ func TestRegionsDelayEveryMessage(t *testing.T) {
 		"-regions", "-delay", "60ms", "-time", "500ms", "-warm", "0", "-dir", t.TempDir(), "-write", docs,
 	}, nil, &out, io.Discard))
 	for label, least := range map[string]float64{
-		"read on the leader": 1, "read on a follower": 2, "lease": 1, "write through a follower": 2,
+		"read on the leader": 1, "read on a follower": 1, "lease": 1, "write through a follower": 2,
 		"writes/s": 0.06,
 	} {
 		found := regexp.MustCompile(label + ` \| ([\d.]+) `).FindStringSubmatch(out.String())

@@ -18,19 +18,24 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// regions is a group of three in virtual time, where only the network takes time.
+// regions is a group in virtual time, where only the network takes time.
 type regions struct {
 	*cluster
 	trip         time.Duration // between two regions
 	lead, follow *node.Node
 }
 
-// acrossRegions runs a test with round trips of 40 and of 150 ms. All members begin in one region.
+// acrossRegions runs a test with three voters, and round trips of 40 and of 150 ms. All members
+// begin in one region.
 func acrossRegions(t *testing.T, leases bool, test func(*testing.T, *regions)) {
+	votersAcrossRegions(t, 3, leases, test)
+}
+
+func votersAcrossRegions(t *testing.T, voters int, leases bool, test func(*testing.T, *regions)) {
 	for _, trip := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(trip.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := newCluster(t, 3, func(o *node.Options) {
+				c := newCluster(t, voters, func(o *node.Options) {
 					o.ElectionTimeout, o.LeaseReads = 0, leases
 					o.Store, o.StateMachine, o.Snapshot.Bytes = &memoryStore{}, &tally{}, -1
 				})
@@ -95,18 +100,18 @@ func TestRoundTripsOfConcurrentCalls(t *testing.T) {
 		r.moveAway("n1", "n2", "n3")
 		var all sync.WaitGroup
 		all.Go(func() { r.takes("read, leader", 64, 1, 1.2, r.reads(r.lead, node.ReadIndex)) })
-		all.Go(func() { r.takes("read, follower", 64, 2, 2.3, r.reads(r.follow, node.ReadIndex)) })
-		all.Go(func() { r.takes("read, follower, no lease", 8, 2, 2.3, r.reads(r.follow, node.Lease)) })
+		all.Go(func() { r.takes("read, follower", 64, 1, 1.2, r.reads(r.follow, node.ReadIndex)) })
+		all.Go(func() { r.takes("read, follower, no lease", 8, 1, 1.2, r.reads(r.follow, node.Lease)) })
 		all.Go(func() { r.takes("write, follower", 64, 2, 2.2, r.writes(r.follow, 128)) })
 		all.Wait()
 		r.takes("write, leader", 256, 1, 1.1, r.writes(r.lead, 128))
 	})
 }
 
-// The lease serves only reads that ask for it.
+// The lease serves only reads that ask for it. Among five voters, the others need a round.
 func TestRoundTripsWithALease(t *testing.T) {
-	acrossRegions(t, true, func(_ *testing.T, r *regions) {
-		r.moveAway("n1", "n2", "n3")
+	votersAcrossRegions(t, 5, true, func(_ *testing.T, r *regions) {
+		r.moveAway("n1", "n2", "n3", "n4", "n5")
 		var all sync.WaitGroup
 		all.Go(func() { r.takes("read, follower, lease", 64, 1, 1.2, r.reads(r.follow, node.Lease)) })
 		all.Go(func() { r.takes("read, follower", 16, 2, 2.3, r.reads(r.follow, node.ReadIndex)) })

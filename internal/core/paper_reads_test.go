@@ -365,3 +365,70 @@ func TestFollowerReadsWithoutWakingItsGroup(t *testing.T) {
 	require.Equal(t, sent+2, h.sent)
 	h.requireSleep()
 }
+
+// A question and the answers to its round arrive once more, when the leader is deposed and has a
+// newer read.
+func TestRepeatedQuestionAndOldAnswersConfirmNothing(t *testing.T) {
+	c := newCluster(t, "a", "b", "c", "d", "e")
+	a, f := c.elect("a"), c.member("e")
+	c.pass(testHeartbeat)
+	var again []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		if m.To == "a" {
+			again = append(again, *m)
+		}
+		return false
+	}
+	f.Read(c.now, 1)
+	c.settle()
+	require.Len(t, f.reads, 1)
+	c.only("b", "c", "d")
+	c.breakFrom("a")
+	c.passBy(3*testHeartbeat, testHeartbeat/10)
+	require.Greater(t, c.newestLeader().box.Commit(), a.box.Commit())
+
+	a.Read(c.now, 2)
+	for _, m := range again {
+		a.Receive(c.now, m)
+		a.pump()
+	}
+	require.Equal(t, Leader, a.role)
+	require.Empty(t, a.reads)
+}
+
+// A read on a follower sees what the leader has yet to apply. A later read on the leader must wait
+// for that, too.
+func TestLeaderReadsNoLessThanAFasterFollower(t *testing.T) {
+	c, a := leased(t)
+	b := c.member("b")
+	a.stuck = true
+	a.propose("x")
+	c.settle()
+	require.True(t, b.readsAtOnce())
+	require.Equal(t, []string{"x"}, b.commands())
+	require.Greater(t, b.reads[0].Index, a.Core.applied)
+	a.Read(c.now, 1)
+	c.settle()
+	require.Equal(t, []ReadReady{{ID: 1, Index: b.reads[0].Index}}, a.reads)
+	require.Equal(t, b.reads[0].Index, a.lastReadable.Committed)
+}
+
+// It has forgotten the commit index, and its leader sleeps.
+func TestRestartedFollowerReadsInASleepingGroup(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	h.turn(leader).propose("x")
+	h.run(5 * testElection)
+	h.requireSleep()
+	f := others[0]
+	h.stop(f)
+	f.start()
+	for end := h.now + testElection; f.leader == ""; h.run(testHeartbeat / 5) {
+		require.Less(t, h.now, end)
+	}
+	h.turn(f).Read(h.now, 1)
+	h.settle()
+	h.run(testElection)
+	require.Equal(t, []ReadReady{{ID: 1, Index: leader.box.Commit()}}, f.reads)
+	require.Equal(t, []string{"x"}, f.commands())
+}
