@@ -16,11 +16,12 @@ type ReadMode uint8
 
 const (
 	// ReadIndex is linearizable: the read sees every command that completed before it, on any member.
-	// It costs a round of heartbeats, which reads at the same time share (thesis §6.4).
+	// It costs a round of heartbeats, which reads at the same time share (thesis §6.4). Another member
+	// asks the leader, which needs no such round if the two are a majority, as among three voters.
 	ReadIndex ReadMode = iota
 	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads, while
 	// the clocks are right within [Options].ClockDrift. On another member it costs one round trip to
-	// the leader, instead of two. While the leader has no lease it is a ReadIndex.
+	// the leader, in a group of any size. While the leader has no lease it is a ReadIndex.
 	Lease
 	// Stale reads what this member has applied, without any message. It may be arbitrarily old; see
 	// [MaxStale] for a bound.
