@@ -3,61 +3,42 @@ package transport_test
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
-	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
-// empty stands for your state machine.
-type empty struct{}
+// echo stands for a member, which registers itself with the transport of its node.Options.
+type echo struct{}
 
-func (empty) Apply(raft.Entry) any             { return "applied" }
-func (empty) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
-func (empty) Restore(fsm.SnapshotReader) error { return nil }
+func (echo) Receive([]raft.Message) {}
 
-// Three members in one process. The one that is cut off can't read, and the other two can.
+func (echo) Serve(_ context.Context, r *transport.Request) ([]byte, func(), error) {
+	return fmt.Appendf(nil, "hello, %s", r.From), nil, nil
+}
+
+// Two processes in memory. A call fails while they are partitioned, and succeeds afterwards.
 func ExampleNetwork() {
-	ctx := context.Background()
-	dir, err := os.MkdirTemp("", "example")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-
 	network := transport.NewNetwork(1)
-	network.Partition([]string{"n3:7000"})
-	peers, err := raft.ParsePeers("n1=n1:7000,n2=n2:7000,n3=n3:7000")
-	if err != nil {
+	t1, t2 := network.Transport("n1:7000"), network.Transport("n2:7000")
+	defer t1.Close()
+	defer t2.Close()
+	if err := t2.Register(transport.Member{Group: "default", ID: "n2"}, echo{}); err != nil {
 		panic(err)
 	}
-	members := map[raft.PeerID]*node.Node{}
-	for _, p := range peers {
-		t := network.Transport(p.Addr)
-		defer t.Close()
-		n, err := node.Start(node.Options{
-			ID: p.ID, Dir: filepath.Join(dir, string(p.ID)), Peers: peers,
-			StateMachine: empty{}, Transport: t, ElectionTimeout: 200 * time.Millisecond,
-		})
-		if err != nil {
-			panic(err)
-		}
-		defer n.Stop(ctx)
-		members[p.ID] = n
-	}
+	request := &transport.Request{Group: "default", From: "n1", To: "n2"}
 
-	_, err = members["n1"].Read(ctx)
-	fmt.Println("n1 reads:", err == nil)
-
-	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	network.Partition([]string{"n1:7000"})
+	short, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	_, err = members["n3"].Read(short)
-	fmt.Println("n3 reads:", err == nil)
+	_, err := t1.Call(short, "n2:7000", request)
+	fmt.Println("partitioned:", err != nil)
+
+	network.Heal()
+	reply, err := t1.Call(context.Background(), "n2:7000", request)
+	fmt.Println(string(reply), err)
 	// Output:
-	// n1 reads: true
-	// n3 reads: false
+	// partitioned: true
+	// hello, n1 <nil>
 }
