@@ -25,7 +25,7 @@ fmt: ## list files that are not formatted
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'run: make fix'; exit 1; }
 
 vet: ## go vet
-	go vet ./...
+	go vet $$(.ci/packages)
 
 staticcheck: ## the version that tools/go.mod pins
 	.ci/run staticcheck
@@ -34,7 +34,7 @@ tidy: ## the rules for the source tree, and go.mod
 	go test -count=1 ./test/tidy
 	go mod tidy -diff
 
-test: ## the tests of the root module, without the long ones
+test: ## the quick tests
 	go test ./...
 
 race: ## tests of the packages with goroutines, under the race detector

@@ -8,11 +8,15 @@ gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results
 # skip REASON ends a step that can't run here.
 skip() { echo "$*"; exit 77; }
 
+# on_all_packages COMMAND... adds the packages of the module in the current directory to the arguments. ./... lacks those in test.
+root=$PWD
+on_all_packages() { "$@" $("$root/.ci/packages"); }
+
 # packages_with PREFIX prints the packages of this module that have a test function whose name begins like that.
 packages_with() { packages_matching "^func $1"; }
 
 packages_matching() {
-    go list -f '{{.ImportPath}} {{.Dir}}' ./... | while read -r package dir; do
+    on_all_packages go list -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
         if grep -Eqs "$1" "$dir"/*_test.go; then echo "$package"; fi
     done
 }
@@ -64,6 +68,9 @@ step_test() {
     gotest $args
 }
 
+# The quick tests of the packages that the README's command leaves out.
+step_suites() { gotest $(.ci/packages | grep -Fvx ./...); }
+
 # Packages without goroutines gain nothing from the race detector.
 step_race() {
     local cc
@@ -71,7 +78,7 @@ step_race() {
     [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
     # The detector makes tests so slow that more of them at once would miss their deadlines.
     local race=(gotest -race -parallel 4 -timeout 20m) pure='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore))' code=0
-    "${race[@]}" -run . $(go list ./... | grep -Ev "$pure") || code=1
+    "${race[@]}" -run . $(on_all_packages go list | grep -Ev "$pure") || code=1
     JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
         $(for name in "${raced[@]}"; do packages_with "TestLong$name\("; done | sort -u | grep -Ev "$pure") || code=1
     return $code
@@ -134,13 +141,13 @@ step_format() {
 }
 
 step_vet() {
-    in_every_module go vet ./...
+    in_every_module on_all_packages go vet
     in_every_module go mod verify | uniq
 }
 
 step_staticcheck() {
     go -C tools build -o "$WORK/staticcheck" honnef.co/go/tools/cmd/staticcheck
-    in_every_module "$WORK/staticcheck" ./...
+    in_every_module on_all_packages "$WORK/staticcheck"
 }
 
 platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
@@ -148,7 +155,7 @@ platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
 # Type checks find what fails to compile on another platform, without compiling its standard library and all dependencies.
 step_cross() {
     go -C tools build -o "$WORK/typecheck" ./typecheck
-    "$WORK/typecheck" "${platforms[@]}"
+    on_all_packages "$WORK/typecheck" -platforms "${platforms[*]}"
     gotest -tags purego ./internal/prefetch
 }
 
@@ -156,8 +163,8 @@ step_crossbuild() {
     local target
     for target in "${platforms[@]}"; do
         echo "$target"
-        GOOS=${target%/*} GOARCH=${target#*/} go build ./...
-        GOOS=${target%/*} GOARCH=${target#*/} go vet ./...
+        GOOS=${target%/*} GOARCH=${target#*/} on_all_packages go build
+        GOOS=${target%/*} GOARCH=${target#*/} on_all_packages go vet
     done
 }
 

@@ -52,6 +52,10 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	oldAPI := filepath.Join(t.TempDir(), "api")
 	output(t, oldDir, apidiff, "-m", "-w", oldAPI, name)
 	changes := lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
+	// The directory test has nothing to import, and since go.mod ignores it, apidiff doesn't see it.
+	changes = slices.DeleteFunc(changes, func(c string) bool {
+		return strings.HasPrefix(c, "- package "+module+"/test/")
+	})
 	from, moved := movedToRoot[path.Base(name)]
 	if atRoot, _ := filepath.Glob(filepath.Join(oldDir, "*.go")); !moved || len(atRoot) > 0 {
 		return changes

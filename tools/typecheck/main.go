@@ -1,10 +1,12 @@
-// Typecheck reports what keeps the module in the current directory, or its tests, from compiling on
-// other platforms. It reads the source only, so it takes a fraction of the time of a build.
+// Typecheck reports what keeps packages of the module in the current directory, or their tests,
+// from compiling on other platforms. It reads the source only, so it takes a fraction of the time
+// of a build.
 //
-//	typecheck GOOS/GOARCH...
+//	typecheck -platforms 'GOOS/GOARCH...' PACKAGE...
 package main
 
 import (
+	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -20,13 +22,18 @@ import (
 
 func main() {
 	log.SetFlags(0)
+	platforms := flag.String("platforms", "", "a list of GOOS/GOARCH, separated by spaces")
+	flag.Parse()
+	if *platforms == "" {
+		log.Fatal("name at least one platform with -platforms")
+	}
 	dir, err := os.Getwd()
 	if err != nil {
 		log.Fatal(err)
 	}
 	failed := false
-	for _, platform := range os.Args[1:] {
-		mistakes, err := check(dir, platform)
+	for platform := range strings.FieldsSeq(*platforms) {
+		mistakes, err := check(dir, platform, flag.Args()...)
 		if err != nil {
 			log.Fatalf("%s: %v", platform, err)
 		}
@@ -38,7 +45,7 @@ func main() {
 	}
 }
 
-func check(dir, platform string) (mistakes []string, err error) {
+func check(dir, platform string, patterns ...string) (mistakes []string, err error) {
 	goos, goarch, _ := strings.Cut(platform, "/")
 	loaded, err := packages.Load(&packages.Config{
 		Dir: dir, Tests: true, Env: append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch),
@@ -50,7 +57,7 @@ func check(dir, platform string) (mistakes []string, err error) {
 			}
 			return f, err
 		},
-	}, "./...")
+	}, patterns...)
 	if err == nil && len(loaded) == 0 {
 		err = fmt.Errorf("%s has no packages", dir)
 	}

@@ -24,7 +24,7 @@ func TestMistakesOfOnePlatformAreFound(t *testing.T) {
 		"windows/amd64": "undefined: syscall.Kill",
 		"darwin/arm64":  "undefined: missing",
 	} {
-		mistakes, err := check(dir, platform)
+		mistakes, err := check(dir, platform, "./...")
 		got := strings.Join(mistakes, "\n")
 		if err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s: got %q and %v, want %q", platform, got, err, want)
