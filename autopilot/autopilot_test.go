@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -178,6 +179,7 @@ func (s *site) write(id rune) {
 
 // TestScaling does what a StatefulSet does, with the settings of examples/kv/kubernetes.yaml.
 func TestScaling(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Voters = 5
 		s.start("012")
@@ -197,6 +199,7 @@ func TestScaling(t *testing.T) {
 }
 
 func TestAllAddressesOfANameMustAgree(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Seeds, s.SeedName = nil, "group.test:1"
 		s.LookupHost = func(context.Context, string) ([]string, error) {
@@ -222,6 +225,7 @@ func TestEmptySeedsFoundNothingIfForbidden(t *testing.T) {
 }
 
 func TestLeaderFindsItsOnlySeedAgain(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Seeds, s.Expect = s.Seeds[:1], 1
 		s.start("0123")
@@ -257,6 +261,7 @@ func TestAdmitDecides(t *testing.T) {
 }
 
 func TestExistingGroupTakesSeeds(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		seeded := s.Options
 		s.Options, s.template.Peers = autopilot.Options{}, []raft.Peer{{ID: "0", Addr: "m0:1"}}
@@ -279,6 +284,7 @@ func TestExistingGroupTakesSeeds(t *testing.T) {
 }
 
 func TestLearnerThatOutlivesARecoveryServesNoReads(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter = 0
 		s.start("0123")
@@ -363,6 +369,7 @@ func TestSeedNameAsTyped(t *testing.T) {
 }
 
 func TestMachinesAreReplacedFasterThanTheyCountAsDead(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter, s.Seeds = 0, append(s.Seeds, "m3:1")
 		s.start("012")

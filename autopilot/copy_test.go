@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // An image of machine 2 boots at another address, and is given its place. Then the original starts.
 func TestMemberAndItsCopyDoNotBothVote(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter = time.Hour
 		s.start("012")

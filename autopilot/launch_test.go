@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -74,6 +75,7 @@ func TestBootstrapFoundsOnce(t *testing.T) {
 }
 
 func TestOrdersToSeveralMachinesFoundOneGroup(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.template.Bootstrap = node.BootstrapNever
 		s.launch("01234")

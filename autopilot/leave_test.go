@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // leave has machines leave at the same time, and stops each as soon as it is out.
@@ -28,6 +30,7 @@ func (s *site) leave(ids string) error {
 }
 
 func TestMembersLeaveAtOnceAndReturn(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter = 0
 		s.start("012")

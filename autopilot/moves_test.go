@@ -63,6 +63,7 @@ func TestMembersServeAtNewAddresses(t *testing.T) {
 }
 
 func TestVotersMeetThroughASeedWithoutAVote(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Seeds = []string{"m3:1"}
 		s.start("0123")
@@ -98,6 +99,7 @@ func (s *site) split() (sides int) {
 }
 
 func TestCopyBesideTheOriginalNeverCounts(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter = 0
 		s.start("012")
@@ -116,6 +118,7 @@ func TestCopyBesideTheOriginalNeverCounts(t *testing.T) {
 }
 
 func TestOriginalNoLongerCountsAfterItsCopyHasMovedIn(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.DeadAfter = 0
 		s.start("012")

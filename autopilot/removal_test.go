@@ -25,6 +25,7 @@ func (s *site) lead(id rune) {
 }
 
 func TestDoingDoesNotOutlastARemoval(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.start("0123")
 		s.await("012", "3")
@@ -89,6 +90,7 @@ func TestRemovalByAnOperatorLasts(t *testing.T) {
 }
 
 func TestDeadMemberReturnsAfterAllVotersWereReplaced(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.useName("012")
 		s.start("012")

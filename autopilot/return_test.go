@@ -1,9 +1,14 @@
 package autopilot_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
+)
 
 // No voter that the machine knows is left to vouch for the present ones.
 func TestMachineReturnsAfterAllVotersWereReplaced(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.start("012")
 		s.Seeds = append(s.Seeds, "m3:1", "m4:1", "m5:1")

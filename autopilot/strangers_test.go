@@ -13,6 +13,7 @@ import (
 )
 
 func TestNewGroupStartsAtAnAddressThatAnotherHasUsed(t *testing.T) {
+	slow.Test(t)
 	for name, useSeeds := range map[string]func(production, staging *site){
 		"lists": func(_, staging *site) { staging.Seeds = []string{"m2:1", "x4:1", "x5:1"} },
 		"names": func(production, staging *site) {
@@ -69,6 +70,7 @@ func TestNewMachineHasTheIDAndTheAddressOfADeadOne(t *testing.T) {
 }
 
 func TestTrialOfABackupDoesNotJoin(t *testing.T) {
+	slow.Test(t)
 	for name, id := range map[string]rune{"a new id": '7', "the id of a member that is down": '2'} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(live *site) {

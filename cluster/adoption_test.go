@@ -45,6 +45,7 @@ func TestANewDirectoryTakesInTheGroupsBeforeItCreatesOne(t *testing.T) {
 
 // The directory may be on a process that starts later.
 func TestProcessesWithGroupsFoundNoDirectoryByThemselves(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("acme", 7)
@@ -106,6 +107,7 @@ func TestWhatADeletionHasLeftGivesWayToTheGroupThatWorks(t *testing.T) {
 }
 
 func TestFoundersWithoutGroupsWaitForTheProcessesThatHaveThem(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t, slowBeats)
 		require.NoError(t, r.leader().Delete(r.minute(), "ballast"))

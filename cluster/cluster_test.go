@@ -42,6 +42,7 @@ func TestGroupsServeAfterARestartWithoutTheDirectory(t *testing.T) {
 }
 
 func TestALostDirectoryIsRebuiltByAdoption(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		id, all := r.createWith("acme", 7), r.ids()
@@ -97,6 +98,7 @@ func TestTheJournalStaysSmall(t *testing.T) {
 }
 
 func TestTheDirectoryKeepsAVoterInEachZone(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 6)
 		zones := func() (zones []string) {
@@ -134,6 +136,7 @@ func TestAProcessThatWasTakenForDeadReturns(t *testing.T) {
 }
 
 func TestAMajorityMayChangeItsAddresses(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.createWith("acme", 7)
@@ -149,6 +152,7 @@ func TestAMajorityMayChangeItsAddresses(t *testing.T) {
 }
 
 func TestBootstrapNeverWaitsForTheOrder(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 0, func(_ *node.HostOptions, o *Options) { o.Bootstrap = node.BootstrapNever })
 		c := r.start("n1")

@@ -42,6 +42,7 @@ func TestAProcessThatOnlyTheLeaderMissesIsNotForgotten(t *testing.T) {
 }
 
 func TestAProcessJoinsWithoutALinkToTheLeader(t *testing.T) {
+	slow.Test(t)
 	refused, silent := transport.Link{Cut: true}, transport.Link{Drop: 1}
 	for name, c := range map[string]struct {
 		to, from transport.Link
@@ -77,6 +78,7 @@ func TestAProcessJoinsWithoutALinkToTheLeader(t *testing.T) {
 }
 
 func TestAProcessThatHearsNobodyMovesNoLeader(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		member := r.leader().pilot.Node()

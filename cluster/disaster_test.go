@@ -29,6 +29,7 @@ func (r *rig) recoverOn(id raft.PeerID, g raft.GroupID) {
 }
 
 func TestAMajorityStartsWithoutItsVolumesAndGetsThemBack(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, quickDeaths)
 		id, volumes := r.createWith("acme", 7), map[raft.PeerID]string{}

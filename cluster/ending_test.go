@@ -106,6 +106,7 @@ func TestALostGroupIsDeletedWhileAnotherIsLost(t *testing.T) {
 }
 
 func TestACreateThatLostItsAnswerDoesNotUndoADelete(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.start("n4")
@@ -139,6 +140,7 @@ func TestACreateThatLostItsAnswerDoesNotUndoADelete(t *testing.T) {
 
 // No process knows of a deletion, so only the group's own log can refuse.
 func TestAGroupServesNothingAfterItsLastEntry(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		id := r.createWith("acme", 7)
@@ -160,6 +162,7 @@ func TestAGroupServesNothingAfterItsLastEntry(t *testing.T) {
 
 // Drained processes are not taken for a partition, so repair goes on, and would forget them.
 func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r, _ := newSplitRig(t, slowBeats, quickDeaths)
 		c := operated{r.leader()}
@@ -180,6 +183,7 @@ func TestDeleteWaitsForAMajorityThatOnlyCountsAsDead(t *testing.T) {
 
 // Under version 1 no copy is trusted, so only the lost answer ties the target to its group.
 func TestARetryAfterALostAnswerNeitherReachesNorDeniesALaterGroup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) { o.HoldVersion = true })
 		leader := r.member("n1", r.createWith("acme", 7)).Status().Leader.ID

@@ -66,6 +66,7 @@ func TestFoundersThatLoseTheirDisksDoNotFoundAgain(t *testing.T) {
 }
 
 func TestARestartedFounderDoesNotFound(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var f foundings
 		r := newRig(t, 3, f.observe)
@@ -151,6 +152,7 @@ func (r *rig) awaitRegistered(ids ...raft.PeerID) {
 }
 
 func TestASlowFoundingGetsMoreTime(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(string, *node.Options) { time.Sleep((foundingTimeouts + 2) * time.Second) }

@@ -47,6 +47,7 @@ func TestCreateAndDeleteOnAnyProcess(t *testing.T) {
 }
 
 func TestCreatesOfOneNameMakeOneGroup(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 4)
 		var calls sync.WaitGroup
@@ -96,6 +97,7 @@ func TestNewGroupsAreSpreadOverZonesAndProcesses(t *testing.T) {
 }
 
 func TestAProcessThatMissedADeletionDropsItsReplica(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		old := r.createWith("acme", 41)
@@ -146,6 +148,7 @@ func TestANameIsNotFreeWhileItsGroupHasAMajority(t *testing.T) {
 }
 
 func TestCreateWaitsForEnoughProcesses(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 0)
 		c := r.start("n1")
@@ -161,6 +164,7 @@ func TestCreateWaitsForEnoughProcesses(t *testing.T) {
 }
 
 func TestCreateRefusesMoreGroupsThanFit(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, func(h *node.HostOptions, _ *Options) { h.MaxGroups = 2 })
 		c := r.up["n2"]
@@ -179,6 +183,7 @@ func TestCreateRefusesMoreGroupsThanFit(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		var configured sync.Map
 		r := newRig(t, 3, func(_ *node.HostOptions, o *Options) {

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -65,6 +66,7 @@ func findingKinds(list []node.HostFinding) (kinds []string) {
 }
 
 func TestTheVerdictFollowsFailuresAtOnce(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		for _, name := range []string{"a", "b"} {

@@ -143,6 +143,7 @@ func TestOnlyTheProcessThatAGroupMissesIsUnready(t *testing.T) {
 }
 
 func TestAProcessThatReachesNobodyIsUnready(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWard(t, 4, 0)

@@ -44,6 +44,7 @@ func TestAFailedReplicaIsRebuilt(t *testing.T) {
 }
 
 func TestAGroupThatFailsEverywhereIsLeftAlone(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var f faults

@@ -178,6 +178,7 @@ func TestANewDirectoryDoesNotServeAGroupThatWaitsForItsBackup(t *testing.T) {
 
 // A replica that has restarted is in that state, too, until it has replayed the backup.
 func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")
@@ -204,6 +205,7 @@ func TestAReplicaAnswersNoStaleQueryBeforeItHasItsBackup(t *testing.T) {
 }
 
 func TestATargetFollowsARestoreThatReplacesItsGroup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)

@@ -106,6 +106,7 @@ func TestQueryIsAnsweredByAProgramThatKnowsIt(t *testing.T) {
 }
 
 func TestQueryGoesToAnEarlierReleaseLast(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		var unchecked atomic.Int32
 		actAsEarlier := func(c *Cluster) {
@@ -179,6 +180,7 @@ func TestQueryEndsOnlyOneProcess(t *testing.T) {
 }
 
 func TestWatchEndsOnlyOneProcess(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		fatal, ended := r.withFatal(5 * time.Millisecond)
 		var adding sync.WaitGroup
@@ -203,6 +205,7 @@ func TestWatchEndsOnlyOneProcess(t *testing.T) {
 }
 
 func TestWatchThatWaitsOutlastsCrashes(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		g := r.outsider.Group("acme")
 		next, stop := iter.Pull2(tallySum.Watch(r.within(time.Hour), g, struct{}{}))
@@ -278,6 +281,7 @@ func TestDetourReachesAGroupOfOne(t *testing.T) {
 
 // The leader has the command, and its answer is lost on the detour.
 func TestCommandOnADetourIsSentOnce(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		const delay = 10 * time.Millisecond
 		outsider, leader := rigAddr(r.outsider.hostOpts.ID), rigAddr(r.leader.hostOpts.ID)
@@ -304,6 +308,7 @@ func TestCommandOnADetourIsSentOnce(t *testing.T) {
 }
 
 func TestHangingGroupTakesOnlyItsShare(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		const limit = 16
 		for _, c := range r.up {

@@ -109,6 +109,7 @@ func timeOf(f func()) time.Duration {
 }
 
 func TestRoutedCallsCostOneRoundTripMore(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		const trip = 20 * time.Millisecond
 		r.delayAll(trip / 2)
@@ -190,6 +191,7 @@ func TestRoutedLargeCommandsAndResults(t *testing.T) {
 }
 
 func TestRoutePassesOverAFrozenLeader(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		r.add(r.outsider, 1)
 		r.add(r.follower, 1)
@@ -210,6 +212,7 @@ func TestRoutePassesOverAFrozenLeader(t *testing.T) {
 }
 
 func TestRouteHeedsTheBeat(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		frozen := r.leader.hostOpts.ID
 		r.freeze(r.leader)
@@ -244,6 +247,7 @@ func TestRoutedCommandWhoseReplyIsLost(t *testing.T) {
 }
 
 func TestRoutesNeedNoDirectory(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		for _, c := range r.up {
 			require.NoError(t, c.pilot.Stop(r.minute()))
@@ -311,6 +315,7 @@ func TestNewCallFindsALaterGroupDespiteAStaleCopy(t *testing.T) {
 }
 
 func TestRoutedCallAwaitsTheEndOfADeletion(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		g := r.outsider.Group("acme")
 		_, err := tallyAdd.Do(r.minute(), g, 1)

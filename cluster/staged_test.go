@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
@@ -23,6 +24,7 @@ import (
 
 // The backup follows at once, and a group refuses one of a version that it has not reached.
 func TestAStagedGroupHasTheVersionOfTheProgram(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		r.app = typed.New[tally](typed.Since(1))
@@ -114,6 +116,7 @@ func TestLongARestoreStaysFinishedWhenTheDirectoryGoesBack(t *testing.T) {
 
 // A state machine that is wrapped also gets a snapshot when it tries a backup.
 func TestASnapshotOfAStagedGroupDoesNotPassForItsBackup(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)
@@ -136,6 +139,7 @@ func TestASnapshotOfAStagedGroupDoesNotPassForItsBackup(t *testing.T) {
 }
 
 func TestARestoreDuringAnUpgradeIsRefusedUntilThatIsComplete(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("a", 8)

@@ -21,6 +21,7 @@ func (r *rig) follower() raft.PeerID {
 }
 
 func TestANewGroupIsNeverTakenForTheOldOneOfItsName(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("acme", 7)
@@ -46,6 +47,7 @@ func TestANewGroupIsNeverTakenForTheOldOneOfItsName(t *testing.T) {
 }
 
 func TestAProcessThatHasMissedANewGroupDoesNotDenyIt(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats)
 		r.createWith("acme", 7)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -16,6 +17,7 @@ import (
 )
 
 func TestOneProcessHoldsTheDirectorysVersion(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		holds := map[raft.PeerID]bool{"n3": true}
 		r := newRig(t, 3, slowBeats, func(h *node.HostOptions, o *Options) {
@@ -66,6 +68,7 @@ func TestHoldingTheApplicationsVersionHoldsTheDirectorys(t *testing.T) {
 }
 
 func TestRepairPassesOverAProcessWhoseProgramIsTooOld(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, quickDeaths)
 		r.app = typed.New[tally](typed.Since(1))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -189,6 +190,7 @@ func TestSpareIsFilledPastThePageCache(t *testing.T) {
 // TestOverwritesOnDisk: while a reader keeps the end of the log in the page cache, each write can
 // be read at once. A closed log has no old bytes left.
 func TestOverwritesOnDisk(t *testing.T) {
+	slow.Test(t)
 	dir, o := t.TempDir(), segmentsOf(2<<20)
 	s, err := logmanager.OpenSegments(vfs.OS(), dir, o)
 	require.NoError(t, err)

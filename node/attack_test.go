@@ -21,6 +21,7 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -142,6 +143,7 @@ func (a *attacker) lies(to *node.Node, term raft.Term) (all []raft.Message) {
 // TestOutsidersAreNotObeyed: a certificate of the cluster gives no power over a group, neither to a
 // removed member nor to a peer that never was a member.
 func TestOutsidersAreNotObeyed(t *testing.T) {
+	slow.Test(t)
 	ca := newAuthority(t)
 	c, all := socketsBy(t, 3, ca.listen)
 	c.write(c.leader(), 0, 10)
@@ -189,6 +191,7 @@ func TestOutsidersAreNotObeyed(t *testing.T) {
 // TestLearnerCannotPoisonTheLog: a part of a backup that no member can read must not get into the
 // log. Every member would fail on it, and again after each start.
 func TestLearnerCannotPoisonTheLog(t *testing.T) {
+	slow.Test(t)
 	ca := newAuthority(t)
 	c, all := socketsBy(t, 1, ca.listen)
 	c.join(2)

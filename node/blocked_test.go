@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -15,6 +16,7 @@ import (
 // TestStuckStateMachineOfTheLeader: if Apply hangs on the leader alone, another member takes over
 // and the group continues.
 func TestStuckStateMachineOfTheLeader(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var stuck atomic.Pointer[raft.PeerID]

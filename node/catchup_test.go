@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -52,6 +53,7 @@ func meanwhile(every time.Duration, f func()) (stop func()) {
 }
 
 func TestAddWaitsForTheLeadersSave(t *testing.T) {
+	slow.Test(t)
 	for name, x := range map[string]struct {
 		save func(context.Context) error
 		is   error
@@ -148,6 +150,7 @@ func TestAddWaitsForWorkOnFiles(t *testing.T) {
 }
 
 func TestAddNamesCatchUpBytes(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, log := withCutLog(t, func(o *node.Options) {
 			j := &journal{ballast: 3 << 20}
@@ -172,6 +175,7 @@ type narrow struct{ sized }
 func (n narrow) MaxMessageBytes() int { return n.Transport.MaxMessageBytes() }
 
 func TestEntryAboveTheMessageLimitIsBypassed(t *testing.T) {
+	slow.Test(t)
 	for _, whose := range []string{"sender", "receiver"} {
 		t.Run(whose, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

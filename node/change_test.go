@@ -145,6 +145,7 @@ func number3(id raft.PeerID) (i int) {
 }
 
 func TestOneChangeAtATime(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)

@@ -111,6 +111,7 @@ func TestEqualSmallDisks(t *testing.T) {
 // votes, serves reads, and survives the loss of its leader and a restart. It continues by itself
 // when there is space.
 func TestFullDisksServe(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, disks := smallDisks(t, 16<<20, func(o *node.Options) {
@@ -220,6 +221,7 @@ func flip(t *testing.T, name string, at int64) {
 // TestLostEndOfLog: a member whose log has lost acknowledged entries must not vote as if it had
 // never had them.
 func TestLostEndOfLog(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -28,6 +29,7 @@ func withDiverged(t *testing.T, test func(*testing.T, *fleet)) {
 }
 
 func TestDivergedMemberBringsNobodyUpToDate(t *testing.T) {
+	slow.Test(t)
 	withDiverged(t, func(t *testing.T, f *fleet) {
 		f.stop("n2")
 		time.Sleep(5 * time.Second)
@@ -49,6 +51,7 @@ func TestDivergedMemberBringsNobodyUpToDate(t *testing.T) {
 }
 
 func TestCopyOfADivergedStateOutvotesNobody(t *testing.T) {
+	slow.Test(t)
 	withDiverged(t, func(t *testing.T, f *fleet) {
 		copied := f.machine["n2"]
 		copied.mu.Lock()
@@ -65,6 +68,7 @@ func TestCopyOfADivergedStateOutvotesNobody(t *testing.T) {
 }
 
 func TestBackupOfADivergedStateMustBeAskedFor(t *testing.T) {
+	slow.Test(t)
 	withDiverged(t, func(t *testing.T, f *fleet) {
 		for range 2 {
 			var b bytes.Buffer

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -50,6 +51,7 @@ func (c *cluster) marked(id raft.PeerID) {
 }
 
 func TestDurableStateIsNeitherRestoredNorAppliedAgain(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 3)
@@ -81,6 +83,7 @@ func TestDurableStateIsNeitherRestoredNorAppliedAgain(t *testing.T) {
 }
 
 func TestStateIsSavedOnlyForThoseWhoNeedIt(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 3)
@@ -181,6 +184,7 @@ func (s sparse) Applied() (raft.Index, error) {
 }
 
 func TestLargeStateIsNotReadAtTheStart(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		file, err := os.Create(filepath.Join(t.TempDir(), "state"))
@@ -209,6 +213,7 @@ func TestLargeStateIsNotReadAtTheStart(t *testing.T) {
 // A member must not return after its group was recovered without it. Its log could be replaced, but
 // its database has commands that the group has lost.
 func TestDatabaseOfALostMemberStaysApart(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 3)
@@ -231,6 +236,7 @@ func TestDatabaseOfALostMemberStaysApart(t *testing.T) {
 
 // A mark has no state, but the sessions. If they are damaged, the member starts from an older mark.
 func TestDamagedMarkIsSkipped(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 1)
@@ -294,6 +300,7 @@ func TestLostDatabaseOfTheOnlyMember(t *testing.T) {
 
 // The others have only marks when the member returns, and the leader stops at that moment.
 func TestBackupIsRestoredWhileADatabaseIsDown(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, kept := newDatabases(t, 4)

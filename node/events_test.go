@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -99,6 +100,7 @@ func TestEvents(t *testing.T) {
 // TestSlowReaderLosesOldEvents: a reader does not return from its first event while a hundred
 // others happen. The member is not delayed, and the reader learns how many it has lost.
 func TestSlowReaderLosesOldEvents(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -110,6 +111,7 @@ func (c *cluster) failed(n *node.Node, cause string) {
 }
 
 func TestStalledDiskDelaysNothingElse(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 3, calm)
@@ -142,6 +144,7 @@ func TestStalledDiskDelaysNothingElse(t *testing.T) {
 }
 
 func TestWriteErrorFailsOneMember(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, stores := troubledCluster(t, 3, calm)
@@ -264,6 +267,7 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 // TestPoisonedCommand: every state machine panics on one command. It stays in the log, so members
 // fail after each start until they run a program that can apply it. Nothing is lost.
 func TestPoisonedCommand(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var repaired atomic.Bool
@@ -487,6 +491,7 @@ func (w *watcher) seen() []string {
 }
 
 func TestWatchers(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		machines := map[raft.PeerID]*watcher{}
@@ -546,6 +551,7 @@ func TestPanicInTransportFailsTheMember(t *testing.T) {
 }
 
 func TestSlowStateMachineDelaysNothingElse(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -34,6 +35,7 @@ func beginningAt(first raft.Index) func(*node.Options) {
 }
 
 func TestRestoreIntoAYoungerGroupKeepsTheIndexRising(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		old, _, backup := groupWithBackup(t, 1, beginningAt(5000))
@@ -56,6 +58,7 @@ func TestRestoreIntoAYoungerGroupKeepsTheIndexRising(t *testing.T) {
 }
 
 func TestFirstIndexSparesARestoreItsPadding(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		const far = 1 << 50
@@ -98,6 +101,7 @@ func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
 // TestFencingTokenOutlastsTheLossOfTheGroup follows docs/advanced/EMBEDDING.md. The old group hands
 // out tokens after its last backup, so neither terms nor indexes will do.
 func TestFencingTokenOutlastsTheLossOfTheGroup(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var applied raft.Entry

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -39,6 +40,7 @@ func TestOtherFirstPeersAtARestart(t *testing.T) {
 // TestOneListForAllMembers: a member that joins later is started with the same Options.Peers as the
 // first ones, and so it is at a restart.
 func TestOneListForAllMembers(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		log := &logBuffer{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -83,6 +84,7 @@ func TestGapAtHandOver(t *testing.T) {
 // TestReadyAtOnce measures how long a group that has started as a whole needs until a member can
 // write. An election needs a round trip and a sync, and no timeout.
 func TestReadyAtOnce(t *testing.T) {
+	slow.Test(t)
 	c, _ := sockets(t, 3)
 	var took []time.Duration
 	for range 11 {

@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestLostMajorityStartsAgainAfterARecovery(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
 		for _, p := range f.peers {
 			f.stop(p.ID)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -95,6 +96,7 @@ func (s *site) startImported(backup []byte, ids ...raft.PeerID) {
 }
 
 func TestOneImportedMemberErasesNothing(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		backup := s.takeBackup()
 		s.put("n1", "later")
@@ -116,6 +118,7 @@ func TestOneImportedMemberErasesNothing(t *testing.T) {
 }
 
 func TestImportBeginsAnotherLifeThatOthersCanJoin(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		backup, old := s.takeBackup(), s.leader().Status().Configuration.Life
 		s.powerCut()
@@ -131,6 +134,7 @@ func TestImportBeginsAnotherLifeThatOthersCanJoin(t *testing.T) {
 }
 
 func TestMemberOfAnEarlierLifeKeepsItsData(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		s.powerCut()
 		s.startEmpty("n1", "n2")
@@ -149,6 +153,7 @@ func TestMemberOfAnEarlierLifeKeepsItsData(t *testing.T) {
 }
 
 func TestLoneFounderStopsWhenItMeetsItsOldGroup(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 1, func(t *testing.T, s *site) {
 		s.startEmpty("n2", "n3")
 		s.changed(s.leader(), node.Add(peer(2), peer(3)))
@@ -173,6 +178,7 @@ func TestLoneFounderStopsWhenItMeetsItsOldGroup(t *testing.T) {
 }
 
 func TestBootstrapNeverWaitsForAMemberThatFounds(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		s.powerCut()
 		s.bootstrap = node.BootstrapNever
@@ -198,6 +204,7 @@ func TestBootstrapNeverWaitsForAMemberThatFounds(t *testing.T) {
 }
 
 func TestMoveThatWouldCostTheQuorumIsRefused(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		refused := func(changes ...node.Change) {
 			t.Helper()
@@ -217,6 +224,7 @@ func TestMoveThatWouldCostTheQuorumIsRefused(t *testing.T) {
 }
 
 func TestMembersFindEachOtherAtOtherAddresses(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		for round, addrs := range [][]string{{"a:1", "b:1", "c:1"}, {"b:1", "c:1", "a:1"}} {
 			s.powerCut()
@@ -247,6 +255,7 @@ func (s *site) replaceAllBut3() {
 }
 
 func TestVoterThatKnowsNoPresentVoterFollowsWithAWarning(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		s.replaceAllBut3()
 		s.start("n3")
@@ -257,6 +266,7 @@ func TestVoterThatKnowsNoPresentVoterFollowsWithAWarning(t *testing.T) {
 }
 
 func TestStrictVoterThatKnowsNoPresentVoterBelievesNewPeers(t *testing.T) {
+	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {
 		s.replaceAllBut3()
 		s.strict = true

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -26,6 +27,7 @@ func backupOfTen(t *testing.T) []byte {
 }
 
 func TestImportWorksWhereverStartDoes(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	var backup []byte
 	bubble.Test(t, func(t *testing.T) { backup = backupOfTen(t) })

@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -116,6 +117,7 @@ func TestFollowerInstallsSnapshot(t *testing.T) {
 }
 
 func TestInstallProgress(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
@@ -148,6 +150,7 @@ func TestInstallProgress(t *testing.T) {
 }
 
 func TestReceiverRestartsMidway(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _, id := withStoppedFollower(t, nil)
@@ -166,6 +169,7 @@ func TestReceiverRestartsMidway(t *testing.T) {
 }
 
 func TestSourceStopsMidway(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
@@ -205,6 +209,7 @@ func TestSourceStopsMidway(t *testing.T) {
 // TestInstallWithoutReplies: a follower whose requests for a snapshot all fail logs why, and keeps
 // trying.
 func TestInstallWithoutReplies(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)
@@ -238,6 +243,7 @@ func (d dropping) Call(ctx context.Context, addr string, r *transport.Request) (
 }
 
 func TestThrottle(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	const rate = 4 << 20
 	for name, change := range map[string]func(o *node.Options, receiver bool){
@@ -272,6 +278,7 @@ func TestThrottle(t *testing.T) {
 }
 
 func TestInstallFails(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	for name, fail := range map[string]func(fsm.SnapshotReader) error{
 		"error": func(fsm.SnapshotReader) error { return errors.New("poisoned") },
@@ -299,6 +306,7 @@ func TestInstallFails(t *testing.T) {
 
 // TestStopDuringRestore stops a member whose state machine never finishes reading a snapshot.
 func TestStopDuringRestore(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		entered := make(chan struct{})
@@ -347,6 +355,7 @@ func (s sieve) Send(addr string, msgs []raft.Message) {
 // snapshot instead of receiving the entries. Each command is reported once, as committed: the
 // snapshot is of the same term.
 func TestWaitersAtInstall(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var to atomic.Pointer[string]
@@ -385,6 +394,7 @@ func TestWaitersAtInstall(t *testing.T) {
 // TestDamagedSnapshotIsReplaced: the leader takes another snapshot if the one that a follower needs
 // is damaged.
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, id := withStoppedFollower(t, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
@@ -37,6 +38,7 @@ func boltStores(t *testing.T) func(*node.Options) {
 // after it. The follower starts, counts for the quorum, and installs a snapshot of the leader,
 // which first has to take one.
 func TestDamagedSnapshotCostsAnInstall(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		stores := boltStores(t)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,6 +21,7 @@ import (
 // whichever part that is, and the log says what is wrong. When the first member is back, the second
 // one gets its vote back by itself.
 func TestLostDirectory(t *testing.T) {
+	slow.Test(t)
 	for _, lost := range []struct {
 		name    string
 		parts   []string
@@ -99,6 +101,7 @@ func TestLostDirectory(t *testing.T) {
 // TestOlderCopyIsPutBack: a member forgets a part of its log. It learns that from the leader, says
 // so, and has its vote back when it is up to date.
 func TestOlderCopyIsPutBack(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		log := &logBuffer{}
@@ -164,6 +167,7 @@ func TestVotersThatStartAMomentApartCauseNoWarning(t *testing.T) {
 // TestFirstElectionWaitsForEveryVoter: the first election waits for all voters, logs whose vote is
 // missing, and after a while continues without it. If there is no majority, ResetPeers helps.
 func TestFirstElectionWaitsForEveryVoter(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		log := &logBuffer{}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -31,6 +32,7 @@ func optionsWithLearnerAt(t *testing.T, addr string) node.Options {
 }
 
 func TestMistypedAddressIsNeverStored(t *testing.T) {
+	slow.Test(t)
 	for _, addr := range []string{"b:70000", "b:$PORT", "a:1"} {
 		o := optionsWithLearnerAt(t, addr)
 		_, err := node.Start(o)
@@ -54,6 +56,7 @@ func TestMistypedAddressIsNeverStored(t *testing.T) {
 }
 
 func TestTransportDecidesOnNewAddressesOnly(t *testing.T) {
+	slow.Test(t)
 	listen := func(opts ...grpctransport.Option) *grpctransport.Transport {
 		tr, err := grpctransport.Listen("127.0.0.1:0", append(opts, grpctransport.WithLogger(nil))...)
 		require.NoError(t, err)

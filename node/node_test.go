@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -209,6 +210,7 @@ func TestContextEnds(t *testing.T) {
 }
 
 func TestSubmitFromDone(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
@@ -511,6 +513,7 @@ func TestLearnerFollows(t *testing.T) {
 // TestWaitersAreNotMixedUp: callers give up at any moment. Their waiters are used again, and no
 // other caller may get their answers.
 func TestWaitersAreNotMixedUp(t *testing.T) {
+	slow.Test(t)
 	c := newRealTimeCluster(t, 1, nil) // in a bubble, no deadline would pass during a call
 	n := c.leader()
 	var callers sync.WaitGroup

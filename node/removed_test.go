@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -45,6 +46,7 @@ var groupCalls = map[string]func(context.Context, *node.Node) error{
 // TestRemovedMemberRefusesCalls: a follower removes itself. The call that did it succeeds. Then
 // calls on that member fail, until it is added again.
 func TestRemovedMemberRefusesCalls(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -78,6 +79,7 @@ func TestTransferToAReplayingMemberIsRefused(t *testing.T) {
 }
 
 func TestReadyMemberSucceedsTheLeader(t *testing.T) {
+	slow.Test(t)
 	for name, end := range map[string]func(*cluster, *node.Node){
 		"transfer": func(c *cluster, n *node.Node) {
 			_, err := n.TransferLeadership(c.t.Context(), "")

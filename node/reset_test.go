@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -88,6 +89,7 @@ func TestResetPeers(t *testing.T) {
 }
 
 func TestResetPeersWithOtherSurvivor(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)
@@ -104,6 +106,7 @@ func TestResetPeersWithOtherSurvivor(t *testing.T) {
 }
 
 func TestRecover(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, snapshotsOnRequest)

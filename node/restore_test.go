@@ -69,6 +69,7 @@ func restoring(ctx context.Context, n *node.Node, b []byte) (wait func() error) 
 }
 
 func TestRestoreOfARunningGroup(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		for _, lead := range []bool{true, false} {
@@ -131,6 +132,7 @@ func TestRestoredMeta(t *testing.T) {
 }
 
 func TestRestoreRefuses(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 1, nil)
@@ -243,6 +245,7 @@ func TestRestoreWhileAMemberRestarts(t *testing.T) {
 // TestRestoreIsAborted: no snapshots are taken during a restore. When its ctx ends the restore is
 // aborted on all members.
 func TestRestoreIsAborted(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 3, slowRestore)

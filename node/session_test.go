@@ -169,6 +169,7 @@ func TestSessionErrors(t *testing.T) {
 // TestSessionWaitsForRoom: calls beyond the limit for pending commands are not refused, as those of
 // Apply are, but wait.
 func TestSessionWaitsForRoom(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -33,6 +34,7 @@ func (s sized) Send(addr string, msgs []raft.Message) {
 // TestTransportCarriesTheLargestCommand: with the largest valid MaxCommandBytes and the longest
 // ids, commands of that size can be replicated and forwarded.
 func TestTransportCarriesTheLargestCommand(t *testing.T) {
+	slow.Test(t)
 	net := transport.NewNetwork(1)
 	for name, open := range map[string]func(id string) transport.Transport{
 		"network": func(id string) transport.Transport {

@@ -100,6 +100,7 @@ func (c *cluster) damage(id raft.PeerID, last raft.LogID) {
 }
 
 func TestDamagedSnapshotIsSkipped(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		store := smallSegments(t, t.TempDir())
@@ -274,6 +275,7 @@ func TestSaveFails(t *testing.T) {
 }
 
 func TestSaverPanics(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	for name, j := range map[string]*journal{
 		"pin":  {pinning: func() error { panic("poisoned") }},

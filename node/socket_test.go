@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport/grpctransport"
@@ -88,6 +89,7 @@ func TestOverSockets(t *testing.T) {
 
 // The leader is the only voter, so it stays the leader however short the timeout is.
 func TestLeaderSaysWhyAMemberIsUnreachable(t *testing.T) {
+	slow.Test(t)
 	c, all := sockets(t, 1, func(o *node.Options) { o.ElectionTimeout = 200 * time.Millisecond })
 	lead, down := c.leader(), c.join(2)[0].ID
 	c.changed(lead, node.AddLearner(raft.Peer{ID: down, Addr: all[down].Addr()}))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,6 +18,7 @@ import (
 // It stops before it acknowledges much that a restart would not find, and says why. The others
 // continue. When the directory is back, or is empty, the member joins them again.
 func TestDirectoryTakenAway(t *testing.T) {
+	slow.Test(t)
 	for name, take := range map[string]func(dir string) error{
 		"removed": os.RemoveAll,
 		"moved":   func(dir string) error { return os.Rename(dir, dir+".moved") },

@@ -17,6 +17,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -138,6 +139,7 @@ func TestTrialAmongCommandsLosesNone(t *testing.T) {
 }
 
 func TestNoReadSeesABackupOnTrial(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		n := g.follower()
 		m := g.machine[n.Status().ID]

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -60,6 +61,7 @@ func (f *fleet) verify(n *node.Node) raft.Verification {
 }
 
 func TestDivergedLeaderIsNamedMakesWayAndIsRebuilt(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
 		require.Len(t, f.verify(f.follower()).Agreed, 3)
 		odd := f.leader().Status().ID
@@ -86,6 +88,7 @@ func TestDivergedLeaderIsNamedMakesWayAndIsRebuilt(t *testing.T) {
 }
 
 func TestScheduledComparisonsDoNotHoldUpCommands(t *testing.T) {
+	slow.Test(t)
 	program := func(o *node.Options) {
 		digestsIn(3 * time.Second)(o)
 		o.VerifyInterval = 2 * time.Second
@@ -113,6 +116,7 @@ func TestWithoutAMajorityNobodyIsBlamed(t *testing.T) {
 }
 
 func TestMemberThatCannotBeComparedIsLeftOut(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
 		for why, program := range map[string]func(*node.Options){
 			"no digests": version(0), "an error": digestsIn(-1), "it hangs": digestsIn(time.Hour),
@@ -133,6 +137,7 @@ func TestMemberThatCannotBeComparedIsLeftOut(t *testing.T) {
 
 // A removal drops the notes about a member, and an autopilot adds it again at once.
 func TestDivergedMemberIsNamedAgainWhenItReturns(t *testing.T) {
+	slow.Test(t)
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {

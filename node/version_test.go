@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -52,6 +53,7 @@ func (f *fleet) configuration(id raft.PeerID) *raft.Configuration {
 }
 
 func TestLabelsFollowTheProgram(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
 		require.Equal(t, raft.Index(3), f.leader().Status().Last, "two configurations and a command")
 		for _, labels := range []map[string]string{{"zone": "a", "http": "n2:80"}, nil, {"zone": "b"}} {
@@ -83,6 +85,7 @@ func TestInvalidLabelsAreRefused(t *testing.T) {
 }
 
 func TestNewCommandIsRefusedUntilTheLastMemberHasIt(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(1), func(t *testing.T, f *fleet) {
 		f.deploy(version(2), "n1", "n2")
 		session, err := f.nodes["n1"].NewSession(t.Context())
@@ -116,6 +119,7 @@ func TestFirstCommandOfAGroupMayNeedAVersion(t *testing.T) {
 }
 
 func TestMemberWithoutAVersionLags(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
 		f.deploy(version(1), "n1", "n2")
 		begun := time.Now()
@@ -128,6 +132,7 @@ func TestMemberWithoutAVersionLags(t *testing.T) {
 }
 
 func TestOldProgramIsToldWhenItStarts(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
 		for range 2 { // from the log, and from a snapshot
 			f.stop("n3")
@@ -145,6 +150,7 @@ func TestOldProgramIsToldWhenItStarts(t *testing.T) {
 }
 
 func TestOldProgramIsToldWhenItJoins(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
 		f.put("n1", "new")
 		via := f.follower()

@@ -64,6 +64,7 @@ func TestGroupIsDeletedWhileAProcessIsDown(t *testing.T) {
 }
 
 func TestPlansDeleteAReplicaWhoseVotersAreAllGone(t *testing.T) {
+	slow.Test(t)
 	for name, started := range map[string]bool{"running": true, "only stored": false} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, 1, func(t *testing.T, f *fleet) {
@@ -256,6 +257,7 @@ func TestDoubtfulDeletionsAreRefused(t *testing.T) {
 }
 
 func TestEmptyReplicaOfADeletedGroupIsCleanedUp(t *testing.T) {
+	slow.Test(t)
 	for name, cleanUp := range map[string]func(*fleet){
 		"rebalance":    func(f *fleet) { f.run(f.Rebalance(f.t.Context())) },
 		"drain":        func(f *fleet) { f.run(f.Drain(f.t.Context(), "d")) },

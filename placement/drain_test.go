@@ -12,12 +12,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestOldProcessesAreDrainedOneAfterAnother(t *testing.T) {
+	slow.Test(t)
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		old := []raft.PeerID{"old1", "old2", "old3"}
 		f.boot(append(old, "new1", "new2", "new3")...)

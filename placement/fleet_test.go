@@ -28,6 +28,7 @@ type fleet struct {
 type operator struct{ placement.Cluster }
 
 func withEmptyFleet(t *testing.T, test func(*testing.T, *fleet)) {
+	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := &fleet{Fleet: rig.New(t), t: t, written: map[raft.GroupID][]string{}}
 		f.AfterDeletion = func(id raft.PeerID, g raft.GroupID) {

@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -54,14 +55,16 @@ func TestLeftoverReplicaHoldsNoUpgradeBack(t *testing.T) {
 // The deletion would be done in name only, and end the group at some later rebalance.
 func TestGroupIsNotDeletedThroughProcessesThatItHasLeft(t *testing.T) {
 	for _, groups := range []int{1, 2} {
-		withFleet(t, groups, func(t *testing.T, f *fleet) {
-			f.run(f.Move(t.Context(), "g0", "a", "d"))
-			_, err := f.Operator("a").DeleteGroup(t.Context(), "g0")
-			require.ErrorContains(t, err, "name the addresses of all")
-			if groups > 1 { // the other one shows who is missing
-				_, err = f.Operator("a", "e").DeleteGroup(t.Context(), "g0")
-				require.ErrorContains(t, err, "may run on b")
-			}
+		t.Run(fmt.Sprint(groups), func(t *testing.T) {
+			withFleet(t, groups, func(t *testing.T, f *fleet) {
+				f.run(f.Move(t.Context(), "g0", "a", "d"))
+				_, err := f.Operator("a").DeleteGroup(t.Context(), "g0")
+				require.ErrorContains(t, err, "name the addresses of all")
+				if groups > 1 { // the other one shows who is missing
+					_, err = f.Operator("a", "e").DeleteGroup(t.Context(), "g0")
+					require.ErrorContains(t, err, "may run on b")
+				}
+			})
 		})
 	}
 }

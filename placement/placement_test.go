@@ -128,6 +128,7 @@ func TestTwoOperatorsRunTheSamePlan(t *testing.T) {
 }
 
 func TestOperatorsWorkAgainstEachOther(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		var operators sync.WaitGroup
 		for seed := range uint64(3) {

@@ -65,6 +65,7 @@ func TestZoneIsLostAndReplaced(t *testing.T) {
 }
 
 func TestRebalanceStoresANewAddress(t *testing.T) {
+	slow.Test(t)
 	for name, diskIsLost := range map[string]bool{"with its data": false, "empty": true} {
 		t.Run(name, func(t *testing.T) {
 			withEmptyFleet(t, func(t *testing.T, f *fleet) {
@@ -152,6 +153,7 @@ func (f *fleet) leaveLearner() raft.Peer {
 }
 
 func TestTheMarkOfAMoveBecomesNoPriority(t *testing.T) {
+	slow.Test(t)
 	change := func(f *fleet, c node.Change) {
 		_, err := f.Leader("g0").ChangePeers(f.t.Context(), c)
 		require.NoError(f.t, err)
@@ -276,6 +278,7 @@ func TestLongCopyWaitsForItsTurnWhileOthersAdvance(t *testing.T) {
 }
 
 func TestDrainWaitsOnlyOnceForATargetThatHangs(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 4, func(t *testing.T, f *fleet) {
 		hang := make(chan struct{})
 		defer close(hang)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -69,6 +70,7 @@ func TestAClusterOfOne(t *testing.T) {
 }
 
 func TestAClusterWithSeedsWaitsForTheBootstrap(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	c := onLoopback(t, "--id=n1", "--voters=1", "--election-timeout=200ms", "--label=zone=east")
 	c.Autopilot.Seeds, c.RequestTimeout = []string{c.Addr}, 2*time.Second // enough to bootstrap

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -168,6 +169,7 @@ func TestTheDefaultLimitIsFarAboveACommand(t *testing.T) {
 
 // The route ignores errors of the form, and the client sends only the head of its request.
 func TestABodyThatIsAnnouncedAsTooLongIsNotReadAndSendsNoCommand(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	c := onLoopback(t)
 	url, _ := runBank(t, c)

@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -99,6 +100,7 @@ func TestAGroupOfOne(t *testing.T) {
 }
 
 func TestSeedsWaitForTheBootstrap(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	c := onLoopback(t, "--id=n1", "--cluster=c", "--voters=1", "--election-timeout=200ms",
 		"--tls", t.TempDir(), "--plain-http")
@@ -130,6 +132,7 @@ func (fragile) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
 func (fragile) Restore(fsm.SnapshotReader) error { return nil }
 
 func TestAFailedMemberEndsRunAndFreesEverything(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	c := onLoopback(t, "--drain=1h")
 	for range 2 { // the second time on the same ports and directory

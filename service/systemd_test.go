@@ -12,10 +12,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // TestSystemd speaks the service manager's side of sd_notify(3).
 func TestSystemd(t *testing.T) {
+	slow.Test(t)
 	dir, err := os.MkdirTemp("", "sd") // the path of a socket is short
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
@@ -38,6 +39,7 @@ func collectLarge(t *testing.T, continues bool, somebody func(file string)) (ste
 }
 
 func TestOnlyTheStreamIsFreedInSteps(t *testing.T) {
+	slow.Test(t)
 	name := filepath.Join(t.TempDir(), "probe")
 	probe, err := vfs.OS().Create(name)
 	require.NoError(t, err)
@@ -51,6 +53,7 @@ func TestOnlyTheStreamIsFreedInSteps(t *testing.T) {
 }
 
 func TestFileThatAnotherCanReadIsNeverShortened(t *testing.T) {
+	slow.Test(t)
 	named := filepath.Join(t.TempDir(), "link")
 	require.Zero(t, collectLarge(t, true, func(file string) {
 		require.NoError(t, os.Link(file, named))

@@ -117,6 +117,7 @@ func TestResume(t *testing.T) {
 // TestUnchangedFiles: content that the previous snapshot or an abandoned install has is not
 // requested again, with hard links and without.
 func TestUnchangedFiles(t *testing.T) {
+	slow.Test(t)
 	for _, link := range []bool{true, false} {
 		var files vfs.FS = mem(1)
 		if !link {

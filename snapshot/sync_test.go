@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -57,6 +58,7 @@ func TestFailedSyncOfLinkedFile(t *testing.T) {
 // ends or the disk refuses to remove them. The next install reuses them, and what it publishes is
 // durable.
 func TestFailedSyncOfInstall(t *testing.T) {
+	slow.Test(t)
 	l := newLife(t)
 	for _, killed := range []bool{true, false} {
 		for _, op := range []vfs.Op{vfs.OpSync, vfs.OpSyncData} {

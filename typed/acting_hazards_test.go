@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -87,6 +88,7 @@ func TestAlarmAtATimeThatOverflowsNanoseconds(t *testing.T) {
 
 // So it is with many leases: the next one has ended before the command for the last has returned.
 func TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		n, rings := startTicker(t, time.Now(), 0)
 		time.Sleep(time.Second)

@@ -12,12 +12,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
 // The log is compared with a list of all events, under appends, receipts and waiting readers.
 func TestLogAndItsReadersAgreeWithAList(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		text := func(most int) string {

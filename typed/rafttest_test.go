@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -82,11 +83,13 @@ func oneHolder() rafttest.Model {
 }
 
 func TestSimulate(t *testing.T) {
+	slow.Test(t)
 	rafttest.Simulate(t, 3, locks.NewMachine, rafttest.WithCommands(anyLockCommand),
 		rafttest.WithModel(oneHolder), rafttest.WithSessions())
 }
 
 func TestChaosRepeatsWhatDoHasApplied(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, locks.NewMachine, quiet)
 		must(acquire.Do(t.Context(), g.Node("n1"), Request{"a", "ann", time.Second}, typed.Key("k")))

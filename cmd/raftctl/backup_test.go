@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // pipeIn makes a short text the standard input.
@@ -26,6 +28,7 @@ func pipeIn(t *testing.T, text []byte) {
 }
 
 func TestBackupsThroughPipesAndGzip(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	g := newGroup(t, "n1")
 	g.apply("n1", "a")

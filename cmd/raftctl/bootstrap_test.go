@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -47,6 +48,7 @@ func awaitMembers(t *testing.T, want string) {
 }
 
 func TestBootstrap(t *testing.T) {
+	slow.Test(t)
 	network := transport.NewNetwork(1)
 	first := launchPilot(t, network, "n1")
 	t.Setenv(addrVariable, first)

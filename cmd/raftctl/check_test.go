@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -30,6 +31,7 @@ func (g *gated) Apply(e raft.Entry) any {
 }
 
 func TestCheckWhileAMemberReplays(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "a", "wait", "b")
 	members := func(flags ...string) []string {
@@ -57,6 +59,7 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 }
 
 func TestCheckNeedsNewsOfMembersThatWereNotAsked(t *testing.T) {
+	slow.Test(t)
 	check := func(code int, heard func() time.Duration) string {
 		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"id": "n1", "role": "leader", "leader": "n1",

@@ -156,6 +156,7 @@ func TestBrokenGroupsHoldUpNoBackupAndAreRestored(t *testing.T) {
 }
 
 func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1", "n2")
 		want := s.fill("a", "b")
@@ -218,6 +219,7 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 }
 
 func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := virtualSite(t, "shop", 1, "n1")
 		s.fill("a", "b")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -72,6 +73,7 @@ func TestLookAtADirectory(t *testing.T) {
 }
 
 func TestDamageIsExplained(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1")
 	dir, backup := g.dir("n1"), filepath.Join(t.TempDir(), "backup")
 	g.apply("n1", "first")
@@ -107,6 +109,7 @@ func TestDamageIsExplained(t *testing.T) {
 // A backup knows its cluster. While the old group runs, another one can be made of the backup at
 // other addresses: neither notices the other, even if the members have the same ids.
 func TestTryABackup(t *testing.T) {
+	slow.Test(t)
 	inBank := func(o *node.Options) { o.Cluster, o.Group = "bank", "accounts" }
 	old := newGroupWith(t, inBank, "n1", "n2")
 	old.apply("n1", "a")
@@ -139,6 +142,7 @@ func TestTryABackup(t *testing.T) {
 
 // A machine that loses power may leave the last write incomplete. That is no damage.
 func TestIncompleteLastWrite(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1")
 	g.apply("n1", "first", "second")
 	dir := filepath.Join(t.TempDir(), "n1")
@@ -151,6 +155,7 @@ func TestIncompleteLastWrite(t *testing.T) {
 
 // A member starts in spite of damage to what its snapshot covers, and it can be recovered.
 func TestCoveredDamage(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "first")
 	g.apply("n1", slices.Repeat([]string{strings.Repeat("x", 100<<10)}, 11)...) // a second file begins
@@ -169,6 +174,7 @@ func TestCoveredDamage(t *testing.T) {
 }
 
 func TestRecoverALostQuorum(t *testing.T) {
+	slow.Test(t)
 	all := []raft.PeerID{"n1", "n2", "n3", "n4", "n5"}
 	g := newGroup(t, all...)
 	g.apply("n1", "a")

@@ -16,10 +16,12 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/hosttest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestBackupPassesOverDeletedGroups(t *testing.T) {
+	slow.Test(t)
 	c := hosttest.New(t, "n1", "n2", "n3")
 	c.Found("before", "n1", "n2", "n3")
 	c.Found("during", "n1")

@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -215,6 +216,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 }
 
 func TestRecoverHosts(t *testing.T) {
+	slow.Test(t)
 	t.Setenv(addrVariable, "")
 	bubble.Test(t, func(t *testing.T) {
 		all := []raft.PeerID{"n1", "n2", "n3", "n4", "n5"}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -218,6 +219,7 @@ func TestBrokenBackupLeavesNoFile(t *testing.T) {
 }
 
 func TestTopSaysWhyNobodyLeads(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "a")
 	g.stop("n2")
@@ -235,6 +237,7 @@ func TestTopSaysWhyNobodyLeads(t *testing.T) {
 }
 
 func TestMembersNamesTheVoterThatMayLead(t *testing.T) {
+	slow.Test(t)
 	g := newGroupWith(t, func(o *node.Options) {
 		o.Peers = slices.Clone(o.Peers)
 		o.Peers[1].Priority, o.Peers[2].Priority = raft.NeverLeader, raft.NeverLeader

@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n3", "a")
 	g.stop("n3")
@@ -30,6 +32,7 @@ func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
 }
 
 func TestRecoveryChoosesALearner(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "a")
@@ -50,6 +53,7 @@ func TestRecoveryChoosesALearner(t *testing.T) {
 }
 
 func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "a")

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 const (
@@ -160,6 +161,7 @@ func TestFrozenMembers(t *testing.T) {
 }
 
 func TestTimeoutEndsAStalledBackup(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("timeout") != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestMisspelledSubcommands(t *testing.T) {
@@ -33,6 +34,7 @@ func TestEmptyVariablesAreRefused(t *testing.T) {
 }
 
 func TestChangesAsTyped(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1")
 	t.Setenv(addrVariable, g.urls["n1"])
 	g.start("n2")

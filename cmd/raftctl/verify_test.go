@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -15,6 +16,7 @@ type digestedText struct{ *text }
 func (d digestedText) Digest() (fsm.Saver, error) { return d.Snapshot() }
 
 func TestVerifyNamesTheOddMember(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroupWith(t, func(o *node.Options) {
 		state := o.StateMachine.(*text)
@@ -48,6 +50,7 @@ func TestVerifyNamesTheOddMember(t *testing.T) {
 }
 
 func TestVerifyNeedsDigests(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, "n1")
 	require.Contains(t, ctl(t, exitFailed, "verify", "-a", g.urls["n1"]), "fsm.Digester")

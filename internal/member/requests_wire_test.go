@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -149,6 +150,7 @@ func allocated(f func()) uint64 {
 // body of the largest size that claims no more than it has takes up to 16 MiB for a moment, one
 // that claims more next to nothing.
 func TestHostileAdminBodies(t *testing.T) {
+	slow.Test(t)
 	for name, body := range hostileBodies(t) {
 		limit := uint64(1 << 20)
 		if strings.HasPrefix(name, "many") {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // Heartbeats arrive everywhere, and entries nowhere. The verdict turns red although nobody writes,
@@ -28,6 +29,7 @@ func TestScenarioNoStreamForEntries(t *testing.T) {
 
 // Each lasting fault of a follower costs one of two spare voters, and is blamed on it alone (I50).
 func TestScenarioVerdictNamesTheFault(t *testing.T) {
+	slow.Test(t)
 	kill := func(c *Cluster, from, to *member, in lane) {
 		c.links[from.Index*len(c.members)+to.Index].dead[in] = true
 	}

@@ -291,6 +291,7 @@ func TestScenarioChurn(t *testing.T) {
 
 // A member is cut off and returns again and again, and its connections break each time (I34).
 func TestScenarioFlappingMember(t *testing.T) {
+	slow.Test(t)
 	quietly(t, 5, func(c *Cluster, l *member) {
 		f := c.but(l)[1].Index
 		for n := range 60 {

@@ -63,6 +63,7 @@ func TestScenarioElectionSoonAfterAPartition(t *testing.T) {
 
 // The caller of a restore gives up after any chunk. I36 compares what it is told with what happens.
 func TestScenarioRestoreEndsAtEveryChunk(t *testing.T) {
+	slow.Test(t)
 	for n, over := uint32(0), false; !over; n++ {
 		play(t, 3, func(c *Cluster) {
 			c.swarm.Limits.MaxCommandBytes = 80

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // The state machine of a follower hangs while its group goes on writing.
 func TestScenarioHostsBoundAHungStateMachine(t *testing.T) {
+	slow.Test(t)
 	const bound, command = 512 << 10, 4000
 	w := calmHosts(2)
 	limits := &w.Groups[0].Limits

@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -38,6 +39,7 @@ func electsAtMost(t *testing.T, w *swarm.Swarm, terms raft.Term, script func(*Cl
 
 // A machine that dies without closing its connections is replaced after a few heartbeats (I33).
 func TestScenarioSilentFailover(t *testing.T) {
+	slow.Test(t)
 	for _, members := range []int{3, 5} {
 		var took []time.Duration
 		for seed := uint64(0); seed < 100; seed += 4 { // the seed is also the phase of the heartbeats
@@ -70,6 +72,7 @@ func TestScenarioFrozenLeader(t *testing.T) {
 
 // Whoever leads pauses again and again. The followers learn from their false alarm (I34).
 func TestScenarioLeadersPause(t *testing.T) {
+	slow.Test(t)
 	electsAtMost(t, defaultTimes(5), 1, func(c *Cluster, _ *member) {
 		for range 20 {
 			c.leader().pause(500 * time.Millisecond)

@@ -341,6 +341,7 @@ func TestScenarioSnapshotOfALaterTerm(t *testing.T) {
 
 // Covered entries are kept for slow members, up to a limit in bytes.
 func TestScenarioTrailingBytes(t *testing.T) {
+	slow.Test(t)
 	swarm := calm(3)
 	swarm.ValueBytes, swarm.SegmentBytes = 4000, 64<<10
 	swarm.Limits.TrailingEntries, swarm.Limits.TrailingBytes = 1<<20, 300<<10

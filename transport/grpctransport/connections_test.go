@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -82,6 +83,7 @@ func TestHealthWatchMayLastForever(t *testing.T) {
 
 // TestUnreadReplies count as served until their connection is closed.
 func TestUnreadReplies(t *testing.T) {
+	slow.Test(t)
 	b := openWith(t, func(o *options) { o.shared.Times.Call = 300 * time.Millisecond })
 	meshtest.Serving(t, b, meshtest.ChunkOf(1<<20))
 	a := open(t, local, WithCluster("c"))

@@ -66,6 +66,7 @@ func TestOverSockets(t *testing.T) {
 }
 
 func TestWaitingRequestsLeaveTheTransportToTheMembers(t *testing.T) {
+	slow.Test(t)
 	onSockets(t, func(t *testing.T, ca *tls.Certificate, start starter) {
 		a, b := start("A", ca, "raft://c/A"), start("B", ca, "raft://c/B")
 		meshtest.Serving(t, b.opts.Transport, meshtest.ChunkOf(1))

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -351,6 +352,7 @@ func TestBusyTransportAndIdleLinks(t *testing.T) {
 }
 
 func TestServedAtMostOnce(t *testing.T) {
+	slow.Test(t)
 	inPair(t, func(t *testing.T, net *transport.Network, a, b *process) {
 		var served [2000]atomic.Int32
 		b.Handle("count", Service{Serve: func(_ context.Context, _ raft.PeerID, body []byte) ([]byte,

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -90,6 +91,7 @@ func counting(served *atomic.Int32) Service {
 }
 
 func TestRepeatedBatchesAreTakenOnce(t *testing.T) {
+	slow.Test(t)
 	inPair(t, func(t *testing.T, net *transport.Network, _, _ *process) {
 		var late sync.WaitGroup
 		repeat := func(send func() ([]byte, error), _ batch) ([]byte, error) {

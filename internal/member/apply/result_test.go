@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -121,6 +122,7 @@ func TestOtherResultsAreEqualOrLost(t *testing.T) {
 }
 
 func TestHugeResultsAreLost(t *testing.T) {
+	slow.Test(t)
 	deep, doubling := &folder{}, &folder{}
 	for range maxResultDepth {
 		deep = &folder{Parent: deep}

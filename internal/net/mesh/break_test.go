@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -57,6 +58,7 @@ func (h *ordered) StreamBroken(raft.PeerID) { h.breaks <- len(h.Messages()) }
 
 // TestNoMessageArrivesAfterTheBreak: a peer sends as fast as it can, and closes.
 func TestNoMessageArrivesAfterTheBreak(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		h := &ordered{breaks: make(chan int, 10)}

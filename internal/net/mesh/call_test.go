@@ -13,11 +13,13 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
 func TestControlDoesNotWaitBehindCalls(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		a, b := via.open(t, local, mesh.WithCluster("c")), via.open(t, local)
 		h := &slowHandler{rounds: make(chan uint64, 1)}
@@ -82,6 +84,7 @@ func TestCallIsBounded(t *testing.T) {
 }
 
 func TestCallToADeadPeerFailsFast(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var off atomic.Bool
 		dial := mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
@@ -202,6 +205,7 @@ func TestCallChecksCertificates(t *testing.T) {
 }
 
 func TestARestartedPeerIsReachedAtOnce(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		never := func(o *mesh.Options) {
 			o.Times.BackoffMin, o.Times.BackoffMax = time.Hour,

@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -111,6 +112,7 @@ func TestLongCertificatesRotate(t *testing.T) {
 
 // TestRootsChange goes from one authority to another without a restart.
 func TestRootsChange(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		before, after := meshtest.NewAuthority(t), meshtest.NewAuthority(t)
 		var step atomic.Int32

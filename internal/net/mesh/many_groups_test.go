@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -21,6 +22,7 @@ func memberOf(group int, id raft.PeerID) transport.Member {
 }
 
 func TestARoundOfTenThousandGroupsArrives(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, time.Millisecond, func(t *testing.T, w *wan) {
 		a, b, in := w.open("A"), w.open("B"), new(meshtest.Inbox)
 		var round []raft.Message

@@ -10,9 +10,11 @@ import (
 
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var logs meshtest.Log
 		b := via.open(t, local, mesh.WithLogger(logs.Logger()))
@@ -36,6 +38,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 }
 
 func TestOneWrongByteIsEnough(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		b := via.open(t, local)
 		meshtest.Says(t, b.Addr(), []byte("?"))
@@ -45,6 +48,7 @@ func TestOneWrongByteIsEnough(t *testing.T) {
 
 // Whoever looks whether the port is open, or goes away in mid-sentence, has sent nothing bad.
 func TestProbesAreNotBadConnections(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		for name, opts := range map[string][]mesh.Option{
 			"plain": nil, "TLS": {mesh.WithTLS(meshtest.TLS(t, "c", "B").Both())},

@@ -70,6 +70,7 @@ func TestLongReconnectsSoonAfterThePeerIsBack(t *testing.T) {
 }
 
 func TestAnotherClusterIsRefused(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var dialing, listening meshtest.Log
 		a, b := via.open(t, local, mesh.WithCluster("c"), mesh.WithLogger(dialing.Logger())),
@@ -191,6 +192,7 @@ func blackHole(t *testing.T) string {
 }
 
 func TestSendNeverBlocks(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		a := via.openWith(t, func(o *mesh.Options) { o.Times.Connect = 200 * time.Millisecond },
 			mesh.WithCluster("c"))
@@ -230,6 +232,7 @@ func (c frozen) Write(b []byte) (int, error) {
 }
 
 func TestHalfOpenConnectionsAreClosed(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		var off atomic.Bool
 		shorter := func(o *mesh.Options) {
@@ -270,6 +273,7 @@ func TestHalfOpenConnectionsAreClosed(t *testing.T) {
 }
 
 func TestIdleStreamsAreClosed(t *testing.T) {
+	slow.Test(t)
 	onBoth(t, func(t *testing.T, via carrier) {
 		a := via.openWith(t, func(o *mesh.Options) {
 			o.Times.Ping, o.Times.Idle = 10*time.Millisecond, 50*time.Millisecond

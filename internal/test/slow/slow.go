@@ -1,4 +1,4 @@
-// Package slow keeps tests that compute for a second or so out of a plain "go test ./...".
+// Package slow keeps tests that take more than a quarter of a second out of "go test ./...".
 //
 // They belong to the long tests, but are short enough for the race detector, and keep their names.
 package slow

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // amount comes back from zero with a pointer, like a decimal. It can't read 13 back.
@@ -162,6 +164,7 @@ func appended(t *testing.T, typ *Type, v any, z Zeros) []byte {
 }
 
 func TestADraftHasTheBytesOfTheValueAsItWas(t *testing.T) {
+	slow.Test(t)
 	typ, holes := stateFor[drafted](t), 0
 	outline := NewOutline([]Named{{Type: typ, GoType: reflect.TypeFor[drafted]()}})
 	for seed := range uint64(9) {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // outlinedBytes encodes itself, and accepts any bytes.
@@ -110,6 +112,7 @@ func outlineOf(t require.TestingT, goType reflect.Type) (*Type, *Outline) {
 }
 
 func TestOutlineAcceptsExactlyWhatIsDecoded(t *testing.T) {
+	slow.Test(t)
 	accepted, refused := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		for range 10 {
