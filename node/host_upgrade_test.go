@@ -16,7 +16,8 @@ func TestABrokenGroupHoldsUpNoUpgrade(t *testing.T) {
 	slow.Test(t)
 	for name, broken := range map[string][]raft.PeerID{
 		"it has a leader": {"a", "b", "d"},
-		"it has none, and no other group reaches that process": {"a", "e"},
+		"it has none, and no other group reaches that process":  {"a", "e"},
+		"it has none, and the two processes have not met since": {"b", "e"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *hosts.Fleet) {
@@ -32,8 +33,13 @@ func TestABrokenGroupHoldsUpNoUpgrade(t *testing.T) {
 				time.Sleep(5 * time.Second)
 
 				version = 2
+				if broken[0] == "b" { // so e sends no heartbeats to the next run of b
+					f.Stop("e")
+				}
 				for _, id := range all {
-					f.Stop(id)
+					if id != "e" || broken[0] != "b" {
+						f.Stop(id)
+					}
 					p := f.Open(id)
 					for g := range p.Stored() {
 						if g != "broken" || id != broken[len(broken)-1] { // that replica can't start
@@ -45,7 +51,7 @@ func TestABrokenGroupHoldsUpNoUpgrade(t *testing.T) {
 				}
 				time.Sleep(15 * time.Second)
 				for g, want := range map[raft.GroupID]uint32{"broken": 1, "near": 2, "far": 2} {
-					require.Equal(t, want, f.Member("a", g).Status().Configuration.Version, g)
+					require.Equal(t, want, f.Member(broken[0], g).Status().Configuration.Version, g)
 				}
 			})
 		})

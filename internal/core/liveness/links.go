@@ -53,6 +53,17 @@ func (l *Links) Close() {
 // their member in this process then look for it.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
+// Greet sends Host heartbeats to a peer that has sent none, so that the link comes up if it runs.
+// The caller knows that the peer can decode them.
+func (l *Links) Greet(peer raft.Peer) {
+	t := l.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.ensurePeer(peer.ID); !p.isHost {
+		p.isHost, p.addr, p.unwatchedAt = true, peer.Addr, t.now
+	}
+}
+
 // Self returns the state of the member's own process.
 func (l *Links) Self() *Self { return l.table.Self() }
 

@@ -103,6 +103,10 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
 	for _, p := range conf.Members() {
+		// Otherwise only a leader introduces two Hosts. In a group with a life, all can decode that.
+		if broken && r.links != nil && p.ID != o.ID && conf.Life != 0 {
+			r.links.Greet(p)
+		}
 		switch {
 		case p.ID == o.ID, broken && r.links != nil && r.links.To(p.ID).Up:
 		case conf.Description(p.ID).Version < o.Version:
