@@ -43,7 +43,7 @@ const (
 )
 
 func (h *handler) readyz(w http.ResponseWriter, r *http.Request) {
-	h.judge(w, h.isReady(r.Context()))
+	h.judge(w, h.isReady(r.Context(), r.URL.Query().Get("witness") == "true"))
 }
 
 func (h *handler) serviceReady() error {
@@ -55,7 +55,8 @@ func (h *handler) serviceReady() error {
 	return nil
 }
 
-func (h *handler) isReady(ctx context.Context) error {
+// isReady returns nil if the member can serve clients, or is a current witness and that will do.
+func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	if err := h.serviceReady(); err != nil {
 		return err
 	}
@@ -71,8 +72,32 @@ func (h *handler) isReady(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
+	if orWitness && s.Configuration.IsWitness(s.ID) {
+		return h.isCurrentWitness(ctx, &s)
+	}
 	_, err := h.node.Read(ctx, node.MaxStale(readyLag))
 	return err
+}
+
+// isCurrentWitness returns nil if a witness has its vote, and the entries that were committed when
+// it last heard the leader. It can't make a read to find out.
+func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
+	switch {
+	case s.Role == node.Leader:
+		return errors.New("the witness leads until a full voter is up to date")
+	case time.Since(s.LeaderContact) > readyLag:
+		return raft.ErrNoLeader
+	case slices.Contains(s.NoVote, s.ID):
+		return errors.New("the witness has lost its log, and has no vote until it is up to date")
+	}
+	for h.node.Status().Commit < s.LeaderCommit {
+		select {
+		case <-time.After(readyTime / 50):
+		case <-ctx.Done():
+			return errors.New("the witness has not caught up yet")
+		}
+	}
+	return nil
 }
 
 func (h *handler) status(w http.ResponseWriter, r *http.Request) {

@@ -215,12 +215,13 @@ func (p *Pilot) Doing() string {
 	if doing.configuration != 0 && doing.configuration != p.node.Status().Configuration.Index {
 		return outside // the members have changed, and the next round decides anew
 	}
-	return cmp.Or(doing.text, outside)
+	return cmp.Or(doing.text+doing.failure, outside)
 }
 
 // activity is what the leader's autopilot has decided in its last round.
 type activity struct {
-	text string
+	text    string
+	failure string // of the change that the text names, with a separator
 	// configuration is the index of the configuration that the text is about. It is 0 while the
 	// autopilot's own change is in progress.
 	configuration raft.Index
@@ -298,7 +299,8 @@ func (p *Pilot) steer(ctx context.Context) {
 	step := p.policy.Plan(&g)
 	text := step.String()
 	news := p.doing.Swap(&activity{text: text}).text != text
-	defer p.doing.Store(&activity{text, look.Configuration.Index})
+	done := &activity{text: text, configuration: look.Configuration.Index}
+	defer p.doing.Store(done)
 	if news && text != "" {
 		p.log.Info("autopilot: " + text)
 	}
@@ -306,6 +308,9 @@ func (p *Pilot) steer(ctx context.Context) {
 		return
 	}
 	err := p.change(ctx, step, look.Configuration.Index)
+	if err != nil {
+		done.failure = "; that has failed: " + err.Error()
+	}
 	if err != nil && news && !errors.Is(err, context.Canceled) {
 		p.log.Warn("autopilot: a change has failed, and is tried again if it is still needed",
 			"change", text, "error", err)
@@ -322,8 +327,11 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeouts*p.timeout)
-	defer cancel()
+	if len(step.AddVoter) == 0 { // else the member gives up when the newcomer makes no progress
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, changeTimeouts*p.timeout)
+		defer cancel()
+	}
 	_, err := p.node.ChangePeers(ctx, append(changes(step), node.IfIndex(index))...)
 	return err
 }
@@ -348,6 +356,9 @@ func (p *Pilot) look() policy.Look {
 func changes(s policy.Step) (list []node.Change) {
 	for _, p := range s.Add {
 		list = append(list, node.AddLearner(p))
+	}
+	for _, p := range s.AddVoter {
+		list = append(list, node.Add(p))
 	}
 	for _, p := range s.Move {
 		list = append(list, node.SetAddr(p.ID, p.Addr))

@@ -45,6 +45,8 @@ type site struct {
 	hosts    atomic.Pointer[[]string] // see useName
 	pilots   [10]*autopilot.Pilot
 	ports    [10]transport.Transport
+
+	witnesses string // their ids
 }
 
 func inSite(t *testing.T, f func(*site)) {
@@ -92,6 +94,7 @@ func (s *site) member(id rune) node.Options {
 	}
 	o.ID, o.Dir, o.Transport = raft.PeerID(name), filepath.Join(s.dir, name), s.ports[id-'0']
 	o.StateMachine, o.Labels = stateless{}, map[string]string{autopilot.RankLabel: name}
+	o.Witness = strings.ContainsRune(s.witnesses, id)
 	o.HeartbeatInterval, o.Logger = time.Second/3, slog.New(slog.NewTextHandler(s.Output(), nil))
 	return o
 }

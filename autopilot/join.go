@@ -106,8 +106,12 @@ func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, er
 // listen makes the agent, and has it answer requests.
 func (j *joiner) listen(r discovery.Record) (err error) {
 	m := &j.member
+	self := raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}
+	if m.Witness {
+		self.Priority = raft.Witness
+	}
 	j.agent, err = discovery.New(discovery.Options{
-		Self: raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}, Expect: j.o.Expect,
+		Self: self, Expect: j.o.Expect,
 		Terms:     raft.Checksum(fmt.Appendf(nil, "%s%s", j.o.Seeds, j.o.SeedName)),
 		Unanimous: j.o.SeedName != "", Manual: m.Bootstrap == node.BootstrapNever, Random: rand.Uint64(),
 		Save: func(r discovery.Record) error { return saveRecord(m.Dir, r) },
@@ -305,6 +309,10 @@ func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (disco
 		Cluster: j.member.Cluster, Group: j.group(), From: c.ID, Kind: transport.JoinRequest,
 		Body: discovery.Encode(c),
 	})
+	if discovery.KnowsNoWitness(err) {
+		err = fmt.Errorf("%s runs an earlier release, which knows no witnesses: upgrade it: %w",
+			addr, err)
+	}
 	if err != nil {
 		return discovery.Card{}, err
 	}

@@ -50,7 +50,7 @@ type Options struct {
 	Admit func(Applicant) error
 
 	// Voters is how many voters the group should have, an odd number up to 15. The other members are
-	// learners. Default 3.
+	// learners. One of the voters may be a witness, see node.Options.Witness. Default 3.
 	Voters int
 	// StableAfter is how long a learner must have been healthy to be promoted. Default: ten election
 	// timeouts.
@@ -107,6 +107,8 @@ func (o *Options) validate(member *node.Options) error {
 	refuse(o.Expect < 0 || o.Expect > o.Voters, "Expect is %d; use a number from 0 to Voters (%d)",
 		o.Expect, o.Voters)
 	refuse(o.StableAfter < 0 || o.DeadAfter < 0, "StableAfter and DeadAfter must not be negative")
+	refuse(member.Witness && o.Voters < 3,
+		"Voters is %d, but a witness needs two full voters beside it", o.Voters)
 	_, err := strconv.ParseInt(cmp.Or(member.Labels[RankLabel], "0"), 10, 32)
 	refuse(err != nil, "the label %q must be an integer: %v", RankLabel, err)
 	if !o.joins() {

@@ -29,8 +29,8 @@ const never = 100 * 365 * 24 * time.Hour
 // RunCluster allows only on loopback.
 //
 // The options in Config.Node that are about a group, such as Snapshot, apply to every group. Group,
-// Peers, Learners, Store and Snapshots must not be set. The functions in adjust may change what
-// RunCluster has made of the Config, for instance to raise MaxGroups.
+// Peers, Learners, Store, Snapshots and Witness must not be set. The functions in adjust may
+// change what RunCluster has made of the Config, for instance to raise MaxGroups.
 func RunCluster[S any](
 	ctx context.Context, config *Config, app *typed.App[S],
 	routes func(*cluster.Cluster, *http.ServeMux),
@@ -59,6 +59,10 @@ func RunCluster[S any](
 
 func (c *Config) checkCluster() error {
 	n := &c.Node
+	if n.Witness {
+		return errors.New("service: a cluster can't have a witness, only a service with one group can: " +
+			"start this process without --witness")
+	}
 	if n.Group != "" || len(n.Peers)+len(n.Learners) > 0 || n.Store != nil || n.Snapshots != nil {
 		return errors.New("service: a cluster chooses its groups, their members and their stores: " +
 			"leave Group, Peers, Learners, Store and Snapshots of Config.Node unset")

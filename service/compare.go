@@ -17,7 +17,7 @@ type comparer interface{ CompareAfterChanges(about time.Duration) }
 
 // compareByDefault sees to the comparisons of a member, unless they were set or turned off.
 func (c *Config) compareByDefault(o *node.Options) {
-	if o.VerifyInterval != 0 || c.neverVerify {
+	if o.VerifyInterval != 0 || c.neverVerify || o.Witness {
 		return
 	}
 	if m := bridge.Find[comparer](o.StateMachine); m != nil {

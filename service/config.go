@@ -92,15 +92,18 @@ type Config struct {
 	//
 	// If VerifyInterval is 0, members compare a typed state about an hour after it has changed,
 	// unless that would hold up commands for more than 50 ms. A negative one turns that off.
+	//
+	// With Node.Witness, the process has no state and none of the program's routes; see [Run].
 	Node node.Options
 	// Autopilot is used if it has seeds. The default of Node.Bootstrap is then [node.BootstrapNever]:
 	// the machines wait until an operator runs "raftctl bootstrap".
 	Autopilot autopilot.Options
 
-	holdVersion *uint32 // the highest Node.Version; nil: no limit
-	neverVerify bool    // not by default either
-	environment error   // what Flags could not read
-	commandLine *commandLine
+	holdVersion  *uint32 // the highest Node.Version; nil: no limit
+	witnessLimit int64   // Node.Snapshot.CatchUpBytes, only for a witness; 0: not set
+	neverVerify  bool    // not by default either
+	environment  error   // what Flags could not read
+	commandLine  *commandLine
 }
 
 // ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. The options

@@ -17,7 +17,8 @@ func ExitCode(err error) int {
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, new(bridge.WrongSetting)), errors.Is(err, raft.ErrWrongCluster):
+	case errors.As(err, new(bridge.WrongSetting)), errors.Is(err, raft.ErrWrongCluster),
+		errors.Is(err, raft.ErrBadConfiguration):
 		return exitConfig
 	}
 	return 1

@@ -31,6 +31,8 @@ import (
 //	--seeds               the --addr of the first machines, with commas; otherwise a group of one
 //	--seed-name           instead of --seeds, a name:port that resolves to all machines
 //	--voters              how many members vote; default 3
+//	--witness             vote and keep the log, but hold no state and serve no clients
+//	--witness-limit       how much log a witness keeps for a voter that is down; default 4GiB
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never
 //	--label               key=value about this member, such as zone=a; may be repeated, or a list
 //	--election-timeout    default 1s
@@ -128,6 +130,10 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 	f.StringVar(&a.SeedName, "seed-name", a.SeedName,
 		"instead of --seeds: a `name:port` that resolves to all machines")
 	f.IntVar(&a.Voters, "voters", cmp.Or(a.Voters, 3), "`number` of voters; the others are learners")
+	f.BoolVar(&n.Witness, "witness", n.Witness,
+		"vote and keep the log, but hold no state and serve no clients")
+	f.Func("witness-limit", "`size` of the log that a witness keeps for a voter that is down, before "+
+		"writes stop; 0: any (default 4GiB)", c.setWitnessLimit)
 	f.DurationVar(&a.DeadAfter, "dead-after", cmp.Or(a.DeadAfter, 10*time.Minute),
 		"`time` after which a silent member is replaced; 0: never")
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
@@ -180,6 +186,14 @@ func (c *Config) setBodyLimit(text string) error {
 	size, err := parseSize(text)
 	if err == nil {
 		c.RequestBodyLimit = cmp.Or(size, -1)
+	}
+	return err
+}
+
+func (c *Config) setWitnessLimit(text string) error {
+	size, err := parseSize(text)
+	if err == nil {
+		c.witnessLimit = cmp.Or(size, -1)
 	}
 	return err
 }

@@ -60,6 +60,10 @@ func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
 	if is, _ := truthOf(os.Getenv(statefulSetVariable)); !is {
 		return nil, nil, nil
 	}
+	if c.Node.Witness { // all pods have the same settings, and must become ready
+		return nil, nil, fmt.Errorf("service: a pod of the chart can't be a witness: run the witness "+
+			"outside the StatefulSet, without %s", statefulSetVariable)
+	}
 	host, _, _ := net.SplitHostPort(c.addr())
 	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"),
 		os.Getenv("KUBERNETES_SERVICE_PORT"))

@@ -119,6 +119,8 @@ func classify(err error) (status int, changed, next string) {
 	switch {
 	case isOwn:
 		return own.status, "", ""
+	case errors.Is(err, errWitness):
+		return http.StatusServiceUnavailable, "no", "repeat the request on another member"
 	case errors.Is(err, typed.ErrCursor):
 		return http.StatusGone, "no", "read the state again, and follow from its cursor"
 	case errors.Is(err, typed.ErrRefused):

@@ -36,11 +36,18 @@ import (
 // With seeds, the member has an autopilot: on its first start it joins the group, or waits for
 // "raftctl bootstrap". Without seeds it is a group of one, which Run allows only on loopback. A
 // program that sets Node.Peers or Node.Bootstrap instead of seeds manages the members itself.
+//
+// With --witness or Node.Witness, the member votes and keeps the log, but has no state. Run does
+// not call routes then. Their requests get the status 503, and so does /raft/readyz; to wait for a
+// witness, ask /raft/readyz?witness=true. Node.Peers must give it the priority [raft.Witness].
 func Run[S any](
 	ctx context.Context, c *Config, app *typed.App[S], routes func(*node.Node, *http.ServeMux),
 ) error {
 	own := *c
 	own.Node.Version = app.Version()
+	if own.Node.Witness {
+		return RunMachine(ctx, &own, nil, routes)
+	}
 	return RunMachine(ctx, &own, app.NewMachine(), routes)
 }
 
@@ -131,7 +138,9 @@ func (r *running) serve(
 		return errors.Join(err, stop(r.stop))
 	}
 	mux := http.NewServeMux()
-	routes(b, mux)
+	if !s.config.Node.Witness { // the function may also start work that needs the state
+		routes(b, mux)
+	}
 	if pod == nil {
 		return s.serve(ctx, b, mux, func() error { return stop(r.stop) })
 	}
@@ -170,6 +179,9 @@ func (c *Config) complete() error {
 	if n.VerifyInterval < 0 {
 		n.VerifyInterval, c.neverVerify = 0, true
 	}
+	if n.Witness {
+		n.Snapshot.CatchUpBytes = cmp.Or(c.witnessLimit, n.Snapshot.CatchUpBytes)
+	}
 	if n.Transport != nil {
 		c.Addr = n.Transport.Addr()
 	}
@@ -182,7 +194,10 @@ func (c *Config) complete() error {
 	if n.Transport == nil {
 		errs = append(errs, c.checkRaft())
 	}
-	if c.isAlone() {
+	if c.isAlone() && n.Witness {
+		errs = append(errs, errors.New("service: a witness can't be a group of one: give it the --seeds "+
+			"of the full members, an --id and a --dir"))
+	} else if c.isAlone() {
 		n.ID, n.Dir = cmp.Or(n.ID, "n1"), cmp.Or(n.Dir, filepath.Join("data", n.Cluster))
 		if far := beyondLoopback(c.Addr, c.Listen); far != "" {
 			errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and there are no seeds, so "+

@@ -32,6 +32,7 @@ const (
 var (
 	errStarting = errors.New("the member does not run yet")
 	errDraining = errors.New("the process is shutting down")
+	errWitness  = errors.New("this member is a witness, which has no state and serves no clients")
 )
 
 // Backend is what a [Server] serves, such as a *node.Node or a *node.Host.
@@ -184,6 +185,11 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serveRoutes(w *response, r *http.Request) {
+	if s.config.Node.Witness {
+		w.Header().Set("Connection", "close") // so that a balancer of connections chooses anew
+		fail(w, errWitness)
+		return
+	}
 	h := s.routes.Load()
 	if h == nil {
 		fail(w, errStarting)

@@ -48,7 +48,7 @@ func (n notifier) run(ctx context.Context, s *Server) {
 		state := "READY=1\nSTATUS=ready"
 		if s.draining.Load() {
 			state = "STOPPING=1\nSTATUS=shutting down"
-		} else if p := s.probe(ctx, "/readyz"); !p.OK {
+		} else if p := s.probe(ctx, "/readyz?witness=true"); !p.OK {
 			state = "STATUS=not ready: " + strings.ReplaceAll(p.Error, "\n", "; ")
 		}
 		if state != last && n.send(state) == nil {

@@ -164,6 +164,10 @@ func (m *method) machineOf(n *node.Node) (local, error) {
 	if l := localOf(n.StateMachine()); l != nil && l.registry() == m.app {
 		return l, nil
 	}
+	if n.StateMachine() == nil {
+		return nil, fmt.Errorf("%w: this member is a witness, which has no state; call a full member",
+			raft.ErrNotLeader)
+	}
 	return nil, fmt.Errorf("the member's state machine, a %T, is not from NewMachine of this App",
 		n.StateMachine())
 }

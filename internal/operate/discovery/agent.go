@@ -35,9 +35,9 @@ const maxCallers = 64
 
 // Options configure an agent.
 type Options struct {
-	Self   raft.Peer
-	Expect int    // how many found the group; 0: this machine has no part in a founding
-	Terms  uint32 // a checksum of the settings on which the quorum rests
+	Self   raft.Peer // a witness has the priority [raft.Witness]
+	Expect int       // how many found the group; 0: this machine has no part in a founding
+	Terms  uint32    // a checksum of the settings on which the quorum rests
 	// Unanimous: the seeds come from a name, so machines may see different ones. Majorities of two
 	// such lists need not overlap.
 	Unanimous bool
@@ -194,6 +194,7 @@ func (a *Agent) learn(told *Record) error {
 
 func (a *Agent) card() Card {
 	c := Card{Record: a.identified(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
+	c.Witness = a.o.Self.Priority == raft.Witness
 	if c.Ordered = a.ordered && !c.settled(); a.o.Manual && !c.Ordered {
 		c.Expect, c.Awaits = 0, a.o.Expect
 	}

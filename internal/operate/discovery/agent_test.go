@@ -20,7 +20,7 @@ func agent(t *testing.T, r Record, saving error) *Agent {
 
 func TestOnlyTheChosenDirectoryFounds(t *testing.T) {
 	for dir, want := range map[uint64][]raft.Peer{1: {{ID: "a", Addr: "a:1"}}, 3: nil} {
-		a := agent(t, Record{ID: "a", Dir: dir, Chosen: []Founder{{"a", "a:1", 1}}}, nil)
+		a := agent(t, Record{ID: "a", Dir: dir, Chosen: []Founder{{"a", "a:1", 1, false}}}, nil)
 		peers, ok := a.Settled()
 		require.True(t, ok)
 		require.Equal(t, want, peers)
@@ -111,14 +111,14 @@ const stored = `JRJ1 c292ff93 {"id":"a","dir":1,"promised":{"n":3,"dir":5},` +
 	`"chosen":[{"id":"a","addr":"a:1","dir":1}],"exists":true}`
 
 func TestStoredRecord(t *testing.T) {
-	founders := []Founder{{"a", "a:1", 1}}
+	founders := []Founder{{"a", "a:1", 1, false}}
 	got, err := Decode[Record]([]byte(stored))
 	require.NoError(t, err)
 	require.Equal(t, Record{
 		ID: "a", Dir: 1, Promised: Ballot{3, 5}, Accepted: Ballot{2, 1}, Value: founders,
 		Chosen: founders, Exists: true,
 	}, got)
-	_, err = Decode[Record]([]byte("JRJ2" + stored[4:]))
+	_, err = Decode[Record]([]byte("JRJ3" + stored[4:]))
 	require.ErrorIs(t, err, raft.ErrFormat)
 	for i := range stored {
 		b := []byte(stored)
@@ -131,9 +131,10 @@ func TestStoredRecord(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add([]byte(`{"addr":"a:1",` + stored[headBytes+1:]))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := Decode[Card](append(head(body), body...))
+	f.Add([]byte(`{"addr":"a:1",`+stored[headBytes+1:]), false)
+	f.Add([]byte(`{"addr":"a:1","witness":true,`+stored[headBytes+1:]), true)
+	f.Fuzz(func(t *testing.T, body []byte, hasWitness bool) {
+		c, err := Decode[Card](append(head(body, hasWitness), body...))
 		if err != nil {
 			require.ErrorIs(t, err, raft.ErrCorrupt)
 			return

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/raft"
@@ -18,6 +19,17 @@ type Founder struct {
 	ID   raft.PeerID `json:"id"`
 	Addr string      `json:"addr"`
 	Dir  uint64      `json:"dir"`
+
+	Witness bool `json:"witness,omitempty"`
+}
+
+func (f Founder) isWitness() bool { return f.Witness }
+
+func (f Founder) peer() raft.Peer {
+	if f.Witness {
+		return raft.Peer{ID: f.ID, Addr: f.Addr, Priority: raft.Witness}
+	}
+	return raft.Peer{ID: f.ID, Addr: f.Addr}
 }
 
 // Ballot numbers an attempt to choose the founders. The proposer's directory makes it unique.
@@ -70,8 +82,9 @@ func (r *Record) otherGroup(than *Record) bool {
 // Card is what a machine says about itself, in a request or a reply.
 type Card struct {
 	Record
-	Addr   string `json:"addr"`
-	Expect int    `json:"expect,omitempty"`
+	Addr    string `json:"addr"`
+	Witness bool   `json:"witness,omitempty"`
+	Expect  int    `json:"expect,omitempty"`
 	// A machine that founds a group only on an order says Awaits instead of Expect, until it has one.
 	Awaits  int  `json:"awaits,omitempty"`
 	Ordered bool `json:"ordered,omitempty"`
@@ -96,30 +109,57 @@ type Card struct {
 }
 
 // Peer returns the sender.
-func (c *Card) Peer() raft.Peer { return raft.Peer{ID: c.ID, Addr: c.Addr} }
+func (c *Card) Peer() raft.Peer { return c.founder().peer() }
+
+func (c *Card) founder() Founder { return Founder{c.ID, c.Addr, c.Dir, c.Witness} }
+
+func (r Record) hasWitness() bool {
+	return slices.ContainsFunc(slices.Concat(r.Value, r.Chosen), Founder.isWitness)
+}
+
+func (c Card) hasWitness() bool {
+	return c.Witness || c.Record.hasWitness() || slices.ContainsFunc(c.Proposal, Founder.isWitness)
+}
 
 const headBytes = 14
 
-func head(body []byte) []byte { return fmt.Appendf(nil, "JRJ1 %08x ", raft.Checksum(body)) }
+// head gives the version 2 to whatever names a witness. Earlier releases refuse that. They would
+// ignore the field, and add the witness as a full member, or propose it as one.
+func head(body []byte, hasWitness bool) []byte {
+	version := 1
+	if hasWitness {
+		version = 2
+	}
+	return fmt.Appendf(nil, "JRJ%d %08x ", version, raft.Checksum(body))
+}
+
+// KnowsNoWitness reports whether an error is an earlier release's answer to a card that names a
+// witness. Only its text crosses the network.
+func KnowsNoWitness(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "version 2, and this release reads 1")
+}
+
+type encodable interface {
+	Card | Record
+	hasWitness() bool
+	check() error
+}
 
 // Encode returns the encoding of a card or a record: a magic, a checksum, and JSON.
-func Encode[T Card | Record](v T) []byte {
+func Encode[T encodable](v T) []byte {
 	body, _ := json.Marshal(v) // never fails
-	return append(head(body), body...)
+	return append(head(body, v.hasWitness()), body...)
 }
 
 // Decode reads what [Encode] returned. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
-func Decode[T interface {
-	Card | Record
-	check() error
-}](b []byte) (v T, err error) {
-	if len(b) > 3 && string(b[:3]) == "JRJ" && b[3] > '1' && b[3] <= '9' {
-		return v, fmt.Errorf("%w: version %c, and this release reads 1", raft.ErrFormat, b[3])
+func Decode[T encodable](b []byte) (v T, err error) {
+	if len(b) > 3 && string(b[:3]) == "JRJ" && b[3] > '2' && b[3] <= '9' {
+		return v, fmt.Errorf("%w: version %c, and this release reads 2", raft.ErrFormat, b[3])
 	}
 	body := b[min(headBytes, len(b)):]
-	if !bytes.HasPrefix(b, head(body)) {
+	if err = json.Unmarshal(body, &v); !bytes.HasPrefix(b, head(body, v.hasWitness())) {
 		err = errors.New("wrong magic or checksum")
-	} else if err = json.Unmarshal(body, &v); err == nil {
+	} else if err == nil {
 		err = v.check()
 	}
 	if err != nil {
@@ -147,7 +187,7 @@ func (b Ballot) check() error {
 
 func peersOf(founders []Founder) (peers []raft.Peer) {
 	for _, f := range founders {
-		peers = append(peers, raft.Peer{ID: f.ID, Addr: f.Addr})
+		peers = append(peers, f.peer())
 	}
 	return peers
 }

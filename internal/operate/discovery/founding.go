@@ -78,6 +78,7 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]
+		slices.SortFunc(t.proposal, byID) // as the member does, before it derives the origin
 		latest := slices.MaxFunc(votes, func(x, y Card) int { return x.Accepted.compare(y.Accepted) })
 		if len(latest.Value) > 0 { // it may have been chosen
 			t.proposal = latest.Value
@@ -112,18 +113,25 @@ func (a *Agent) prepare(votes []Card) (bool, error) {
 	return true, nil
 }
 
-// founders returns the machines that could found the group, in the order of their ids.
+// founders returns the machines that could found the group, in the order of their ids. The last may
+// be a witness, if two full members come before it.
 func (a *Agent) founders() []Founder {
-	list := []Founder{{a.record.ID, a.o.Self.Addr, a.record.Dir}}
+	list := []Founder{new(a.card()).founder()}
 	for _, c := range slices.Backward(a.callers) { // the newest one has the address now
 		clashes := func(f Founder) bool { return f.ID == c.ID || f.Addr == c.Addr }
 		if a.agrees(&c.Card) && !c.settled() && !slices.ContainsFunc(list, clashes) {
-			list = append(list, Founder{c.ID, c.Addr, c.Dir})
+			list = append(list, c.founder())
 		}
 	}
-	slices.SortFunc(list, func(x, y Founder) int { return cmp.Compare(x.ID, y.ID) })
-	return list
+	slices.SortFunc(list, byID)
+	full := slices.DeleteFunc(slices.Clone(list), Founder.isWitness)
+	if at := slices.IndexFunc(list, Founder.isWitness); at >= 0 && len(full) >= 2 {
+		return append(full, list[at])
+	}
+	return full
 }
+
+func byID(x, y Founder) int { return cmp.Compare(x.ID, y.ID) }
 
 func (a *Agent) explain(replies map[string]Card, votes, machines int) string {
 	if a.o.Expect == 0 {
@@ -131,7 +139,12 @@ func (a *Agent) explain(replies map[string]Card, votes, machines int) string {
 			"set Expect if the group is new"
 	}
 	if votes >= a.quorum() {
-		return fmt.Sprintf("a founding needs %d machines, and this one knows of %d", a.o.Expect, machines)
+		text := fmt.Sprintf("a founding needs %d machines, and this one knows of %d", a.o.Expect,
+			machines)
+		if a.card().Witness || slices.ContainsFunc(a.callers, func(c caller) bool { return c.Witness }) {
+			text += "; only one witness counts, and only beside two full members"
+		}
+		return text
 	}
 	text := fmt.Sprintf("a founding needs %d seeds, and has %d", a.quorum(), votes)
 	for _, addr := range a.seeds {

@@ -45,18 +45,19 @@ type Member struct {
 // Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
 type Step struct {
 	Add, Move, Promote, Demote, Remove []raft.Peer
+	AddVoter                           []raft.Peer // they catch up first, which may take long
 	Why                                string
 }
 
 // Peers returns those that the step affects.
 func (s *Step) Peers() []raft.Peer {
-	return slices.Concat(s.Add, s.Move, s.Promote, s.Demote, s.Remove)
+	return slices.Concat(s.Add, s.AddVoter, s.Move, s.Promote, s.Demote, s.Remove)
 }
 
 // String says what is done, and why.
 func (s Step) String() string {
-	verbs, text := [...]string{"add learner", "move", "promote", "demote", "remove"}, ""
-	for i, list := range [...][]raft.Peer{s.Add, s.Move, s.Promote, s.Demote, s.Remove} {
+	verbs, text := [...]string{"add learner", "add voter", "move", "promote", "demote", "remove"}, ""
+	for i, list := range [...][]raft.Peer{s.Add, s.AddVoter, s.Move, s.Promote, s.Demote, s.Remove} {
 		for _, p := range list {
 			text += fmt.Sprintf(", %s %s", verbs[i], p.ID)
 		}
@@ -90,7 +91,9 @@ func (p Policy) Plan(g *Group) Step {
 		pl.replace, pl.relieve, pl.grow, pl.prune, pl.follow, pl.admit, pl.retreat, pl.shrink,
 		pl.swap,
 	} {
-		safe := filter(rule(), func(s Step) bool { return spare(pl.after(s)) >= spare(pl.voters) })
+		safe := filter(rule(), func(s Step) bool {
+			return spare(pl.after(s)) >= spare(pl.voters) && pl.possible(s)
+		})
 		if len(safe) > 0 {
 			return slices.MinFunc(safe, pl.compare)
 		}
@@ -114,7 +117,7 @@ func (p *planner) calm() bool { return len(filter(p.voters, p.stable)) == len(p.
 // replace gives the vote of a dead or leaving member to a learner, in one change.
 func (p *planner) replace() (steps []Step) {
 	for _, out := range filter(p.voters, p.gone) {
-		for _, in := range p.candidates {
+		for _, in := range p.heirs(out) {
 			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: absence(out)})
 		}
 	}
@@ -125,7 +128,7 @@ func (p *planner) replace() (steps []Step) {
 // so this need not wait until it counts as dead.
 func (p *planner) relieve() (steps []Step) {
 	for _, out := range filter(p.voters, p.unfit) {
-		for _, in := range p.candidates {
+		for _, in := range p.heirs(out) {
 			steps = append(steps, Step{Promote: peers(in), Demote: peers(out), Why: ailment(out)})
 		}
 	}
@@ -155,9 +158,13 @@ func (p *planner) grow() []Step {
 	for range need {
 		var steps []Step
 		for _, in := range p.candidates {
-			if !slices.Contains(best.Promote, in.Peer) {
-				steps = append(steps, Step{Promote: slices.Concat(best.Promote, peers(in)), Why: best.Why})
+			s := Step{Promote: slices.Concat(best.Promote, peers(in)), Why: best.Why}
+			if !slices.Contains(best.Promote, in.Peer) && len(filter(p.after(s), isWitness)) <= 1 {
+				steps = append(steps, s)
 			}
+		}
+		if len(steps) == 0 {
+			return nil
 		}
 		best = slices.MinFunc(steps, p.compare)
 	}
@@ -201,10 +208,9 @@ func (p *planner) admit() (steps []Step) {
 		switch {
 		case len(tenant) > 0:
 			if t := tenant[0]; t.ID != a.ID && p.dead(t) {
-				why := fmt.Sprintf("%s, and %s runs at its address", silence(t), a.ID)
-				steps = append(steps, Step{Remove: peers(t), Why: why})
+				steps = append(steps, p.evict(t, a)...)
 			}
-		case len(namesake) == 0:
+		case len(namesake) == 0 && !p.keepsOut(a):
 			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
 		}
 	}
@@ -245,7 +251,7 @@ func (p *planner) swap() (steps []Step) {
 	}
 	now := costOf(p.voters)
 	for _, out := range p.voters {
-		for _, in := range p.candidates {
+		for _, in := range p.heirs(out) {
 			s := Step{Promote: peers(in), Demote: peers(out)}
 			switch next := costOf(p.after(s)); {
 			case next.compare(now) >= 0:
@@ -266,10 +272,16 @@ func (p *planner) swap() (steps []Step) {
 func (p *planner) waiting() string {
 	for _, m := range p.voters {
 		switch {
+		case p.gone(m) && !isWitness(m) && len(filter(p.candidates, isWitness)) > 0:
+			return fmt.Sprintf("voter %s needs a full member to replace it, not a witness: start one, or "+
+				"do with one copy of the state less, and remove %s yourself", m.ID, m.ID)
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
 		case m.Leaving:
 			return fmt.Sprintf("voter %s is leaving, and waits for a stable learner to replace it", m.ID)
+		case p.unfit(m) && isWitness(m):
+			return fmt.Sprintf("the witness %s is %s, and no other witness can take its vote: "+
+				"repair it, or start another one", m.ID, condition(m))
 		case p.unfit(m):
 			return fmt.Sprintf("voter %s is %s, and no stable learner can take its vote: repair it, or "+
 				"start another member", m.ID, condition(m))
@@ -292,6 +304,9 @@ func (p *planner) waiting() string {
 					m.Addr)
 			}
 		}
+	}
+	if why := p.witnessWaits(); why != "" {
+		return why
 	}
 	switch n := len(p.voters); {
 	case n < p.Voters:
@@ -336,6 +351,9 @@ func (p *planner) after(s Step) []Member {
 	next := filter(p.voters, func(m Member) bool {
 		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
 	})
+	for _, a := range s.AddVoter { // it votes only once it has caught up
+		next = append(next, Member{Peer: a, HealthyFor: p.StableAfter + 1})
+	}
 	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }
 	return append(next, filter(p.candidates, promoted)...)
 }

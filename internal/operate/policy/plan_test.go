@@ -12,15 +12,23 @@ import (
 )
 
 // group reads members such as "A B,dead c,west +d@B". Capitals vote, A leads, and + applies.
+// V and W are witnesses.
 func group(text string) *Group {
 	g := &Group{Leader: "A"}
 	for _, word := range strings.Fields(text) {
 		if id, addr, ok := strings.Cut(word[1:], "@"); ok {
-			g.Applicants = append(g.Applicants, raft.Peer{ID: raft.PeerID(id), Addr: addr})
+			a := raft.Peer{ID: raft.PeerID(id), Addr: addr}
+			if id == "w" {
+				a.Priority = raft.Witness
+			}
+			g.Applicants = append(g.Applicants, a)
 			continue
 		}
 		m := Member{Voter: word < "a", HealthyFor: time.Hour}
 		m.ID, m.Addr = raft.PeerID(word[:1]), word[:1]
+		if strings.Contains("VWvw", m.Addr) {
+			m.Priority = raft.Witness
+		}
 		for _, trait := range strings.Split(word, ",")[1:] {
 			switch trait {
 			case "dead":
@@ -103,6 +111,36 @@ func TestPlan(t *testing.T) {
 		{5, "A B C D,leaving E,leaving", "^voter D is leaving"},
 		{3, "A,last B C d", "^promote d, demote A:"},
 		{3, "A B C,last,west d", "^$"},
+
+		{3, "A B W", "^$"},
+		{3, "A B W v c", "^$"},
+		{3, "A B +w@w", "^add learner w:"},
+		{3, "A B C d,silent +w@w", "^the witness w is added when all members answer"},
+		{3, "A B v w", "^promote v:"},
+		{3, "A B w c", "^promote c:"},
+		{3, "A,east B,west w,north c,east", "^promote w:"},
+		{3, "A v w", "^the witness v votes only beside two full members"},
+		{3, "A v,east w,west b", "^promote v, promote b:"},
+		{5, "A B W v c", "needs 2 stable learners"},
+		{5, "A B C d w", "^promote d, promote w:"},
+		{3, "A B C w,west", "^the witness w has no vote"},
+		{3, "A B C,gone w", "^voter C is silent, and no stable learner"},
+		{3, "A B C,dead w", "^voter C needs a full member"},
+		{3, "A B C,leaving w", "^voter C needs a full member"},
+		{3, "A B C,dead +w@C", "^voter C is dead"},
+		{3, "A B,dead W v c", "^promote c, remove B:"},
+		{3, "A B,dead W +c@B", "^add voter c, remove B:"},
+		{3, "A B,dead W c,new +c@B", "^voter B is dead"},
+		{3, "A B W,dead v c", "^promote v, remove W:"},
+		{3, "A B W,dead v,new c", "^voter W is dead"},
+		{3, "A B W,dead c", "^promote c, remove W:"},
+		{3, "A B V,dead +w@V", "^remove V:"},
+		{3, "A B W,gone v c", "^promote v, demote W:"},
+		{3, "A B W,gone c", "^the witness W is silent, and no other witness"},
+		{3, "A B,silent W,stalled v", "^voter B is silent"}, // only W has what B lacks
+		{3, "A B W v,west", "^promote v, demote W: zone"},
+		{5, "A B C,gone D,gone W", "^demote C, demote D:"},
+		{5, "A,east B,east C,west W,north", "^demote B:"},
 	} {
 		p := Policy{Voters: c.voters, StableAfter: time.Minute, DeadAfter: time.Minute}
 		p.UnfitAfter = 10 * time.Second

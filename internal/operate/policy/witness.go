@@ -1,0 +1,76 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A witness has a vote and no state, so it never takes the vote of a full member. Nor does a full
+// member take the vote of a witness that may return: nothing would give that vote back, and the
+// group would have lost its third site through a restart.
+
+func isWitness(m Member) bool { return m.Priority == raft.Witness }
+
+// heirs returns the candidates that may take the vote of a member.
+func (p *planner) heirs(out Member) []Member {
+	follows := func(m Member) bool {
+		return isWitness(m) && !m.Voter && !m.Ineligible && !m.Leaving && m.SilentFor == 0
+	}
+	witness := isWitness(out) && (!p.gone(out) || slices.ContainsFunc(p.Members, follows))
+	return filter(p.candidates, func(in Member) bool { return isWitness(in) == witness })
+}
+
+// possible reports whether the core would make a step. Beside a witness it needs two full voters,
+// and one with the whole log in every majority.
+func (p *planner) possible(s Step) bool {
+	next := p.after(s)
+	same := len(next) == len(p.voters) && len(s.Promote)+len(s.AddVoter) == 0
+	if same || !slices.ContainsFunc(next, isWitness) {
+		return true
+	}
+	current := filter(next, func(m Member) bool { return !isWitness(m) && m.HealthyFor > 0 })
+	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
+}
+
+// evict removes a dead member whose address an applicant has. If a witness can't do without that
+// voter, the applicant takes its place in the same change.
+func (p *planner) evict(dead Member, a raft.Peer) []Step {
+	s := Step{
+		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", silence(dead), a.ID),
+	}
+	if a.Priority == raft.Witness && dead.Voter && !isWitness(dead) {
+		return nil
+	}
+	if !p.possible(s) && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == a.ID }) {
+		s.AddVoter = []raft.Peer{a}
+	}
+	return []Step{s}
+}
+
+// keepsOut reports whether an applicant would be the first witness while a member is silent. The
+// leader must know that no member runs an earlier release.
+func (p *planner) keepsOut(a raft.Peer) bool {
+	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
+		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })
+}
+
+// witnessWaits says why no witness votes although one runs; empty: there is nothing to say.
+func (p *planner) witnessWaits() string {
+	if list := filter(p.Applicants, p.keepsOut); len(list) > 0 {
+		return fmt.Sprintf("the witness %s is added when all members answer: start or remove the "+
+			"silent ones", list[0].ID)
+	}
+	idle := filter(p.candidates, isWitness)
+	switch {
+	case len(idle) == 0 || slices.ContainsFunc(p.voters, isWitness):
+		return ""
+	case len(p.voters) == 1:
+		return fmt.Sprintf("the witness %s votes only beside two full members", idle[0].ID)
+	case len(p.voters) >= p.Voters:
+		return fmt.Sprintf("the witness %s has no vote, because %d full members vote: to give it one, "+
+			"remove one of them", idle[0].ID, len(p.voters))
+	}
+	return ""
+}
