@@ -88,6 +88,7 @@ type PeerStatus struct {
 	Hindrance     Hindrance
 
 	Witness message.WitnessLog // by its last reply; zero: it is not a witness
+	Misfit  bool               // it is of the wrong kind or release, as Hindrance says
 }
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
@@ -139,7 +140,7 @@ func (c *Core) Status() Status {
 			DiskFull: p.DiskFull, Incarnation: p.Incarnation,
 			NoVote: slices.Contains(s.NoVote, p.ID), LostLog: c.voteStatus(p.ID) == mustRenew,
 			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.hindrance(p),
-			Witness: p.witness,
+			Witness: p.witness, Misfit: c.misfit(p) != "",
 		})
 	}
 	return s

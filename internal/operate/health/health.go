@@ -94,6 +94,8 @@ type judge struct {
 	overdue, slept time.Duration
 	// notStoring are the members whose logs don't help to commit a command.
 	notStoring []raft.PeerID
+	// witnessFull: the leader refuses commands, because the witness has reached its limit.
+	witnessFull bool
 }
 
 // Judge returns the verdict: of a leader on its whole group, of any other member on itself.
@@ -117,6 +119,7 @@ func Judge(f *Facts) Verdict {
 			j.judgeGroup()
 		} else if f.Status.Leader != "" {
 			j.judgeConnections()
+			j.judgeWitness()
 		}
 	}
 	return j.Verdict
@@ -154,6 +157,7 @@ func (j *judge) judgeGroup() {
 			j.judgeFollower(&s.Peers[i], &j.Seen.Peers[i])
 		}
 	}
+	j.judgeWitness()
 	for _, p := range s.Relocated {
 		j.warn(p.ID, Moved, "answers at %s, which the group has not stored, and forgets at a restart: "+
 			"store it with raftctl move or, for Hosts, rebalance", p.Addr)
@@ -186,8 +190,13 @@ func (j *judge) whyNoCommit() string {
 	s := j.Status
 	stores := func(id raft.PeerID) bool { return !slices.Contains(j.notStoring, id) }
 	switch {
+	case s.Witness.Limit > 0:
+		return "the leader is a witness, which hands over once a full voter is up to date. If this " +
+			"lasts, start the other full voters"
 	case s.DiskFull:
 		return "the leader's disk is full"
+	case j.witnessFull:
+		return "the witness has reached its limit"
 	case !ballotbox.Agreed(&s.Configuration, stores):
 		return "fewer than a majority of the voters store entries"
 	case j.Seen.Commit.Stalled >= j.patience:
@@ -213,10 +222,10 @@ func (v *Verdict) Healthy(id raft.PeerID) bool {
 }
 
 // impaired reports whether a problem keeps a member from doing its part now. A certificate or a
-// stranger that does so shows as another problem, too.
+// stranger that does so shows as another problem, too. A full witness waits for another member.
 func (v *Verdict) impaired(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
-		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched
+		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched && f.Kind != WitnessFull
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/core/observe"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -136,4 +137,51 @@ func TestWarningsCostNoSpare(t *testing.T) {
 	for i, want := range []string{"is 1m0s behind", "ask it directly", "is 1h0m0s ahead"} {
 		require.Contains(t, v.Warnings[i].Text, want)
 	}
+}
+
+// withWitness returns the facts of a, which leads b and the witness w. The limit is 4 MiB.
+func withWitness(keeps int64) *Facts {
+	f := leaderOf("abw")
+	f.Status.Configuration.Voters[2].Priority = raft.Witness
+	f.Status.Peers[1].Witness = message.WitnessLog{Bytes: keeps, Limit: 4 << 20}
+	return f
+}
+
+func TestWitnessFillsUp(t *testing.T) {
+	require.Equal(t, Verdict{Leads: true, CanCommit: true, Spare: 1}, Judge(withWitness(1<<20-1)))
+
+	f := withWitness(1 << 20)
+	f.Status.Peers[0].LastHeard = time.Minute
+	v := Judge(f)
+	require.True(t, v.CanCommit)
+	require.Zero(t, v.Spare)
+	require.Equal(t, []Finding{{"w", WitnessHigh, v.Warnings[0].Text}}, v.Warnings)
+	require.Contains(t, v.Warnings[0].Text, "keeps 1.0 MiB of entries for b, and at 4.0 MiB")
+
+	f.Status.Peers[1].Witness.Bytes = 4 << 20
+	v = Judge(f)
+	require.False(t, v.CanCommit)
+	require.Equal(t, Finding{"w", WitnessFull, v.Problems[1].Text}, v.Problems[1])
+	require.True(t, v.Healthy("w"), "it is b that has to be replaced")
+}
+
+func TestSilentWitnessStopsNoCommands(t *testing.T) {
+	f := withWitness(4 << 20)
+	f.Status.Peers[1].LastHeard = time.Second
+	require.True(t, Judge(f).CanCommit)
+}
+
+func TestWitnessThatLeadsCommitsNoCommands(t *testing.T) {
+	f := leaderOf("abc")
+	f.Status.Configuration.Voters[0].Priority, f.Status.Witness.Limit = raft.Witness, 4<<20
+	v := Judge(f)
+	require.Equal(t, Verdict{Leads: true, Problems: v.Problems}, v)
+	require.Contains(t, v.Problems[0].Text, "the leader is a witness")
+}
+
+func TestMemberOfTheWrongKindIsNoSpare(t *testing.T) {
+	f := withWitness(0)
+	f.Status.Peers[0].Misfit, f.Status.Peers[0].Hindrance = true, "it runs as a witness"
+	require.Equal(t, Verdict{Leads: true, CanCommit: true,
+		Problems: []Finding{{"b", WrongKind, "it runs as a witness"}}}, Judge(f))
 }

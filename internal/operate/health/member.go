@@ -32,8 +32,12 @@ func (j *judge) judgeSelf() {
 		return
 	}
 	add(s.Removed, Removed, "this member was removed from the group: stop it, or add it again")
+	as := ""
+	if s.Witness.Limit > 0 {
+		as = " as a witness"
+	}
 	add(waits && !s.Removed, NoLeader, "this member waits until the leader of its group reaches it. "+
-		"If it is new, add it to the group")
+		"If it is new, add it to the group%s", as)
 	leaderless := s.Leader == "" && !s.Removed && !waits
 	add(leaderless && j.WhyNoLeader == "", NoLeader,
 		"no leader is known: a majority of the voters must run and reach each other")
@@ -127,6 +131,8 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 	case silence >= core.SilentAfter*j.ElectionTimeout:
 		j.problem(p.ID, Silent, "not heard by the leader for %v: see that it runs and can be reached",
 			rounded(silence))
+	case p.Misfit && p.Hindrance != "":
+		j.problem(p.ID, WrongKind, "%s", p.Hindrance)
 	case p.DiskFull && seen.HostHasRoom:
 		j.problem(p.ID, DiskFull, "takes no commands although its Host has room: ask it why")
 	case p.DiskFull:

@@ -1,0 +1,93 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// The kinds of findings about witnesses.
+const (
+	WitnessHigh = "witness-high"
+	WitnessFull = "witness-full"
+	WrongKind   = "wrong-kind"
+)
+
+// WitnessLog returns the witness that a member knows about, and what that keeps: the member itself,
+// or the voter that has told this leader. The id is empty if there is none.
+func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessLog) {
+	if s.Witness.Limit > 0 {
+		return self, s.Witness
+	}
+	for _, v := range s.Configuration.Voters {
+		for i := range s.Peers {
+			if p := &s.Peers[i]; v.Priority == raft.Witness && p.ID == v.ID && p.Witness.Limit > 0 {
+				return p.ID, p.Witness
+			}
+		}
+	}
+	return "", message.WitnessLog{}
+}
+
+// judgeWitness warns from a quarter of the witness's limit. That leaves an operator three times as
+// long as the outage has lasted.
+func (j *judge) judgeWitness() {
+	id, log := WitnessLog(j.ID, j.Status)
+	if id == "" || log.Bytes < log.Limit/4 || !j.hears(id) {
+		return
+	}
+	keeps := fmt.Sprintf("the witness keeps %s of entries for %s", Size(log.Bytes), j.awaitedVoters())
+	const advice = "start or replace that voter, or raise the witness's Snapshot.CatchUpBytes"
+	if j.witnessFull = log.Full() && j.Status.Configuration.IsVoter(id); j.witnessFull {
+		j.problem(id, WitnessFull, "%s, and has reached its limit: %s", keeps, advice)
+	} else {
+		j.warn(id, WitnessHigh, "%s, and at %s the group refuses commands: %s", keeps, Size(log.Limit),
+			advice)
+	}
+}
+
+// hears reports whether what a member has said is recent enough for the leader to act on it.
+func (j *judge) hears(id raft.PeerID) bool {
+	for i := range j.Status.Peers {
+		if p := &j.Status.Peers[i]; p.ID == id {
+			return p.LastHeard < j.ElectionTimeout
+		}
+	}
+	return true // it is this member
+}
+
+// awaitedVoters names the full voters that lack committed entries. Only a leader knows them.
+func (j *judge) awaitedVoters() string {
+	var failing, trailing []string
+	conf := &j.Status.Configuration
+	for i := range j.Status.Peers {
+		switch p := &j.Status.Peers[i]; {
+		case !conf.IsVoter(p.ID) || conf.IsWitness(p.ID):
+		case j.impaired(p.ID):
+			failing = append(failing, string(p.ID))
+		case p.Match < j.Status.Committed:
+			trailing = append(trailing, string(p.ID))
+		}
+	}
+	if len(failing) == 0 { // under load any follower may trail a little
+		failing = trailing
+	}
+	if len(failing) == 0 {
+		return "a full voter that is down or behind"
+	}
+	return strings.Join(failing, " or ")
+}
+
+// Size returns a number of bytes as people want to read it.
+func Size(bytes int64) string {
+	switch {
+	case bytes >= 1<<30:
+		return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+	case bytes >= 1<<20:
+		return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+	}
+	return fmt.Sprintf("%d KiB", bytes>>10)
+}
