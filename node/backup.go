@@ -20,9 +20,9 @@ var (
 type SnapshotPolicy = snapshot.Policy
 
 // Snapshot takes a snapshot of everything that this member has applied. It returns when the
-// snapshot is durable. With an fsm.Durable state machine it is only a mark. If nothing was applied
-// since the newest snapshot, it returns that one. A call joins a snapshot in progress if that
-// covers enough. Canceling ctx does not cancel the snapshot.
+// snapshot is durable. On a witness, or with an fsm.Durable state machine, it is only a mark. If
+// nothing was applied since the newest snapshot, it returns that one. A call joins a snapshot in
+// progress if that covers enough. Canceling ctx does not cancel the snapshot.
 //
 // The error is that of the state machine's Snapshot or Save, or wraps [raft.ErrBusy] while a backup
 // is being restored, or [raft.ErrDiskFull]. The member continues to run after an error. Don't call
@@ -137,7 +137,8 @@ func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 // the new group another name than the old one, pass the backup through [snapshot.RenameExport].
 //
 // The new group is another one: its members and those of the old one refuse each other. So Import
-// can't repair one member of a group; start that with an empty directory.
+// can't repair one member of a group; start that with an empty directory. It has no witness at
+// first: add that afterwards.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
 // [raft.ErrCorrupt] if it is damaged or incomplete. It wraps [errors.ErrUnsupported] if Snapshots
@@ -155,6 +156,10 @@ func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	err = errors.Join(err, errors.Join(identity...))
 	if o.Dir == "" && (o.Store == nil || o.Snapshots == nil) {
 		bad("Dir", `""`, "a directory, or Store and Snapshots instead")
+	}
+	if o.namesWitness() {
+		err = errors.Join(err, fmt.Errorf("raft: import: %w: a witness has no state to import: name "+
+			"only full members, and add the witness afterwards", raft.ErrBadConfiguration))
 	}
 	if len(o.Peers) == 0 {
 		bad("Peers", "empty", "the voters of the new group")

@@ -105,10 +105,17 @@ func (e Event) String() string {
 //
 // An event may be read late, when another member leads already, so isLeader above is only a hint.
 // For a command that only the leader may give, use [ExpectTerm] with the term in Status.
+//
+// A witness can do no leader's work, so the role in its events is never [Leader]. While it stands
+// in, the role is [Follower], and Status.Leader is the witness itself.
 func (n *Node) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for e := range n.replica.Events(ctx) {
-			if !yield(Event{eventKinds[e.Kind], e.Peer, n.statusOf(&e.Status), e.Dropped}) {
+			s := n.statusOf(&e.Status)
+			if n.opts.Witness && s.Role == Leader {
+				s.Role = Follower
+			}
+			if !yield(Event{eventKinds[e.Kind], e.Peer, s, e.Dropped}) {
 				return
 			}
 		}

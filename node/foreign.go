@@ -36,6 +36,9 @@ func (o *Options) validateForeign(bad func(string, any, string)) {
 			"none: members of "+name+" can't read the first entry that it makes; add this member to their "+
 				"group")
 	}
+	if o.Witness {
+		bad("Witness", true, "false: members of "+name+" know no witnesses")
+	}
 	if o.LeaseReads {
 		bad("LeaseReads", true, "false: voters of "+name+" promise no leases")
 	}

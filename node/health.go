@@ -18,6 +18,7 @@ type Health struct {
 	// Leads: this member is the leader. If not, CanCommit, Spare and Unconfirmed are zero.
 	Leads bool
 	// CanCommit: a majority of the voters stores entries, and the leader commits and applies them.
+	// It is false while a witness leads, or has reached its limit.
 	CanCommit bool
 	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
 	Spare int

@@ -126,6 +126,10 @@ func (o *HostOptions) validateMember(m Options) error {
 	refuse("HeartbeatInterval", m.HeartbeatInterval != 0, shared)
 	refuse("SuspicionTimeout", m.SuspicionTimeout != 0, shared)
 	refuse("Logger", m.Logger != nil, shared)
+	if m.namesWitness() {
+		errs = append(errs, fmt.Errorf("raft: %w: a group in a Host or a cluster can't have a witness; "+
+			"use full voters, or run this group with node.Start", raft.ErrBadConfiguration))
+	}
 	switch m.Group {
 	case "":
 		errs = append(errs, errors.New(`raft: Options.Group is "", need the id of a group`))

@@ -28,7 +28,7 @@ import (
 // To do the work again whenever this member leads, let f return nil when its context ends, and call
 // WhileLeading in a loop until it returns an error: that of f, or that ctx has ended, or that this
 // member was stopped, has failed, or was removed ([raft.ErrStopped], [raft.ErrFailed],
-// [raft.ErrRemoved]).
+// [raft.ErrRemoved]). On a witness it fails at once, with [raft.ErrNotLeader].
 //
 // While the leader is in WhileLeading, the voters promise it a lease, as with [Options].LeaseReads.
 // So a crash of the leader costs the group up to one election timeout, instead of milliseconds.

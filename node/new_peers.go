@@ -31,6 +31,12 @@ func (o *Options) checkFirstPeers() error {
 	return nil
 }
 
+// namesWitness reports whether this member or one of the first peers is a witness.
+func (o *Options) namesWitness() bool {
+	isWitness := func(p raft.Peer) bool { return p.Priority == raft.Witness }
+	return o.Witness || slices.ContainsFunc(slices.Concat(o.Peers, o.Learners), isWitness)
+}
+
 // checkNewPeers refuses to give members addresses that can't work.
 func (n *Node) checkNewPeers(peers []raft.Peer) error {
 	stored := n.replica.View().Configuration

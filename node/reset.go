@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -30,7 +31,8 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // member, with a priority that lets it lead. The next election waits for all of them, for up to
 // four election timeouts if one is silent, so name only members that are running and add the others
 // later. If they include a majority of the old voters, one with a longer log may be elected
-// instead, which undoes the reset. Read docs/RUNBOOK.md first.
+// instead, which undoes the reset. A witness can be neither this member nor one of the voters. Read
+// docs/RUNBOOK.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then
 // knows a leader, the error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters
@@ -39,6 +41,9 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...ResetOption) error {
 	o, err := collect(opts)
 	if err != nil {
+		return n.wrap("reset peers", raft.NotAppended, err)
+	}
+	if err := n.checkNoWitness(voters); err != nil {
 		return n.wrap("reset peers", raft.NotAppended, err)
 	}
 	next := raft.Configuration{Voters: slices.Clone(voters)}
@@ -55,6 +60,15 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 		return n.wrap("reset peers", raft.NotAppended, err)
 	}
 	return n.replica.ResetPeers(ctx, next, o.dryRun)
+}
+
+// checkNoWitness refuses a reset on a witness, or with one among the voters.
+func (n *Node) checkNoWitness(voters []raft.Peer) error {
+	if n.opts.Witness {
+		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member",
+			raft.ErrBadConfiguration, n.opts.ID)
+	}
+	return message.CheckNoWitness(&n.replica.View().Configuration, voters)
 }
 
 // Recover does what [Node.ResetPeers] does, with the same risks, for a member that is not running.

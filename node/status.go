@@ -116,6 +116,11 @@ type Status struct {
 	// peers. They ignore each other, and keep their data. Start the wrong side with empty directories.
 	MismatchedPeers []raft.PeerID
 
+	// WitnessBytes is how much of the log the witness keeps because a full voter lacks it. At
+	// WitnessLimit the group refuses commands; see [Options].Witness. Only a witness and the leader
+	// know them: elsewhere both are 0.
+	WitnessBytes, WitnessLimit int64
+
 	// CertificateExpires is set if the certificate with which the transport identifies this member
 	// expires soon: three quarters of its time have passed. Renew it, because peers refuse an expired
 	// one. It is zero if there is time, or the transport does not know.
@@ -205,6 +210,8 @@ func (s Status) String() string {
 	add(s.NoLeaderFor > time.Second, "no-leader-for=%v", s.NoLeaderFor.Round(time.Second))
 	add(s.Group != defaultGroup, "group=%s", s.Group)
 	add(s.Snapshot.Last.Index > 0, "snapshot=%d", s.Snapshot.Last.Index)
+	add(s.Configuration.IsWitness(s.ID), "witness")
+	add(s.WitnessBytes > 0, "witness-keeps=%dB", s.WitnessBytes)
 	add(s.Sleeping, "sleeping")
 	add(s.TakingSnapshot, "taking-snapshot")
 	add(s.Installing.Last.Index > 0, "installing=%d(%d/%d bytes)",

@@ -5,6 +5,7 @@ import (
 	"weak"
 
 	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
 // translation is the lists of a status, which all that are made from one view share.
@@ -33,6 +34,8 @@ func (n *Node) statusOf(from *replica.Status) Status {
 		NoVote: v.NoVote, AwaitedVoters: v.Awaited, MismatchedPeers: v.MismatchedPeers,
 		CertificateExpires: from.CertificateExpires, Fault: v.Fault,
 	}
+	_, kept := health.WitnessLog(s.ID, v.Status)
+	s.WitnessBytes, s.WitnessLimit = kept.Bytes, kept.Limit
 	switch {
 	case from.LastHeard != nil: // they differ from call to call
 		s.Peers, s.PendingChange = peersOf(v), pendingChangeOf(v)

@@ -10,8 +10,8 @@ import (
 )
 
 // Verify compares the states of all members at one index, and returns the result. It may be called
-// on any member. Members that are down, or ten times slower than the majority, are left out. The
-// result is also in the configuration, and in [Node.Health].
+// on any member but a witness. Witnesses are left out, and so are members that are down, or ten
+// times slower than the majority. The result is also in the configuration, and in [Node.Health].
 //
 // Commands wait on all members at once while Digest pins the state, as they do for a snapshot. A
 // typed state is copied for that, except for its fields of the type typed.Map.
@@ -22,6 +22,9 @@ import (
 func (n *Node) Verify(ctx context.Context) (raft.Verification, error) {
 	fail := func(err error) (raft.Verification, error) {
 		return raft.Verification{}, n.wrap("verify", raft.NotAppended, err)
+	}
+	if err := n.replica.CheckFull(); err != nil {
+		return fail(err)
 	}
 	if !n.opts.digests() {
 		return fail(fmt.Errorf("%w: the state machine does not implement fsm.Digester",

@@ -60,11 +60,15 @@ func ApplyEdits(c *raft.Configuration, edits []Edit) (raft.Configuration, error)
 func checkKinds(before, next *raft.Configuration) error {
 	for _, p := range next.Members() {
 		if _, stays := before.Peer(p.ID); stays && before.IsWitness(p.ID) != next.IsWitness(p.ID) {
-			return fmt.Errorf("%s would change between a witness and a full member: remove it, and add a "+
-				"new member with an empty directory", p.ID)
+			return errChangesKind(p.ID)
 		}
 	}
 	return nil
+}
+
+func errChangesKind(id raft.PeerID) error {
+	return fmt.Errorf("%s would change between a witness and a full member: remove it, and add a "+
+		"new member with an empty directory", id)
 }
 
 // checkConflicts returns an error if two edits of the same peer contradict each other. Otherwise
@@ -109,6 +113,12 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 	voter := c.IsVoter(p.ID)
 	switch kind {
 	case EditAdd, EditAddLearner:
+		if member && (old.Priority == raft.Witness) != (p.Priority == raft.Witness) {
+			return errChangesKind(p.ID)
+		}
+		if member && old != p && p.Priority == raft.Witness {
+			return fmt.Errorf("%s is already a witness, at %s: use SetAddr", p.ID, old.Addr)
+		}
 		if member && old != p {
 			return fmt.Errorf("%s is already a member, at %s with priority %d: use SetAddr or SetPriority",
 				p.ID, old.Addr, old.Priority)

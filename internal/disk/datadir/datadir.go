@@ -120,6 +120,10 @@ func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	for _, newest := range s.All() {
+		if newest.Mark && newest.Configuration.IsWitness(d.Member.ID) {
+			return meta, fmt.Errorf("%w: %s is a witness, which has no state; export from a full member",
+				gone, d.Member.ID)
+		}
 		damage := s.Verify(newest.Last) // before anything is written to w
 		if damage == nil {
 			return newest, s.Export(w, newest.Last)

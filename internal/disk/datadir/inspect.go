@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -117,8 +118,23 @@ func (r *Report) newest() raft.SnapshotMeta {
 	return r.Snapshots[0]
 }
 
+// Witness reports whether the member is a witness, or was one when it was removed.
+func (r *Report) Witness() bool {
+	if p, member := r.Configuration.Peer(r.Member.ID); member {
+		return p.Priority == raft.Witness
+	}
+	return slices.ContainsFunc(r.Snapshots, func(s raft.SnapshotMeta) bool {
+		return s.Mark && s.Configuration.IsWitness(r.Member.ID)
+	})
+}
+
 func (r *Report) readLog(d Dir) (err error) {
-	d.Covered = func(raft.GroupID) raft.Index { return r.newest().Last.Index }
+	d.Covered = func(raft.GroupID) raft.Index {
+		if r.Witness() { // see Covered
+			return 0
+		}
+		return r.newest().Last.Index
+	}
 	store, err := d.OpenLog()
 	if errors.Is(err, raft.ErrCorrupt) {
 		r.LogError = err

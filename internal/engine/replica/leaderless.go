@@ -129,7 +129,7 @@ func (r *Replica) whyNoLeader(s *View) string {
 	}
 	up, sep, waits := 0, ": ", s.neverLeads(r.opts.ID)
 	for _, p := range voters {
-		if waits && p.Priority == raft.NeverLeader {
+		if waits && p.Priority <= raft.NeverLeader {
 			continue
 		}
 		at, heard := without.heard[p.ID]
@@ -149,6 +149,10 @@ func (r *Replica) whyNoLeader(s *View) string {
 		}
 	}
 	switch {
+	case r.opts.Witness && up == 0:
+		return b.String() + "; start one of them, because this member is a witness, and has no state"
+	case r.opts.Witness:
+		return b.String() + "; this member is a witness, look at a full voter"
 	case waits && up == 0:
 		return fmt.Sprintf("%s; start one of them, because all other voters have the priority "+
 			"NeverLeader. A leader also needs %d of the %d voters", &b, len(voters)/2+1, len(voters))
@@ -165,10 +169,10 @@ func (r *Replica) whyNoLeader(s *View) string {
 	return b.String()
 }
 
-// neverLeads reports whether a member has the priority NeverLeader.
+// neverLeads reports whether a member has the priority NeverLeader, or is a witness.
 func (s *View) neverLeads(id raft.PeerID) bool {
 	self, _ := s.Configuration.Peer(id)
-	return self.Priority == raft.NeverLeader
+	return self.Priority <= raft.NeverLeader
 }
 
 func (r *Replica) peerError(addr string) error {

@@ -192,7 +192,12 @@ func (l *loop) changeRole(now time.Duration, s core.Situation, cause error) {
 	log.Info("raft: role or leader changed", "role", s.Role.String(), "term", uint64(s.Term),
 		"leader", string(s.Leader))
 	l.publish(now)
-	if s.Role == core.Leader && l.replica.view.Load().neverLeads(l.replica.opts.ID) {
+	switch {
+	case s.Role != core.Leader:
+	case l.replica.opts.Witness:
+		log.Info("raft: this witness leads, because it has entries that the full voters lack; it hands " +
+			"over as soon as one is up to date")
+	case l.replica.view.Load().neverLeads(l.replica.opts.ID):
 		log.Warn("raft: this member leads despite its priority NeverLeader, because no other voter " +
 			"could be elected; it hands over as soon as one is up to date")
 	}

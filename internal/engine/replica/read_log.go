@@ -22,6 +22,9 @@ func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[r
 func (r *Replica) yieldCommands(
 	ctx context.Context, next, last raft.Index, yield func(raft.Entry, error) bool,
 ) error {
+	if err := r.CheckFull(); err != nil { // it does not know which commands took effect
+		return err
+	}
 	for next <= last {
 		stored, err := r.awaitStored(ctx, next)
 		if err != nil {
