@@ -62,6 +62,7 @@ func WithReady(f func() error) Option {
 //	POST /members   changes the members, all at once: add=ID=HOST:PORT, learner=ID=HOST:PORT,
 //	                promote=ID, demote=ID, remove=ID, addr=ID=HOST:PORT, priority=ID=NUMBER.
 //	                replace=ID=HOST:PORT names all voters, learner all learners; others are removed.
+//	                witness=ID says that a peer in add, learner or replace is a witness.
 //	                if-index=N fails unless N is still the configuration_index of /members
 //	POST /transfer  makes to=ID the leader; without it the best voter
 //	POST /snapshot  takes a snapshot

@@ -36,6 +36,7 @@ func (h *handler) changeMembers(
 
 var changeNames = []string{
 	"add", "learner", "promote", "demote", "remove", "addr", "priority", "replace", "if-index",
+	"witness",
 }
 
 // parseChanges returns the changes that parameters of [changeNames] ask for.
@@ -44,6 +45,12 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 	for _, name := range []string{"replace", "learner", "add", "addr"} {
 		if peers[name], err = message.SplitPeers(form[name]); err != nil {
 			return nil, fmt.Errorf("%w: %s: %w", raft.ErrBadConfiguration, name, err)
+		}
+	}
+	for _, id := range form["witness"] {
+		if !markWitness(raft.PeerID(strings.TrimSpace(id)), peers["add"], peers["learner"],
+			peers["replace"]) {
+			return nil, fmt.Errorf("witness=%s is not the id of a peer in add, learner or replace", id)
 		}
 	}
 	voters, learners := peers["replace"], peers["learner"]
@@ -84,6 +91,18 @@ func parseChanges(form url.Values) (changes []node.Change, err error) {
 	return changes, nil
 }
 
+// markWitness makes the peer with an id a witness, and reports whether a list has it.
+func markWitness(id raft.PeerID, lists ...[]raft.Peer) (found bool) {
+	for _, list := range lists {
+		for i := range list {
+			if list[i].ID == id {
+				list[i].Priority, found = raft.Witness, true
+			}
+		}
+	}
+	return found
+}
+
 func (h *handler) transfer(
 	ctx context.Context, _ http.ResponseWriter, r *http.Request,
 ) (any, error) {
@@ -100,6 +119,9 @@ func (h *handler) transfer(
 func (h *handler) snapshot(
 	ctx context.Context, _ http.ResponseWriter, _ *http.Request,
 ) (any, error) {
+	if err := h.checkFull(); err != nil {
+		return nil, err
+	}
 	meta, err := h.node.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -110,6 +132,9 @@ func (h *handler) snapshot(
 func (h *handler) backup(
 	ctx context.Context, w http.ResponseWriter, r *http.Request,
 ) (any, error) {
+	if err := h.checkFull(); err != nil {
+		return nil, err
+	}
 	if r.Form.Get("stale") != "true" {
 		err := h.awaitLeader(ctx)
 		if err == nil {
@@ -152,6 +177,9 @@ func (b *body) end(err error) error {
 func (h *handler) restore(
 	ctx context.Context, _ http.ResponseWriter, r *http.Request,
 ) (any, error) {
+	if err := h.checkFull(); err != nil {
+		return nil, err
+	}
 	if err := h.awaitLeader(ctx); err != nil { // before all of the backup is sent
 		return nil, err
 	}

@@ -24,6 +24,7 @@ var advice = []struct {
 	{raft.ErrRemoved, http.StatusServiceUnavailable, "use another member"},
 	{raft.ErrDiverged, http.StatusServiceUnavailable,
 		"use another member, or ask this one with diverged=true (raftctl backup --diverged)"},
+	{errWitness, http.StatusServiceUnavailable, "use a full member"},
 	{errUnstarted, http.StatusServiceUnavailable, "use another process, or have this one start it"},
 	{errNoGroup, http.StatusNotFound, "correct the id, or use another process: /groups lists them"},
 
@@ -60,6 +61,17 @@ var advice = []struct {
 	{raft.ErrBusy, http.StatusServiceUnavailable, "repeat the request after a pause"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout,
 		"repeat the request, with a longer timeout if it needs one"},
+}
+
+var errWitness = errors.New("this member is a witness, which has no state")
+
+// checkFull refuses a request that needs the state on a witness, so that the client asks another
+// member.
+func (h *handler) checkFull() error {
+	if h.node.StateMachine() == nil {
+		return declined{errWitness}
+	}
+	return nil
 }
 
 // soon lists the causes that pass by themselves, so that the same request may succeed soon.

@@ -145,6 +145,9 @@ func groupOf(s *node.Status, h node.Health) adminjson.Membership {
 		Leader: s.Leader.ID, Index: c.Index, Members: []adminjson.Member{},
 		TransferTo: s.TransferTarget, Version: c.Version,
 	}
+	if s.WitnessLimit > 0 {
+		out.WitnessLog = &adminjson.WitnessLog{Bytes: s.WitnessBytes, Limit: s.WitnessLimit}
+	}
 	for _, d := range c.Descriptions {
 		out.Descriptions = append(out.Descriptions, adminjson.Description(d))
 	}
@@ -162,6 +165,9 @@ func groupOf(s *node.Status, h node.Health) adminjson.Membership {
 	}
 	for _, p := range c.Members() {
 		m := adminjson.Member{ID: p.ID, Addr: p.Addr, Role: "voter", Priority: p.Priority}
+		if p.Priority == raft.Witness {
+			m.Priority, m.Witness = 0, true
+		}
 		if c.IsLearner(p.ID) {
 			m.Role = "learner"
 		} else if !slices.ContainsFunc(c.Voters, func(v raft.Peer) bool { return v.ID == p.ID }) {

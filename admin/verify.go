@@ -15,7 +15,7 @@ func verificationOf(v *raft.Verification, members []raft.Peer) *adminjson.Verifi
 	}
 	listed := slices.Concat(v.Agreed, v.Diverged, v.Disputed)
 	for _, p := range members {
-		if !slices.Contains(listed, p.ID) {
+		if !slices.Contains(listed, p.ID) && p.Priority != raft.Witness {
 			out.Unchecked = append(out.Unchecked, p.ID)
 		}
 	}
@@ -23,6 +23,9 @@ func verificationOf(v *raft.Verification, members []raft.Peer) *adminjson.Verifi
 }
 
 func (h *handler) verify(ctx context.Context, _ http.ResponseWriter, _ *http.Request) (any, error) {
+	if err := h.checkFull(); err != nil {
+		return nil, err
+	}
 	if err := h.awaitLeader(ctx); err != nil {
 		return nil, err
 	}

@@ -65,6 +65,10 @@ function link(element, href, text) {
   show(element, text);
 }
 
+// named returns what to call a member that has a role. A witness is usually a voter that follows.
+const named = (m, role) =>
+  (!m.witness ? role : /^(voter|follower)$/.test(role) ? "witness" : `witness, ${role}`);
+
 // understand makes one picture of the group from all reports.
 function understand(body) {
   const reports = body.reports ?? [body];
@@ -88,14 +92,16 @@ function understand(body) {
     const description = best.descriptions?.find(d => d.id === id);
     const known = !outside && (own || process || m.last_heard || role === "leader");
     return {
-      id, process, state, role, kind: m.role, addr: m.addr ?? process?.addr,
+      id, process, state, role, kind: m.role, witness: m.witness, addr: m.addr ?? process?.addr,
       look: state ? "down" : role.includes("candidate") ? "candidate"
         : role === "leader" ? "leader" : known ? "follower" : "unknown",
-      label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes" : role),
+      label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes"
+        : named(m, role)),
+      keeps: m.witness && m.role === "voter" ? best.witness_log ?? own?.witness_log : undefined,
       term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
       total: body.load?.totals[id],
       findings, description, page: id === body.id ? "" : pageOf(description),
-      snapshot: own?.snapshot?.index, follows: !own || own.leader,
+      snapshot: m.witness ? undefined : own?.snapshot?.index, follows: !own || own.leader,
     };
   });
   const alive = members.some(m => m.id === best.leader && m.look === "leader");
@@ -149,11 +155,11 @@ $("no").onclick = () => $("ask").close();
 
 $("add").querySelector("form").onsubmit = async e => {
   e.preventDefault();
-  const { id, addr, learner } = e.target.elements;
+  const { id, addr, learner, witness } = e.target.elements;
   const peer = `${id.value.trim()}=${addr.value.trim()}`;
-  if (await send(e.submitter, "members", { [learner.checked ? "learner" : "add"]: peer })) {
-    e.target.reset();
-  }
+  const change = { [learner.checked ? "learner" : "add"]: peer };
+  if (witness.checked) change.witness = id.value.trim();
+  if (await send(e.submitter, "members", change)) e.target.reset();
 };
 $("new").onclick = e => send(e.target, "process", { do: "new" });
 
@@ -168,7 +174,8 @@ const buttons = [
   { text: m => m.process && (m.state === "cut off" ? "Reconnect" : "Cut off"),
     off: m => m.state === "killed" || m.state === "paused",
     press: (m, b) => process(b, m, m.state === "cut off" ? "reconnect" : "cut") },
-  { text: () => "Make leader", off: m => m.role === "leader" || m.state || m.kind !== "voter",
+  { text: () => "Make leader",
+    off: m => m.role === "leader" || m.state || m.kind !== "voter" || m.witness,
     press: (m, b) => send(b, "transfer", { to: m.id }) },
   { text: m => ({ learner: "Promote", "not a member": "Add" }[m.kind] ?? "Demote"),
     off: m => m.kind === "leaving voter" || !m.addr,
@@ -213,6 +220,13 @@ function described({ version, labels = {} } = {}) {
   return (version ? `version ${version} · ` : "") + parts.join("");
 }
 
+// kept returns what a witness keeps, to go after its other facts. A huge limit stands for none.
+function kept(log) {
+  if (!log) return "";
+  const limit = log.limit < 2 ** 62 ? ` of ${number(log.limit / 2 ** 20)}` : "";
+  return ` · keeps ${number(log.bytes / 2 ** 20)}${limit} MiB for full voters`;
+}
+
 function showMember(m, view, window) {
   const c = cards.get(m.id) ?? card(m.id);
   const behind = view.newest - m.durable;
@@ -228,7 +242,7 @@ function showMember(m, view, window) {
   show(c.facts, described(m.description) + (m.durable === 0 ? "Its log is empty."
     : !m.durable ? "Only the leader knows how far its log is."
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
-      (m.total === undefined ? "" : ` · counter ${number(m.total)}`)));
+      (m.total === undefined ? "" : ` · counter ${number(m.total)}`)) + kept(m.keeps));
   link(c.link, m.page, `Open the page of ${m.id}`);
   show(c.problems, sentences(m.findings));
   buttons.forEach((b, i) => {
@@ -246,6 +260,9 @@ function summary(view) {
   if (!view.leader) return "No leader. A majority of the voters must run and reach each other.";
   const { health, leader } = view;
   if (!health) return `${leader} leads. Only its page shows how the others are.`;
+  if (view.members.some(m => m.id === leader && m.witness)) {
+    return `The witness ${leader} leads until a full voter is up to date. Commands wait.`;
+  }
   if (!health.can_commit) return `${leader} leads, but commits nothing.`;
   const troubled = new Set((health.problems ?? []).map(f => f.member).filter(Boolean));
   const names = (ids, one, many) => `${ids.join(" and ")} ${ids.length > 1 ? many : one}`;
@@ -290,7 +307,7 @@ function notePause() {
 }
 
 const composition = view => view.members.filter(m => m.kind !== "not a member")
-  .map(m => (m.kind === "voter" ? m.id : `${m.id} (${m.kind})`)).join(", ");
+  .map(m => (named(m, m.kind) === "voter" ? m.id : `${m.id} (${named(m, m.kind)})`)).join(", ");
 
 function noteChanges(view) {
   if (composition(view) !== (before ? composition(before) : "")) note(`Members: ${composition(view)}`);

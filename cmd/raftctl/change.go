@@ -17,7 +17,7 @@ type change map[string][]raft.Peer
 func parseChange(typed url.Values) (c change, err error) {
 	c = change{}
 	for parameter, args := range typed {
-		if !takesAddress(parameter) {
+		if !takesAddress(parameter) && parameter != "witness" { // which is typed with an address
 			for _, id := range items(args...) {
 				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
 			}
@@ -57,7 +57,8 @@ func (c change) isMadeIn(s status) bool {
 		role, setsRole := roleAfter[parameter]
 		for _, p := range peers {
 			m := s.memberWith(p.ID)
-			if setsRole && m.Role != role || takesAddress(parameter) && m.Addr != p.Addr {
+			if setsRole && m.Role != role || takesAddress(parameter) && m.Addr != p.Addr ||
+				parameter == "witness" && !m.Witness {
 				return false
 			}
 		}

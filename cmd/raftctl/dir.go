@@ -46,6 +46,7 @@ type directory struct {
 	Cluster   string       `json:"cluster,omitempty"`
 	Group     raft.GroupID `json:"group"`
 	ID        raft.PeerID  `json:"id"`
+	Witness   bool         `json:"witness,omitempty"`
 	Term      raft.Term    `json:"term"`
 	Vote      raft.PeerID  `json:"vote,omitempty"`
 	First     raft.Index   `json:"first"`
@@ -93,9 +94,11 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 	d := &directory{Dir: dir, Snapshots: []saved{}, Damage: []damage{}}
 	d.report, d.Cluster, d.Group, d.ID = r, r.Member.Cluster, r.Member.Group, r.Member.ID
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
-	d.Last, d.Members = position(r.Last), r.Configuration.String()
+	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
 	for _, s := range r.Snapshots {
-		d.Snapshots = append(d.Snapshots, saved{position(s.Last), s.Bytes, s.Files})
+		if !d.Witness { // its marks hold no state
+			d.Snapshots = append(d.Snapshots, saved{position(s.Last), s.Bytes, s.Files})
+		}
 	}
 	d.explainDamage(r)
 	return d
@@ -121,7 +124,7 @@ const startEmpty = "keep the directory elsewhere, and start this member with an 
 func (d *directory) explainDamage(r *datadir.Report) {
 	if err := r.LogError; err != nil {
 		costs := "this member does not start. What only its log has is lost"
-		if len(r.Snapshots) > 0 {
+		if len(d.Snapshots) > 0 {
 			costs += ", but raftctl dir export gets the state up to entry " +
 				raft.LogID(d.Snapshots[0].Last).String()
 		}
@@ -156,6 +159,9 @@ func (d *directory) String() string {
 	fmt.Fprintf(&b, "%s\n", d.Dir)
 	line("member", "%s of group %s%s", or(d.ID, "unknown"), or(d.Group, "unknown"),
 		ofCluster(d.Cluster))
+	if d.Witness {
+		line("witness", "it keeps the log, and has no state")
+	}
 	if d.report.LogError == nil {
 		voted := ", voted for nobody"
 		if d.Vote != "" {
@@ -244,6 +250,10 @@ use raftctl backup. - as FILE is the standard output.`,
 			if err != nil {
 				return err
 			}
+			if d.Witness {
+				return failed(fmt.Errorf("%s is the directory of a witness, which has no state", args[0]),
+					"export from a full member")
+			}
 			if len(d.Snapshots) == 0 {
 				return &failure{Text: args[0] + " has no sound snapshot", Changed: "no", code: exitDamage,
 					Next: "start the member and use raftctl backup, or export from another member"}
@@ -281,7 +291,8 @@ func (t *tool) importCommand() *cobra.Command {
 		Short: "Make the directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
 new group: with the same backup and the same --voter and --learner everywhere, and its own --id.
-FILE may be compressed with gzip. - is the standard input.
+FILE may be compressed with gzip. - is the standard input. Add a witness afterwards, with
+raftctl add --witness.
 
 To try a backup, you need not stop the old group, if the new one has other addresses: members find
 each other by those in --voter and --learner. If the two groups meet, they refuse each other.`,

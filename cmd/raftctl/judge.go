@@ -97,11 +97,14 @@ func (g *hostedGroup) whyNoLeader() string {
 		if m.Role != "voter" {
 			continue
 		}
+		if m.Witness {
+			m.Priority = raft.Witness
+		}
 		answers := g.of(m.ID) != nil
 		if count.Add(m.Priority, answers); !answers {
 			silent = append(silent, m.ID)
 		}
-		if m.Priority != raft.NeverLeader {
+		if m.Priority > raft.NeverLeader {
 			mayLead = append(mayLead, m.ID)
 		}
 	}

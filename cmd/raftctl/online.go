@@ -64,16 +64,24 @@ func (t *tool) changeCommand(use, short, parameter string) *cobra.Command {
 }
 
 func (t *tool) addCommand() *cobra.Command {
-	var learner bool
+	var learner, witness bool
 	var removed []string
 	c := &cobra.Command{Use: "add ID=HOST:PORT...", Short: "Add members, or replace some",
 		Long: `Start the new members first, with empty directories and without Peers. The command returns when
-they have caught up and are members. With --remove, others leave in the same step.`,
+they have caught up and are members. With --remove, others leave in the same step.
+
+A witness votes and keeps the log, but has no state. Start it as a witness, too. A group has at most
+one among its voters, beside two full voters or more, so replace it with --remove.`,
+		Example: `  raftctl add n4=10.0.0.4:7000 --remove n3
+  raftctl add --witness w2=10.0.0.5:7000 --remove w1`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: action(func(ctx context.Context, args []string) error {
 			change := url.Values{"add": args}
 			if learner {
 				change = url.Values{"learner": args}
+			}
+			if witness {
+				change["witness"] = args
 			}
 			if len(removed) > 0 {
 				change["remove"] = removed
@@ -81,6 +89,7 @@ they have caught up and are members. With --remove, others leave in the same ste
 			return t.changeMembers(ctx, change)
 		})}
 	c.Flags().BoolVar(&learner, "learner", false, "without a vote")
+	c.Flags().BoolVar(&witness, "witness", false, "as a witness, which keeps the log and no state")
 	c.Flags().StringArrayVar(&removed, "remove", nil, "the `id` of a member that leaves")
 	return t.limited(c)
 }
@@ -146,7 +155,7 @@ func (t *tool) transferCommand() *cobra.Command {
 
 func (t *tool) snapshotCommand() *cobra.Command {
 	return t.limited(&cobra.Command{Use: "snapshot", Args: cobra.NoArgs,
-		Short: "Take a snapshot on the first member that answers",
+		Short: "Take a snapshot on the first full member that answers",
 		RunE: action(func(ctx context.Context, _ []string) error {
 			s, raw, err := call(ctx, &t.client, request{path: "/snapshot", harmless: true},
 				func(s *adminjson.Snapshot) bool { return s == nil || s.Index > 0 })

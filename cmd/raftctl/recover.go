@@ -29,6 +29,9 @@ command that is not in the log of the chosen survivor is lost.
    the log to DIR/recover-TIME, and it writes to DIR/audit.log what it does.
 5. Put that directory back, and start the members that the command names.
 
+A witness has no state, so it is never chosen, and is no member afterwards. Name its directory all
+the same: with it the survivors may be a majority, and then nothing has to be lost.
+
 If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.
 
 For processes that run many groups, name the directories of ALL that survive: any other counts as
@@ -131,10 +134,16 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	if err := r.checkSameGroup(); err != nil {
 		return err
 	}
+	r.findRemovedWitnesses()
 	for _, d := range r.Directories {
 		if d.usable() && (r.survivor == nil || raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))) {
 			r.survivor = d
 		}
+	}
+	if !slices.ContainsFunc(r.Directories, func(d *directory) bool { return !d.Witness }) {
+		return &failure{Text: "a witness has no state to continue with", Changed: "no", code: exitDamage,
+			Next: "name the directory of a full member. If none is left, make a new group from a backup " +
+				"with raftctl dir import"}
 	}
 	if r.survivor == nil {
 		return &failure{Text: "no directory has a sound log with all of the state", Changed: "no",
@@ -172,9 +181,23 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	return nil
 }
 
+// findRemovedWitnesses marks the witnesses that only another member's log still lists.
+func (r *recovery) findRemovedWitnesses() {
+	for _, d := range r.Directories {
+		_, member := d.report.Configuration.Peer(d.ID)
+		lists := func(other *directory) bool { return other.report.Configuration.IsWitness(d.ID) }
+		d.Witness = d.Witness || !member && slices.ContainsFunc(r.Directories, lists)
+	}
+}
+
+// aheadOfSurvivor reports whether d is a witness with entries that the survivor lacks.
+func (r *recovery) aheadOfSurvivor(d *directory) bool {
+	return d.Witness && raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))
+}
+
 // usable reports whether the member could lead with what is in the directory.
 func (d *directory) usable() bool {
-	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0
+	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0 && !d.Witness
 }
 
 // counts reports whether the member has a vote, or needs none.
@@ -231,7 +254,9 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 		n := 0
 		for _, d := range r.Directories {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
-			if voter && d.report.LogError == nil && d.counts(c) {
+			// Such a witness would be elected, and could bring nobody up to date.
+			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
+			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++
 				here = append(here, string(d.ID))
 			}
@@ -268,6 +293,8 @@ func (r *recovery) comparison() string {
 		switch {
 		case d.report.LogError != nil:
 			state = d.Damage[0].What
+		case d.Witness:
+			state += ", but it is a witness, and has no state"
 		case d.report.LacksState:
 			state += ", but its snapshots are damaged or missing"
 		case d.diverged():
@@ -284,7 +311,14 @@ func (r *recovery) comparison() string {
 func (r *recovery) String() string {
 	lines := []string{r.comparison(), ""}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	add("The longest log (*) is that of %s.", r.Survivor)
+	if i := slices.IndexFunc(r.Directories, r.aheadOfSurvivor); i < 0 {
+		add("The longest log (*) is that of %s.", r.Survivor)
+	} else {
+		w := r.Directories[i]
+		add("The longest log of a full member (*) is that of %s.", r.Survivor)
+		add("The log of the witness %s is longer, up to entry %v, but a recovery can't use it. Keep a "+
+			"copy:\nraftctl dir log %s shows the entries.", w.ID, raft.LogID(w.Last), w.Dir)
+	}
 	add("Every acknowledged command after entry %v is lost.", raft.LogID(r.survivor.Last))
 	add("Members from now on: %s", r.Members)
 	lost := strings.Join(r.Lost, ", ")

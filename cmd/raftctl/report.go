@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -91,6 +92,9 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 		term, durable = fmt.Sprint(s.Term), max(durable, s.Log.Durable)
 		committed, applied = fmt.Sprint(s.Log.Committed), fmt.Sprint(s.Log.Applied)
 	}
+	if role = roleOf(m, role); m.Witness {
+		applied = "-"
+	}
 	position, lag := "-", "-"
 	if durable > 0 {
 		position, lag = fmt.Sprint(durable), fmt.Sprint(max(best.Log.Last, durable)-durable)
@@ -106,6 +110,14 @@ func (r *groupReport) conclusion() (lines []string) {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
 			lines = append(lines, "the group commits, and "+spareText(h.Spare))
 		}
+	}
+	if w := r.group.status.WitnessLog; w != nil {
+		limit := "at most " + health.Size(w.Limit)
+		if w.Limit == math.MaxInt64 {
+			limit = "without a limit"
+		}
+		lines = append(lines, fmt.Sprintf("the witness keeps %s of entries that a full voter lacks (%s)",
+			health.Size(w.Bytes), limit))
 	}
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil { // else it was asked directly

@@ -27,9 +27,20 @@ func (s *status) UnmarshalJSON(data []byte) error {
 func (s *status) names() string {
 	var list []string
 	for _, m := range s.Members {
-		list = append(list, string(m.ID)+" ("+m.Role+")")
+		list = append(list, string(m.ID)+" ("+roleOf(&m, m.Role)+")")
 	}
 	return strings.Join(list, ", ")
+}
+
+// roleOf returns what to call a member that has a role. A witness is usually a voter that follows.
+func roleOf(m *adminjson.Member, role string) string {
+	switch {
+	case !m.Witness:
+		return role
+	case role == "voter" || role == "follower":
+		return "witness"
+	}
+	return "witness, " + role
 }
 
 // memberWith returns the zero member if none has the id.

@@ -66,6 +66,8 @@ type Membership struct {
 	TransferTo raft.PeerID   `json:"transfer_to,omitempty"`
 	// CaughtUpTo has the newest entry on the disk of each peer in CatchingUp.
 	CaughtUpTo map[raft.PeerID]raft.Index `json:"caught_up_to,omitempty"`
+	// WitnessLog is known to the witness, too.
+	WitnessLog *WitnessLog `json:"witness_log,omitempty"`
 
 	Version      uint32        `json:"version,omitempty"`
 	Descriptions []Description `json:"descriptions,omitempty"`
@@ -78,11 +80,18 @@ type Member struct {
 	Addr     string      `json:"addr"`
 	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
 	Priority int         `json:"priority,omitempty"`
+	Witness  bool        `json:"witness,omitempty"` // then it has no priority
 	// The rest is only known to the leader.
 	Durable   raft.Index `json:"durable,omitempty"` // the newest entry that is on its disk
 	Applied   raft.Index `json:"applied,omitempty"`
 	LastHeard string     `json:"last_heard,omitempty"`
 	Problems  []string   `json:"problems,omitempty"`
+}
+
+// WitnessLog is what the witness keeps for a full voter that is down or behind, and what it may.
+type WitnessLog struct {
+	Bytes int64 `json:"bytes"`
+	Limit int64 `json:"limit"`
 }
 
 // Description is a [raft.Description].
