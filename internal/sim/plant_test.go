@@ -66,13 +66,24 @@ func detours(sound, broken source) map[int]string {
 		}
 		was, _ := sound.syntax.Decls[i].(*ast.FuncDecl)
 		f, _ := d.(*ast.FuncDecl)
-		if was == nil || f == nil || sound.of(was.Type) != broken.of(f.Type) ||
-			strings.Contains(broken.of(f), "recover()") { // it works only in the deferred function itself
+		if was == nil || f == nil || sound.of(was.Type) != broken.of(f.Type) || recovers(f) {
 			return nil
 		}
 		all[int(was.Body.Lbrace)] = detour(broken, f)
 	}
 	return all
+}
+
+// recovers reports whether f itself calls recover, which would do nothing in a copy that f calls.
+func recovers(f *ast.FuncDecl) (found bool) {
+	ast.Inspect(f, func(n ast.Node) bool {
+		if name, ok := n.(*ast.Ident); ok && name.Name == "recover" {
+			found = true
+		}
+		_, isLiteral := n.(*ast.FuncLit)
+		return !isLiteral
+	})
+	return found
 }
 
 // detour returns a statement that calls a copy of the function, and returns.
