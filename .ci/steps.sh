@@ -21,13 +21,12 @@ packages_matching() {
     done
 }
 
-# long_tests prints a pattern for the names of the long tests: TestLong..., and those that call slow.Test. The simulator's
+# long_tests prints the file and the name of each long test: TestLong..., and those that call slow.Test. The simulator's
 # scenarios are left to the step seeds.
 long_tests() {
-    local names
-    names=$(grep -rh -B 1 --include='*_test.go' '^[[:space:]]slow\.Test(t)$' . | sed -n 's/^func \(Test[^(]*\)(.*/\1/p' |
-        grep -Ev '^Test(Scenario|Determinism)' | sort -u | paste -s -d '|' -)
-    echo "^(TestLong.*|$names)\$"
+    grep -rE --include='*_test.go' '^func Test|^[[:space:]]slow\.Test\(t\)$' . | awk -F '[: (]' '
+        $2 == "func" { name = $3 }
+        ($2 != "func" || name ~ /^TestLong/) && name !~ /^Test(Scenario|Determinism)/ { print $1, name }'
 }
 
 # in_every_module COMMAND... goes on after a failure, and fails at the end.
@@ -71,35 +70,55 @@ step_test() {
 # The quick tests of the packages that the README's command leaves out.
 step_suites() { gotest $(.ci/packages | grep -Fvx ./...); }
 
-# Packages without goroutines gain nothing from the race detector.
-step_race() {
+can_race() {
     local cc
     cc=$(go env CC)
-    [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
-    # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) pure='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore))' code=0
-    "${race[@]}" -run . $(on_all_packages go list | grep -Ev "$pure") || code=1
-    JRAFT_LONG=1 "${race[@]}" -run "^TestLong($(IFS='|'; echo "${raced[*]}"))\$" \
-        $(for name in "${raced[@]}"; do packages_with "TestLong$name\("; done | sort -u | grep -Ev "$pure") || code=1
-    return $code
+    [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null
 }
 
-# The long tests that also run under the race detector. The others would take too long there.
+# These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|compat|deploy|kubernetes|systems|tenants))'
+
+# The tests of these packages check less under the race detector.
+weaker_if_raced='/(rafttest|typed|transport/grpctransport)/'
+
+# The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
     ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow HostsOnline Placement
     BackupOfHostsAndTheWayBack BackupOfTooFewHostsIsRefused BackupPicksNoSideOfASplitGroup)
+raced_pattern="^TestLong($(IFS='|'; echo "${raced[*]}"))\$"
+
+step_race() {
+    can_race || skip 'go test -race needs cgo and a C compiler'
+    # The detector makes tests so slow that more of them at once would miss their deadlines.
+    local race=(gotest -race -parallel 4 -timeout 20m) code=0
+    "${race[@]}" -run . $(on_all_packages go list | grep -Ev "$unraced") || code=1
+    JRAFT_LONG=1 "${race[@]}" -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced") || code=1
+    return $code
+}
 
 step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
 
 step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat -all-releases; }
 
-step_long() {
+# run_long runs the tests that long_tests has printed, except those of the step compat.
+run_long() {
+    local names
+    names=$(cut -d ' ' -f 2 | sort -u | paste -s -d '|' -)
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
-    local tests
-    tests=$(long_tests)
-    JRAFT_LONG=1 gotest -run "$tests" -timeout 20m $(packages_matching "^func ${tests//[$^]/}\(" | grep -v /test/compat)
+    JRAFT_LONG=1 gotest -run "^($names)\$" -timeout 20m $(packages_matching "^func ($names)\(" | grep -v /test/compat)
 }
+
+# not_in_race passes on those lines of long_tests for which the step race is no substitute.
+not_in_race() {
+    can_race || { cat; return; }
+    awk -v files="$unraced|$weaker_if_raced" -v raced="$raced_pattern" '$1 ~ files || $2 ~ /^TestLong/ && $2 !~ raced'
+}
+
+step_long() { long_tests | not_in_race | run_long; }
+
+step_alllong() { long_tests | run_long; }
 
 step_386() {
     [[ $(go env GOHOSTOS)/$(go env GOHOSTARCH) == linux/amd64 ]] || skip 'programs for 386 are only run on linux/amd64'

@@ -228,6 +228,9 @@ var testTools = []string{"internal/test/launch", "internal/test/slow", "internal
 // publicOnly are the directories that show what a user can do, and import only what a user may.
 var publicOnly = []string{"examples", "test/compat"}
 
+// copied are the examples that people copy into modules of their own, with the tests.
+var copied = []string{"examples/kv", "examples/shards"}
+
 // programs are the directories that no package of the library imports. They need no entry in the
 // import table.
 var programs = []string{"examples", "cmd", "test"}
@@ -291,6 +294,9 @@ func forbidden(f *goFile, p string) string {
 	if !ok {
 		return ""
 	}
+	if f.test && f.in(copied...) && strings.Contains(ours, "internal/") {
+		return f.dir + " is copied out of this module, with its tests: it may not import " + ours
+	}
 	if f.test && slices.Contains(testTools, ours) {
 		return "" // they know nothing of the library, so the tests of examples may use them, too
 	}
@@ -350,6 +356,7 @@ func TestImportTable(t *testing.T) {
 		files{"node/a.go": imports(module + "/transport/grpctransport")},
 		files{"examples/x/main.go": imports(module + "/internal/core")},
 		files{"examples/x/main.go": imports(module + "/internal/test/launch")},
+		files{"examples/kv/main_test.go": imports(module + "/internal/test/slow")},
 		files{"node/a_test.go": imports("google.golang.org/grpc/codes")},
 		files{"snapshot/a.go": imports("go.etcd.io/bbolt")},
 		files{"helpers/a.go": "package helpers\n"},
