@@ -120,7 +120,7 @@ func (o *Options) validate(member *node.Options) error {
 	refuse(o.Admit == nil, "Admit must say who may join; see AdmitAll")
 	refuse(len(member.Peers)+len(member.Learners) > 0,
 		"the seeds choose the first members: leave node.Options.Peers and Learners empty")
-	refuse(member.Dir == "", "node.Options.Dir is required, to record the founding")
+	refuse(member.Dir == "", "node.Options.Dir is required, to record the bootstrap")
 	check := address.Check
 	if t, ok := member.Transport.(interface{ CheckAddr(string) error }); ok {
 		check = t.CheckAddr

@@ -16,13 +16,13 @@ const bootstrapTime = time.Minute
 
 func (t *tool) bootstrapCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "bootstrap", Short: "Found a new group, once, on machines with an autopilot",
+		Use: "bootstrap", Short: "Bootstrap a new group, once, on machines with an autopilot",
 		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
-		Long: `Machines with an autopilot and BootstrapNever wait for their group, and never found one by
-themselves. This command has them found it. Name the addresses of all machines: it does nothing if
+		Long: `Machines with an autopilot and BootstrapNever wait for their group, and never bootstrap one
+by themselves. This command has them do so. Name the addresses of all machines: it does nothing if
 one of them knows of a group, and fails if one does not answer.
 
-For the processes of a new cluster, it founds the directory.`,
+For the processes of a new cluster, it bootstraps the directory.`,
 		RunE: action(func(ctx context.Context, _ []string) error { return t.bootstrap(ctx) }),
 	}
 	do := t.limited(c).RunE
@@ -54,8 +54,8 @@ func (t *tool) bootstrap(ctx context.Context) error {
 	}
 	for _, s := range v.answers() {
 		if !s.Seeking {
-			return failed(fmt.Errorf("%s does not wait for a group to be founded: it is starting, has "+
-				"heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
+			return failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
+				"has heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
 		}
 	}
 	if silent := slices.Sorted(maps.Keys(v.silent)); len(silent) > 0 {

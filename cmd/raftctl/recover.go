@@ -231,8 +231,8 @@ func (r *recovery) checkSameGroup() error {
 		}
 		ids[d.ID] = d.Dir
 		if at := slices.IndexFunc(r.Directories, d.ofOtherLife); at >= 0 {
-			return failed(fmt.Errorf("%s and %s are of two groups with one name: one was founded again, "+
-				"or imported from a backup", d.Dir, r.Directories[at].Dir),
+			return failed(fmt.Errorf("%s and %s are of two groups with one name: one was bootstrapped "+
+				"again, or imported from a backup", d.Dir, r.Directories[at].Dir),
 				"name only directories of the group whose data is right")
 		}
 	}

@@ -48,7 +48,7 @@ const (
 	sealed
 )
 
-var errSealed = errors.New("this member restarts to found its group")
+var errSealed = errors.New("this member restarts to bootstrap its group")
 
 // seal refuses writes until the next Load, unless there has been one. A node applies nothing before
 // its term is stored, so one with an empty, sealed store can be replaced without a trace.

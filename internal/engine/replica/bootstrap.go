@@ -17,8 +17,8 @@ func (r *Replica) reportEmptyStart() {
 	case o.NeverFounds && joins && r.host.mode.settings().expectsJoiners:
 		r.log.Info("raft: this member is new to its group, and waits for the leader")
 	case o.NeverFounds:
-		r.log.Warn("raft: this member has no data and may not found a group, so it waits for a leader; " +
-			"if it should have data, check its volume; if the group is new, start it once with " +
+		r.log.Warn("raft: this member has no data and may not bootstrap a group, so it waits for a " +
+			"leader; if it should have data, check its volume; if the group is new, start it once with " +
 			"Options.Bootstrap set to BootstrapIfEmpty")
 	case joins:
 		r.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +

@@ -166,9 +166,9 @@ func (h *Host) checkTombstone(o *Options) error {
 		return nil
 	}
 	if _, moved := h.movedAway(o.Group, note); moved && o.bootstraps() {
-		return fmt.Errorf("%w; the group lives on in other processes, so it is not founded again here. "+
-			"To join it, or a new group of that name, start without BootstrapIfEmpty. If no process has "+
-			"a group of that name any more, raftctl delete-group ends this refusal", raft.ErrRemoved)
+		return fmt.Errorf("%w; the group lives on in other processes, so it is not bootstrapped again "+
+			"here. To join it, or a new group of that name, start without BootstrapIfEmpty. If no process "+
+			"has a group of that name any more, raftctl delete-group ends this refusal", raft.ErrRemoved)
 	}
 	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old one's snapshots
 }

@@ -15,7 +15,7 @@ func (l *loop) reportIdentity(c *core.Status) {
 	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }
 	if slices.ContainsFunc(c.MismatchedPeers, isNew) {
 		log.Error("raft: these members belong to another group of the same name, and are ignored: one "+
-			"side was founded again, imported from a backup, or started with other Options.Peers or "+
+			"side was bootstrapped again, imported from a backup, or started with other Options.Peers or "+
 			"Options.Learners. Both sides keep their data. Decide which data is right; stop the members "+
 			"of the other side, move their directories away, and start them empty with BootstrapNever",
 			"members", c.MismatchedPeers)
@@ -44,10 +44,10 @@ func (l *loop) reportIdentity(c *core.Status) {
 	}
 }
 
-const whySuperseded = "this member has founded a group alone, and has stopped serving because " +
-	"another group of that name counts it as a member. What it has acknowledged is only in its own " +
-	"directory. If it had lost its volume: stop it, move the directory away, and start it empty " +
-	"with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
+const whySuperseded = "this member has bootstrapped a group alone, and has stopped serving " +
+	"because another group of that name counts it as a member. What it has acknowledged is only in " +
+	"its own directory. If it had lost its volume: stop it, move the directory away, and start it " +
+	"empty with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
 // whyUnknownPeerIsRefused explains why a member refuses a peer that wants to lead.
 func (r *Replica) whyUnknownPeerIsRefused() string {
