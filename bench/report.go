@@ -145,6 +145,9 @@ func compare(o options, all []measurement, c circumstances) section {
 			"they used", func(one cell, system string) string {
 			return fmt.Sprintf("%.0f, %.0f %%", p.median(one, system, cpu), 100*p.busy(one, system))
 		}) +
+		p.table("Context switches of all members per operation", func(one cell, system string) string {
+			return fmt.Sprintf("%.2f", p.median(one, system, switches))
+		}) +
 		p.syncs() +
 		p.table("Heap of all members at the end, garbage included, in MB",
 			func(one cell, system string) string {
@@ -169,6 +172,7 @@ func opsPerSecond(m measurement) float64 { return m.OpsPerSecond }
 func p50(m measurement) float64          { return m.P50 }
 func p99(m measurement) float64          { return m.P99 }
 func cpu(m measurement) float64          { return m.CPUMillisPerOp * 1000 }
+func switches(m measurement) float64     { return m.SwitchesPerOp }
 func syncs(m measurement) float64        { return m.SyncsPerOp }
 func heap(m measurement) float64         { return float64(m.HeapBytes) }
 

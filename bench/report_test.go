@@ -24,3 +24,17 @@ func TestSectionsGoIntoTheReadme(t *testing.T) {
 		require.Contains(t, string(text), " -->\n![new](../docs/images/"+name+".svg)\n<!-- /")
 	}
 }
+
+func TestTheComparisonCountsContextSwitches(t *testing.T) {
+	one := cell{kindWrite, 128, 1}
+	var all []measurement
+	for round, n := range []float64{40, 90, 38} {
+		all = append(all,
+			measurement{Type: typeCell, Round: round, System: nameJraft, Cell: one, SwitchesPerOp: n},
+			measurement{Type: typeCell, Round: round, System: nameEtcd, Cell: one, SwitchesPerOp: n - 2.5})
+	}
+	o := options{cells: []cell{one}, systems: []string{nameJraft, nameEtcd}}
+	require.Contains(t, compare(o, all, circumstances{}).text,
+		"Context switches of all members per operation:\n\n| bytes x clients | jraft | etcd |\n"+
+			"|---|---|---|\n| 128 B x 1 | 40.00 | 37.50 |\n")
+}

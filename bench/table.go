@@ -111,7 +111,7 @@ func writeRow(b *strings.Builder, k key, all []measurement) {
 		of(func(m measurement) float64 { return m.CPUMillisPerOp * 1000 }),
 		of(func(m measurement) float64 { return m.AllocsPerOp }),
 		of(func(m measurement) float64 { return m.BytesPerOp }),
-		of(func(m measurement) float64 { return m.SwitchesPerOp }),
+		of(switches),
 		of(func(m measurement) float64 { return m.SyncsPerOp }),
 		of(func(m measurement) float64 { return float64(m.HeapBytes) / 1e6 }))
 }
