@@ -53,6 +53,7 @@ type leaderless struct {
 	dueAt      time.Duration // when its first election was due
 	refusedAt  time.Duration // when it first refused a candidate although it may not lead itself
 	wasBlocked bool          // its own leadership ended while it was blocked
+	standsBack bool          // it has stepped down for a member that has more to send, see witness.go
 	removed    bool          // a voter said that it was removed
 	recovery   recoveryNews  // see forced_recovery.go
 

@@ -353,7 +353,8 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
-	p.Applied, p.witness = b.Applied, b.Witness
+	p.Applied = b.Applied
+	c.noteWitnessLog(p, b.Witness)
 	c.noteSupport(p, b)
 }
 

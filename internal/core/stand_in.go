@@ -51,9 +51,15 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 // has seen one of the two signs long enough ago. A voter that has not campaigned may just have been
 // started, and still wait for higher priorities. A witness does not wait after the first sign:
 // under load it is ahead of the other follower half of the time, so this is an ordinary failover.
+// A member that has given way lets the others go first.
 func (c *Core) mustStandIn() bool {
-	l := &c.leaderless
-	return l.refusedAt != 0 && (c.o.Witness || c.now-l.refusedAt >= c.times.standIn) ||
+	l, wait := &c.leaderless, c.times.standIn
+	if l.standsBack {
+		wait *= 3
+	} else if c.o.Witness {
+		wait = 0
+	}
+	return l.refusedAt != 0 && c.now-l.refusedAt >= wait ||
 		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.standIn &&
 			c.now-l.grants.last < c.grantLife()
 }

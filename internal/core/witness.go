@@ -42,7 +42,7 @@ const defaultWitnessBytes = 4 << 30
 var (
 	errWitnessFull = fmt.Errorf("%w: the witness keeps as many entries as it may for a full voter "+
 		"that is down or behind; start or replace that voter", raft.ErrDiskFull)
-	errWitnessHasMore = errors.New("only the witness has the entries that a full voter needs")
+	errCannotSupply = errors.New("a voter needs entries or a state that only another member has")
 )
 
 // stateless reports whether this member has no state to serve calls from, or to pass on.
@@ -111,26 +111,28 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	return log
 }
 
-// advanceWitness lets a witness hand over as soon as a full voter can take over. It also makes a
-// leader that has lost its state give way to the witness, if it can't bring a full voter up to
-// date: the witness keeps a longer log.
+// advanceWitness lets a witness hand over as soon as a full voter can take over. If none can, and
+// one needs more than this log has, a leader without state gives way to a voter of the other kind:
+// a witness keeps a longer log, and a full voter has a snapshot even if it may not lead.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.tail.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
 		return
 	}
 	current := func(p *follower) bool {
-		return p.witness.Limit > 0 && p.Match == last && c.voteStatus(p.ID) == counts
+		return (p.witness.Limit > 0) != c.o.Witness && p.Match == last && c.voteStatus(p.ID) == counts
 	}
 	stranded := func(p *follower) bool {
-		return p.Next < c.firstToSend() && c.ranking().letsLead(p.ID) && c.voteStatus(p.ID) == counts
+		return p.Next < c.firstToSend() && c.ranking().letsLead(p.ID) &&
+			c.now-p.LastReply < c.times.responsive
 	}
 	switch p := c.peer(c.successor()); {
+	case (p == nil || p.Declined > 0) && slices.ContainsFunc(l.peers, current) &&
+		slices.ContainsFunc(l.peers, stranded):
+		c.becomeFollower(c.term(), "", errCannotSupply)
+		c.leaderless.standsBack = true
 	case p != nil && c.o.Witness && p.Match+yieldEntries >= last && !c.configuration().Joint():
 		c.startTransfer(p.ID)
-	case p == nil && !c.o.Witness && slices.ContainsFunc(l.peers, current) &&
-		slices.ContainsFunc(l.peers, stranded):
-		c.becomeFollower(c.term(), "", errWitnessHasMore)
 	}
 }
 
@@ -181,6 +183,14 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 		return ch.target.Peer(id)
 	}
 	return p, member
+}
+
+// noteWitnessLog records what a peer says that it keeps. A witness that gets no entries can't learn
+// what is committed, and so counts droppable ones. That must not stop the full voters.
+func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
+	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
+		p.witness.Bytes = 0
+	}
 }
 
 // witnessFull reports whether a witness says that it has reached its limit. It still takes what is

@@ -61,7 +61,7 @@ var searchMutants = []mutant{
 		[][2]string{{"return c.o.Witness && !c.toldWitness", "return false && !c.toldWitness"},
 			{"return !member || isWitness(meant)", "return true || !member || isWitness(meant)"}}},
 	{"a leader without state keeps the witness idle", "internal/core/witness.go",
-		[][2]string{{`c.becomeFollower(c.term(), "", errWitnessHasMore)`, ""}}},
+		[][2]string{{`c.becomeFollower(c.term(), "", errCannotSupply)`, ""}}},
 }
 
 var (
