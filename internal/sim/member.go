@@ -183,6 +183,7 @@ func (m *member) boot() {
 	m.reportsNothing = o.Revision == envelope.Revision0
 	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
 	if err == nil {
+		m.checkOtherKind(o, stored, state)
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
 			Core: o, Log: stored, State: state, Applier: m.snapshots.Applier, Host: effects{m},
 			SharedLog: m.host != nil, MinApplyBytes: 1,

@@ -135,5 +135,6 @@ func everyScripted() []mutant {
 	return slices.Concat(identityScripted, readScripted,
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
 		pipelineScripted, programScripted, autopilotScripted, hostScripted, roomScripted,
-		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted)
+		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted,
+		witnessScripted)
 }

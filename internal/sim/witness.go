@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -131,6 +133,20 @@ func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
 // voters, since options that contradict those are refused.
 func (m *member) changeKind(e *episode) {
 	m.emptyAs(!m.Witness, raft.Configuration{}, e)
+}
+
+// checkOtherKind requires that a voter does not start on its own directory as the other kind.
+func (m *member) checkOtherKind(o core.Options, log logmanager.Stored, state decide.Recovered) {
+	k := m.OnDisk()
+	if !m.c.swarm.Witnesses.On() || m.snapshots.EverDamaged() ||
+		checkers.Listed(k, m.ID) != log.HardState.Incarnation ||
+		state.Snapshot.Configuration.Index > k.Index {
+		return
+	}
+	o.Witness, o.Kept = !o.Witness, state.Kept
+	_, err := core.New(o, m.clock(), log, state.Snapshot)
+	m.c.check(errors.Is(err, raft.ErrBadConfiguration), checkers.NoState,
+		"m%d starts as the other kind of member on its directory: %v", m.Index, err)
 }
 
 // correctKinds does what the leader's status asks of an operator: a member that does not run as the

@@ -46,7 +46,7 @@ func (h *History) snapshotsMonotonic(s *step) {
 // Published notes that a snapshot is durable on a member's disk, whether taken there or installed.
 func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 	h.described(m, meta)
-	h.Check(meta.Mark || !m.Witness, noState, "m%d has a snapshot with a state at %v", m.Index,
+	h.Check(meta.Mark || !m.Witness, NoState, "m%d has a snapshot with a state at %v", m.Index,
 		meta.Last)
 	m.snapshots = append(m.snapshots, meta.Last)
 	m.newestSnapshot = max(m.newestSnapshot, meta.Last.Index)

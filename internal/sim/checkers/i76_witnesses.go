@@ -13,7 +13,7 @@ import (
 // started as, and by the checkers' own copies of the logs.
 const (
 	rebuilds = "I76 every majority can rebuild the state"
-	noState  = "I77 a witness is no source of state"
+	NoState  = "I77 a witness is no source of state"
 	bounded  = "I78 a witness keeps a bounded log, and leads briefly"
 )
 
@@ -76,7 +76,7 @@ func (h *History) kindsAreTrue(s *step) {
 	}
 	for _, n := range k.Incarnations {
 		for _, m := range h.lives(n.ID) {
-			h.Check(!Same(m.Durable.Hard.Incarnation, n.Number) || m.Witness == k.IsWitness(n.ID), noState,
+			h.Check(!Same(m.Durable.Hard.Incarnation, n.Number) || m.Witness == k.IsWitness(n.ID), NoState,
 				"m%d gives m%d a vote in %v, as the wrong kind of member", s.m.Index, m.Index, k)
 		}
 	}
@@ -90,10 +90,10 @@ func (h *History) givesNoState(s *step) {
 	}
 	for i := range s.out.Messages {
 		_, offers := s.out.Messages[i].Body.(*message.InstallSnapshot)
-		h.Check(!offers, noState, "m%d offers a snapshot", s.m.Index)
+		h.Check(!offers, NoState, "m%d offers a snapshot", s.m.Index)
 	}
-	h.Check(!s.appendsCommands(), noState, "m%d takes a command", s.m.Index)
-	h.Check(!s.m.holdsLease(), noState, "m%d holds a lease", s.m.Index)
+	h.Check(!s.appendsCommands(), NoState, "m%d takes a command", s.m.Index)
+	h.Check(!s.m.holdsLease(), NoState, "m%d holds a lease", s.m.Index)
 }
 
 // appendsCommands reports whether the member has appended more than its own entries as the leader.
@@ -137,11 +137,11 @@ type witnessReport struct {
 	round uint64
 	at    time.Duration
 	full  bool
-	match raft.Index
+	match raft.Index // of the committed entries
 }
 
 // stopsAtLimit is the second part: a leader takes no command while the witness says that it has
-// reached its limit, and has an entry that no majority of full voters has.
+// reached its limit, and has a committed entry that no majority of full voters has.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -149,7 +149,8 @@ func (h *History) stopsAtLimit(s *step) {
 		r := &s.m.witnessReport
 		if ok && k.IsVoter(msg.From) && k.IsWitness(msg.From) && msg.Term == s.after.Term &&
 			(msg.Term != r.term || msg.From != r.from || b.Round >= r.round) {
-			*r = witnessReport{msg.From, msg.Term, b.Round, h.Now, b.Witness.Full(), b.Match}
+			has := min(b.Match, s.before.Committed)
+			*r = witnessReport{msg.From, msg.Term, b.Round, h.Now, b.Witness.Full(), has}
 		}
 	}
 	if !s.leads() || !s.appendsCommands() || last != s.m.witnessReport || !last.full ||

@@ -77,7 +77,7 @@ func (m *machine) startMember(peers []raft.Peer) {
 	}
 	c, err := membertest.Start(core.Options{
 		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision: revision,
-		Origin:          m.disk.record.Origin,
+		Origin: m.disk.record.Origin, Witness: m.isWitness(),
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,
 		Schema: m.schema, CheckCommand: m.commandCheck(),

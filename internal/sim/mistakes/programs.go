@@ -63,9 +63,9 @@ func (m *machine) deploy(version uint32) {
 // first may be stopped for a while, and come back with its earlier program.
 func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
-	all := w.shuffled(conf.Voters)
+	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	if l := w.awaitLeader(0); w.draw.Chance(0.5) { // so that one leader hears it all
+	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() { // so that one leader hears it all
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
 	}
@@ -122,7 +122,7 @@ func (w *world) addOutdated(conf *raft.Configuration) {
 
 // tamper changes the state of a member, often the leader's, and rebuilds it once it is named.
 func (w *world) tamper(conf *raft.Configuration) {
-	all, scheduled := w.shuffled(conf.Voters), w.draw.Chance(0.5)
+	all, scheduled := w.withPrograms(conf), w.draw.Chance(0.5)
 	for _, m := range all {
 		if m.verifyInterval = 0; scheduled {
 			m.verifyInterval = 2 * election
@@ -138,7 +138,7 @@ func (w *world) tamper(conf *raft.Configuration) {
 	verify := func(what string, ok func(*raft.Verification) bool) {
 		w.await(compared, what, func() bool {
 			if m := all[w.draw.Pick(len(all))]; !scheduled {
-				m.input(func(now time.Duration) { m.member.VerifyAfter(now, m.state.Last.Index) })
+				m.verify()
 			}
 			w.storm(2)
 			w.calm()
@@ -174,6 +174,11 @@ func (w *world) tamper(conf *raft.Configuration) {
 	*conf = w.awaitWhole(0)
 }
 
+// verify asks for a comparison of the states.
+func (m *machine) verify() {
+	m.input(func(now time.Duration) { m.member.VerifyAfter(now, m.state.Last.Index) })
+}
+
 // versioned makes half of the commands need the version that is being rolled out.
 func (w *world) versioned(p core.Proposal) core.Proposal {
 	if w.wantedVersion > 0 && w.draw.Chance(0.5) {
@@ -194,7 +199,7 @@ func (m *machine) checkNotes(before *raft.Configuration) {
 	w, conf := m.w, &m.state.Configuration
 	w.check(conf.Version >= before.Version, understood, "the version falls to %d", conf.Version)
 	for _, p := range conf.Members() {
-		w.check(w.machine(p.ID).version >= conf.Version, understood,
+		w.check(w.machine(p.ID).version >= conf.Version || conf.IsWitness(p.ID), understood,
 			"the group has version %d, which %s does not run", conf.Version, p.ID)
 	}
 	for _, id := range conf.Verification.Diverged {
@@ -205,7 +210,7 @@ func (m *machine) checkNotes(before *raft.Configuration) {
 // digest reports the state for a pending comparison, after a while.
 func (m *machine) digest() {
 	d := message.Digest{Index: m.state.Configuration.Verification.Pending}
-	if d.Index <= m.digested {
+	if d.Index <= m.digested || m.isWitness() {
 		return
 	}
 	if m.digested = d.Index; d.Index == m.state.Last.Index {

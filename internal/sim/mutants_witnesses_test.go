@@ -1,0 +1,48 @@
+package sim
+
+const witnessFile = "internal/core/witness.go"
+
+// witnessScripted are defects of witnesses. A scenario finds each at once.
+var witnessScripted = []mutant{
+	{"a witness compacts what a full voter lacks", witnessFile, [][2]string{
+		{"\t\treturn c.droppable\n", "\t\treturn math.MaxUint64\n"}}},
+	{"a witness never compacts", witnessFile, [][2]string{
+		{"\t\treturn c.droppable\n", "\t\treturn 0\n"}}},
+	{"a leader ignores the limit of its witness", witnessFile, [][2]string{
+		{"return p.witness.Full() &&", "return false &&"}}},
+	{"a witness does not count what it keeps", witnessFile, [][2]string{
+		{"c.tail.BytesAfter(c.droppable)", "0"}}},
+	{"a witness that nobody needs stops the writes", witnessFile, [][2]string{
+		{"p.witness.Bytes = 0", ""}}},
+	{"two voters may be witnesses", "raft/configuration.go", [][2]string{
+		{"case len(ids) > 1:", "case false:"}}},
+	{"the voters change while only the witness has an entry", witnessFile, [][2]string{
+		{"c.stored) >= last {", "c.stored) <= last {"}}},
+	{"a witness's snapshot is ahead of its log", "internal/core/figure2_state.go", [][2]string{
+		{"o.DurableState || o.Witness", "o.DurableState && !o.Witness"}}},
+	{"a witness offers a snapshot to a voter that is behind", "internal/core/paper_snapshots.go",
+		[][2]string{{"if c.o.Witness {", "if false {"}}},
+	{"a witness offers a snapshot to a voter without state", "internal/core/damaged_snapshot.go",
+		[][2]string{{"case c.o.Witness:", "case false:"}}},
+	{"a witness takes commands", "internal/core/figure2_replication.go", [][2]string{
+		{"c.role == Leader && c.stateless():", "c.role == Leader && c.lacksState():"}}},
+	{"a witness takes entries as a full member", witnessFile, [][2]string{
+		{"return c.o.Witness && !c.toldWitness", "return false && !c.toldWitness"}}},
+	{"a leader does not ask what kind a member is", witnessFile, [][2]string{
+		{"return !member || isWitness(meant)", "return true || !member || isWitness(meant)"}}},
+	{"a member starts on the data of the other kind", "internal/core/hooks.go", [][2]string{
+		{"c.checkKind(); err != nil", "c.checkKind(); false"}}},
+	{"a witness is in no hurry to hand over", witnessFile, [][2]string{
+		{"c.startTransfer(p.ID)", ""}}},
+	{"a leader without state does not give way to the witness", witnessFile, [][2]string{
+		{"l == nil || !c.stateless() ||", "l == nil || !c.o.Witness ||"}}},
+	{"a witness does not give way to a full voter", witnessFile, [][2]string{
+		{"(p.witness.Limit > 0) != c.o.Witness", "p.witness.Limit > 0"}}},
+	{"a witness is added beside an earlier release", witnessFile, [][2]string{
+		{"case !hasWitness(to) || hasWitness(from):", "case true:"}}},
+	{"a witness holds back the version", "internal/core/metadata/version.go", [][2]string{
+		{"if next.IsWitness(id) {", "if false && next.IsWitness(id) {"}}},
+	{"a comparison waits for the witness", "internal/core/metadata/compare.go", [][2]string{
+		{"case p.Priority == raft.Witness:", "case false:"},
+		{" && v.Priority != raft.Witness", ""}}},
+}
