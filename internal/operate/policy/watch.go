@@ -25,13 +25,22 @@ type Look struct {
 	Moved         []raft.Peer // the members that answer at other addresses, with those
 }
 
+// commitsChanges reports whether the member leads, and can commit a change. At the limit of a
+// witness it refuses only commands, and the missing voter must be replaced.
+func (l *Look) commitsChanges() bool {
+	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
+	v := &l.Verdict
+	return v.CanCommit ||
+		v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full)
+}
+
 // Hindrance says why a leader makes no change when [Watch.See] allows none; empty: the member does
 // not lead.
 func (l *Look) Hindrance() string {
 	switch {
 	case !l.Verdict.Leads:
 		return ""
-	case !l.Verdict.CanCommit:
+	case !l.commitsChanges():
 		return "no change is made until the group can commit"
 	}
 	return "no change is made until the one in progress has ended"
@@ -50,7 +59,7 @@ type Watch struct {
 // See takes a look, and returns the group if this member may change it now.
 func (w *Watch) See(l *Look) (g Group, ok bool) {
 	before, v := w.members, &l.Verdict
-	if w.members = nil; !v.CanCommit {
+	if w.members = nil; !l.commitsChanges() {
 		return Group{}, false
 	}
 	if l.Term != w.term {
