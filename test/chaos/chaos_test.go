@@ -33,6 +33,10 @@ func TestMain(m *testing.M) {
 		serveMember()
 		return
 	}
+	if *isService {
+		serveService()
+		return
+	}
 	m.Run()
 }
 

@@ -18,6 +18,9 @@
 //
 //	JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run LongHosts -duration 20m -groups 12
 //
+// TestLongWitness runs a service on two machines and a witness, kills each, and replaces the
+// witness. TestWitnessCosts measures that group.
+//
 // A failure keeps the logs and directories of the members, and a picture of a wrong history. It
 // prints the command that repeats its faults; the timing of real processes can't be repeated.
 package chaos
