@@ -46,4 +46,15 @@ var autopilotScripted = []mutant{
 		{"pl.replace, pl.relieve,", "pl.replace,"}}},
 	{"the autopilot ignores zones", "internal/operate/policy/plan.go", [][2]string{
 		{"other.Zone == m.Zone", "true"}}},
+	{"the autopilot gives a full voter's vote to a witness",
+		"internal/operate/policy/witness.go", [][2]string{
+			{"return isWitness(in) == witness", "return isWitness(in) || !witness"}}},
+	{"a witness that restarts loses its vote to a full member",
+		"internal/operate/policy/witness.go", [][2]string{
+			{"!p.gone(out) || slices", "slices"}}},
+	{"the autopilot leaves a witness with one full voter",
+		"internal/operate/policy/witness.go", [][2]string{
+			{"if same || !slices", "if true || same || !slices"}}},
+	{"two witnesses found a group", "internal/operate/discovery/founding.go", [][2]string{
+		{"slices.DeleteFunc(slices.Clone(list), Founder.isWitness)", "slices.Clone(list)"}}},
 }

@@ -49,6 +49,15 @@ func TestScenarioUnattended(t *testing.T) {
 	runUnattended(t, 12, false)
 }
 
+func TestScenarioUnattendedWitness(t *testing.T) {
+	slow.Test(t)
+	seen := runFleets(t, 16, mistakes.RunUnattendedWitness)
+	if *unattendedFlag == 0 {
+		require.Positive(t, seen["promotes a witness"])
+		require.Positive(t, seen["adds a voter"])
+	}
+}
+
 func TestScenarioVotersMove(t *testing.T) { runFleets(t, 4, mistakes.RunScattered) }
 
 // TestLongUnattended sees that every fault occurs, and the autopilot takes every kind of step.

@@ -20,6 +20,8 @@ type fleet struct {
 	policy policy.Policy
 	zones  int
 
+	witnesses bool // the first machines have one full member too few, and the others are witnesses
+
 	stranger *discovery.Agent // nil: there is none
 	removed  *machine         // by the operator
 
@@ -90,7 +92,8 @@ func (f *fleet) provision() *machine {
 
 // succeed provides a machine for one that is gone, and gives it the address of a seed.
 func (f *fleet) succeed(old *machine) {
-	if m := f.provision(); slices.Contains(f.seeds, old.Addr) {
+	m := f.provision()
+	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
 		m.Addr = old.Addr
 	}
 }
@@ -151,6 +154,9 @@ func (f *fleet) found() {
 	all := [...]int{5, 7, 7}[f.draw.Pick(3)]
 	for range all {
 		m := f.provision()
+		if f.witnesses && (m.index == 0 || m.index >= f.policy.Voters) {
+			m.Priority = raft.Witness
+		}
 		f.seeds = append(f.seeds, m.Addr)
 		f.After(f.draw.Between(time.Millisecond, 3*election), m.start)
 	}
@@ -233,17 +239,21 @@ func (f *fleet) partition() {
 	}
 }
 
-// fleetFaults befall a group that is in shape. None destroys a majority.
-var fleetFaults = []struct {
+func (f *fleet) partitions(*raft.Configuration) {
+	for range 3 {
+		f.partition()
+		f.storm(25)
+	}
+}
+
+// fleetFault befalls a group that is in shape. None destroys a majority.
+type fleetFault struct {
 	name   string
 	strike func(*fleet, *raft.Configuration)
-}{
-	{"partitions", func(f *fleet, _ *raft.Configuration) {
-		for range 3 {
-			f.partition()
-			f.storm(25)
-		}
-	}},
+}
+
+var fleetFaults = []fleetFault{
+	{"partitions", (*fleet).partitions},
 	{"one long partition", func(f *fleet, _ *raft.Configuration) {
 		f.partition()
 		f.pass(20 * election)

@@ -44,6 +44,7 @@ func (f *fleet) checkLife(m *machine, life uint64) {
 func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e []message.Edit) {
 	next, err := message.ApplyEdits(conf, e)
 	f.check(err == nil, doesNoHarm, "%v: %v", s, err)
+	f.checkKinds(conf, &next, s)
 	f.counts["adds"] += len(s.Add)
 	f.counts["moves"] += len(s.Move)
 	f.counts["promotes"] += len(s.Promote)
@@ -104,15 +105,18 @@ func (f *fleet) inShape() bool {
 	look := l.look()
 	conf, votes := &look.Configuration, map[string]int{}
 	zone := func(p raft.Peer) string { return f.machine(p.ID).labels[policy.ZoneLabel] }
-	most := 0
 	for _, p := range conf.Voters {
 		votes[zone(p)]++
-		most = max(most, votes[zone(p)])
+	}
+	better := func(learner raft.Peer) bool {
+		return slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
+			return witnessPeer(p) == witnessPeer(learner) && votes[zone(learner)]+1 < votes[zone(p)]
+		})
 	}
 	missing := func(m *machine) bool {
 		return !slices.Contains(conf.Members(), m.Peer) || !look.Verdict.Healthy(m.ID)
 	}
 	return len(look.Verdict.Problems) == 0 && len(conf.Voters) == f.policy.Voters && !conf.Joint() &&
 		len(conf.Members()) == len(f.present()) && !slices.ContainsFunc(f.present(), missing) &&
-		!slices.ContainsFunc(conf.Learners, func(p raft.Peer) bool { return votes[zone(p)]+1 < most })
+		!slices.ContainsFunc(conf.Learners, better)
 }

@@ -142,13 +142,15 @@ func (p *pilot) steer() {
 	edits := slices.DeleteFunc([]message.Edit{
 		{Kind: message.EditAddLearner, Peers: s.Add}, {Kind: message.EditAddr, Peers: s.Move},
 		{Kind: message.EditPromote, Peers: s.Promote}, {Kind: message.EditDemote, Peers: s.Demote},
-		{Kind: message.EditRemove, Peers: s.Remove},
+		{Kind: message.EditRemove, Peers: s.Remove}, {Kind: message.EditAdd, Peers: s.AddVoter},
 	}, func(e message.Edit) bool { return len(e.Peers) == 0 })
 	p.fleet.checkStep(p.machine, &look.Configuration, s, edits)
 	_ = p.agent.NoteDead(s.Remove, look.Configuration.Index)
 	var id uint64
 	p.input(func(now time.Duration) { id = p.member.Change(now, look.Configuration.Index, edits...) })
-	p.later(5*election, func(now time.Duration) { p.member.Withdraw(now, id, raft.ErrCatchUp) })
+	if len(s.AddVoter) == 0 {
+		p.later(5*election, func(now time.Duration) { p.member.Withdraw(now, id, raft.ErrCatchUp) })
+	}
 	p.watch.Tried(s)
 	p.agent.Dismiss(s.Peers())
 }

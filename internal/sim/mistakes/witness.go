@@ -38,7 +38,7 @@ func RunWitness(env Env) map[string]int {
 	return w.counts
 }
 
-func (m *machine) isWitness() bool { return m.Priority == raft.Witness }
+func (m *machine) isWitness() bool { return witnessPeer(m.Peer) }
 
 // withPrograms returns the machines of the voters that run a program, in a random order.
 func (w *world) withPrograms(conf *raft.Configuration) []*machine {

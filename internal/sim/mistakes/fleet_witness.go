@@ -1,0 +1,81 @@
+package mistakes
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/policy"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// RunUnattendedWitness is [RunUnattended] for a group that has one full machine too few for its
+// votes, and any number of witnesses. Later a spare full machine may come.
+func RunUnattendedWitness(env Env) map[string]int {
+	f := newFleet(env)
+	f.witnesses, f.snapshots = true, false // the snapshots of these machines are no marks
+	f.found()
+	f.awaitShape()
+	if f.draw.Chance(0.4) {
+		f.count("has a spare full machine")
+		f.provision()
+	}
+	for range episodes {
+		conf := f.awaitShape()
+		fault := witnessFaults[f.draw.Pick(len(witnessFaults))]
+		f.count(fault.name)
+		f.quietAt = f.Now() + verdictDelay
+		fault.strike(f, &conf)
+	}
+	f.awaitShape()
+	return f.counts
+}
+
+func witnessPeer(p raft.Peer) bool { return p.Priority == raft.Witness }
+
+func fullPeers(list []raft.Peer) []raft.Peer {
+	return slices.DeleteFunc(slices.Clone(list), witnessPeer)
+}
+
+var witnessFaults = []fleetFault{
+	{"partitions", (*fleet).partitions},
+	{"many members move", (*fleet).moveMany},
+	{"a full voter dies", func(f *fleet, conf *raft.Configuration) {
+		f.bury(f.shuffled(fullPeers(conf.Voters))[0])
+	}},
+	{"the witness dies", func(f *fleet, conf *raft.Configuration) {
+		if at := slices.IndexFunc(conf.Voters, witnessPeer); at >= 0 {
+			f.bury(f.machine(conf.Voters[at].ID))
+		}
+	}},
+	{"all witnesses are down for a while", func(f *fleet, conf *raft.Configuration) {
+		for _, m := range f.shuffled(conf.Members()) {
+			if witnessPeer(m.Peer) {
+				m.stop()
+			}
+		}
+		f.pass(f.policy.DeadAfter - 2*election)
+	}},
+}
+
+// bury takes a machine away, and provides another of its kind when it counts as dead.
+func (f *fleet) bury(dead *machine) {
+	dead.gone = true
+	dead.stop()
+	f.pass(f.policy.DeadAfter + verdictDelay)
+	if f.succeed(dead); f.draw.Chance(0.5) {
+		f.machines[len(f.machines)-1].Addr = dead.Addr
+	}
+}
+
+// checkKinds is I81 for witnesses. The core refuses a configuration with too many of them.
+func (f *fleet) checkKinds(conf, next *raft.Configuration, s policy.Step) {
+	f.counts["adds a voter"] += len(s.AddVoter)
+	if slices.ContainsFunc(s.Promote, witnessPeer) {
+		f.counts["promotes a witness"]++
+		f.check(len(fullPeers(next.Voters)) >= len(fullPeers(conf.Voters)), doesNoHarm,
+			"%v: a witness takes the vote of a full member", s)
+	}
+	if slices.ContainsFunc(s.Demote, witnessPeer) {
+		f.check(len(fullPeers(s.Promote)) == 0, doesNoHarm,
+			"%v: a witness that may return loses its vote for good", s)
+	}
+}
