@@ -178,3 +178,27 @@ func TestMemberThatIsRemovedAtOnceStaysOut(t *testing.T) {
 	require.True(t, reply.StaysOut)
 	require.Empty(t, leader.Applicants())
 }
+
+// Earlier releases refuse version 2, and would ignore the key.
+func TestWhatNamesAWitnessHasVersion2(t *testing.T) {
+	founders := []Founder{{"a", "a:1", 1, false}, {"b", "b:1", 1, false}, {"w", "w:1", 1, true}}
+	plain := Card{Record: Record{ID: "a"}, Addr: "a:1", Proposal: founders[:2]}
+	require.Equal(t, "JRJ1", string(Encode(plain)[:4]))
+	for name, change := range map[string]func(*Card){
+		"the sender": func(c *Card) { c.Witness = true },
+		"a proposal": func(c *Card) { c.Proposal = founders },
+		"accepted":   func(c *Card) { c.Value = founders },
+		"chosen":     func(c *Card) { c.Chosen = founders },
+	} {
+		c := plain
+		change(&c)
+		b := Encode(c)
+		require.Equal(t, "JRJ2", string(b[:4]), name)
+		got, err := Decode[Card](b)
+		require.NoError(t, err, name)
+		require.Equal(t, c, got, name)
+		b[3] = '1'
+		_, err = Decode[Card](b)
+		require.ErrorIs(t, err, raft.ErrCorrupt, name)
+	}
+}
