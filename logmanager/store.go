@@ -91,7 +91,9 @@ type Stored struct {
 	Last           raft.LogID   // the last entry; equal to Base if there is none
 	Runs           []Run        // the terms of the entries after Base, oldest first
 	Configurations []raft.Entry // all configuration entries in the log, oldest first
-	Sizes          []SizeMark   // the approximate sizes of the entries, oldest first; may be nil
+	// Sizes has the approximate sizes of the entries, oldest first. It may be nil: then limits in
+	// bytes, such as a witness's, count only the entries since the start.
+	Sizes []SizeMark
 }
 
 // SizeMark says that the entries up to Index take Total bytes, counted from an entry that is the

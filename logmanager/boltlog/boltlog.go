@@ -107,6 +107,9 @@ func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 	return st, nil
 }
 
+// sizeStep is how many bytes of entries lie between two marks of [logmanager.Stored].Sizes.
+const sizeStep = 256 << 10
+
 // loadGroup also returns the size of the largest frame.
 func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest int, err error) {
 	r, err := readRecord(tx, group)
@@ -115,6 +118,7 @@ func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest 
 	}
 	st = logmanager.Stored{HardState: r.hard, Base: r.base, Last: r.base}
 	next, sum := r.first, uint64(0)
+	var total, marked int64
 	if b := tx.Bucket(logBucket(group)); b != nil {
 		for c, k, v := cursor(b); k != nil; k, v = c.Next() {
 			if next <= r.base.Index {
@@ -123,6 +127,9 @@ func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest 
 				}
 			} else if err := load(&st, group, next, k, v); err != nil {
 				return st, 0, err
+			}
+			if total += int64(len(v)); next > r.base.Index && total-marked >= sizeStep {
+				st.Sizes, marked = append(st.Sizes, logmanager.SizeMark{Index: next, Total: total}), total
 			}
 			sum += frameSum(v)
 			largest = max(largest, len(v))
