@@ -68,6 +68,8 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 		"follower")
 	describe(followerSilence, "Time since the last answer of a follower. Only the leader knows.",
 		"follower")
+	describe(witnessBytes, "Entries that the witness keeps for a full voter. The leader knows too.")
+	describe(witnessLimit, "How much the witness may keep before the group refuses commands.")
 	describe(healthy, "Whether the verdict is good (1) or not (0). A leader judges its group.")
 	describe(canCommit, "Whether the group commits commands (1) or not (0). Only the leader knows.")
 	describe(spareVoters, "How many more voters may fail. Only the leader knows.")
@@ -82,6 +84,8 @@ const (
 	failedCommands  = "jraft_failed_commands_total"
 	followerLag     = "jraft_follower_lag_entries"
 	followerSilence = "jraft_follower_silence_seconds"
+	witnessBytes    = "jraft_witness_bytes"
+	witnessLimit    = "jraft_witness_limit_bytes"
 	healthy         = "jraft_healthy"
 	canCommit       = "jraft_can_commit"
 	spareVoters     = "jraft_spare_voters"
@@ -96,6 +100,8 @@ var values = []struct {
 }{
 	{"jraft_leader", "Whether the member leads the group (1) or not (0).", prometheus.GaugeValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return number(s.Role == node.Leader) }},
+	{"jraft_witness", "Whether the member is a witness (1) or not (0).", prometheus.GaugeValue,
+		func(s *node.Status, _ *node.Metrics) float64 { return number(s.Configuration.IsWitness(s.ID)) }},
 	{"jraft_no_leader_seconds", "For how long the member has known no leader.",
 		prometheus.GaugeValue,
 		func(s *node.Status, _ *node.Metrics) float64 { return s.NoLeaderFor.Seconds() }},
@@ -181,6 +187,10 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		p := &s.Peers[i]
 		send(followerLag, prometheus.GaugeValue, float64(s.Last-min(p.Match, s.Last)), string(p.ID))
 		send(followerSilence, prometheus.GaugeValue, p.LastHeard.Seconds(), string(p.ID))
+	}
+	if s.WitnessLimit > 0 {
+		send(witnessBytes, prometheus.GaugeValue, float64(s.WitnessBytes))
+		send(witnessLimit, prometheus.GaugeValue, float64(s.WitnessLimit))
 	}
 	c.collectHealth(out)
 }

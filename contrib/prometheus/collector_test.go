@@ -37,12 +37,16 @@ func start(t *testing.T, r prometheus.Registerer, group raft.GroupID, ids ...raf
 	var peers []raft.Peer
 	for _, id := range ids {
 		peers = append(peers, raft.Peer{ID: id, Addr: string(id) + ":1"})
+		if id == "witness" {
+			peers[len(peers)-1].Priority = raft.Witness
+		}
 	}
 	for _, p := range peers {
 		network := net.Transport(p.Addr)
 		n, err := node.Start(node.Options{
 			ID: p.ID, Group: group, Peers: peers, Dir: t.TempDir(), StateMachine: none{},
 			Transport: network, MaxCommandBytes: 100, ElectionTimeout: 300 * time.Millisecond,
+			Witness: p.Priority == raft.Witness,
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() {
@@ -90,6 +94,18 @@ metrics:
 			float64(m.GetHistogram().GetSampleCount())
 	}
 	return sum
+}
+
+func TestScrapeOfAWitness(t *testing.T) {
+	registry := prometheus.NewPedanticRegistry()
+	server := httptest.NewServer(promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	defer server.Close()
+	start(t, registry, "a", "n1", "n2", "witness")
+	s := scrape(t, server.URL)
+	require.EqualValues(t, 1, s.sum(t, "jraft_witness"))
+	require.EqualValues(t, 1, s.sum(t, "jraft_witness", "peer", "witness"))
+	require.EqualValues(t, 4<<30, s.sum(t, "jraft_witness_limit_bytes", "peer", "witness"))
+	require.Contains(t, s, "jraft_witness_bytes")
 }
 
 // TestScrape puts some load on two groups in one process, and compares it with what a scrape

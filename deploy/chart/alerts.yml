@@ -34,7 +34,7 @@ groups:
       - alert: RaftMemberDown
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, follower) (label_replace(
-            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener"},
+            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener|wrong-kind"},
             "follower", "$1", "member", "(.*)"
           ))
           or
@@ -48,6 +48,16 @@ groups:
         annotations:
           summary: Member {{ $labels.follower }} of {{ $labels.group }} is down, stalled or behind.
           description: Run "raftctl members" for the cause. One more failure may stop the group.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftWitnessFillsUp
+        expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{kind=~"witness-high|witness-full"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The witness of group {{ $labels.group }} has used a quarter of its limit, or more.
+          description: At the limit, writes fail. Run "raftctl members" to see which full voter is missing, and start or replace it.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
       - alert: RaftStateDiverged

@@ -112,7 +112,7 @@ func TestAlerts(t *testing.T) {
 	all := rules(t)
 	seen := map[string]bool{ // see TestAlertsOnSamples
 		"RaftClock": true, "RaftStateDiverged": true, "RaftIdempotencyKeys": true,
-		"RaftApplication": true,
+		"RaftApplication": true, "RaftWitnessFillsUp": true,
 	}
 	for _, test := range []struct {
 		name   string

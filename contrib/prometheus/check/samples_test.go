@@ -55,6 +55,11 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("1 GiB is free, as recommended", values{"jraft_log_room_bytes": (1 << 30) / 2})
 	fires("400 MiB are free", values{"jraft_log_room_bytes": (400 << 20) / 2}, "RaftDisk")
 	fires("an odd state", values{`jraft_finding{member="n2",kind="diverged"}`: 1}, "RaftStateDiverged")
+	for _, kind := range []string{"witness-high", "witness-full"} {
+		fires(kind, values{`jraft_finding{member="w1",kind="` + kind + `"}`: 1}, "RaftWitnessFillsUp")
+	}
+	fires("the wrong kind", values{`jraft_finding{member="w1",kind="wrong-kind"}`: 1},
+		"RaftMemberDown")
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
 	fires("many keys", values{`jraft_finding{kind="keys-high"}`: 1},
 		"RaftIdempotencyKeys")
