@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // bootstrapTime ends an order to bootstrap that names no timeout. One that lingered could found a
@@ -119,7 +120,10 @@ func (h pilotHandler) bootstrap(
 		// Until its first election, a new group looks like one that has lost its quorum.
 		ctx, cancel := context.WithTimeout(ctx, leaderTime)
 		defer cancel()
-		_, _ = n.Read(ctx) // the group exists in any case, and the status says who leads
+		// The group exists in any case, and the status says who leads.
+		if _, err := n.Read(ctx); errors.Is(err, raft.ErrNotLeader) { // a witness serves no reads
+			_, _ = n.WaitLeader(ctx)
+		}
 	}
 	return h.report(), nil
 }

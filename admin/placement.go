@@ -148,6 +148,9 @@ func (k *keeper) add(ctx context.Context, _ http.ResponseWriter, r *http.Request
 	if err != nil || len(learners) != 1 || badIndex != nil || index == 0 {
 		return nil, badRequest(errors.New("need one learner=ID=HOST:PORT, and if-index"))
 	}
+	if view := viewOf(n); view.HasWitness() {
+		return nil, badRequest(fmt.Errorf("group %s: %w", view.ID, balance.ErrWitness))
+	}
 	learners[0].Priority = balance.IncomingPriority
 	_, err = n.ChangePeers(ctx, node.AddLearner(learners...), node.IfIndex(raft.Index(index)))
 	return viewOf(n), err

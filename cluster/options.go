@@ -52,7 +52,8 @@ type Options struct {
 
 	// Configure, if set, adjusts the options of a replica before it starts: Snapshot, VerifyInterval
 	// and the like. It may also lower Version, and wrap StateMachine as [typed.App.NewMachine] says.
-	// Changes of Group, Peers, Learners and Bootstrap are ignored. It is called concurrently.
+	// Changes of Group, Peers, Learners and Bootstrap are ignored, and a replica with Witness does not
+	// start. It is called concurrently.
 	Configure func(name string, o *node.Options)
 }
 

@@ -110,6 +110,11 @@ func (g *Group) Has(id raft.PeerID) bool {
 	return ok && !m.Incoming()
 }
 
+// HasWitness reports whether a member is a witness, which only a leader outside a Host can add.
+func (g *Group) HasWitness() bool {
+	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.Priority == raft.Witness })
+}
+
 // Voters returns the members that have a vote.
 func (g *Group) Voters() []Member {
 	return filter(g.Members, func(m Member) bool { return !m.Learner })

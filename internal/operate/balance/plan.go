@@ -220,6 +220,10 @@ func (c Cluster) newPlanner() *planner {
 var errForked = errors.New("its replicas belong to different groups of the same name: stop the " +
 	"side with the wrong data")
 
+// ErrWitness is why a group is left alone that some Hosts share with a witness.
+var ErrWitness = errors.New("it has a witness, and placement moves only full members: replace the " +
+	"witness with one, or change this group's members by hand")
+
 // admit returns the groups that may be changed, and notes why the others may not. The executor
 // waits for those that merely have to settle.
 func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
@@ -229,6 +233,8 @@ func (p *planner) admit(groups []*group, leaving raft.PeerID) []*group {
 		switch err := g.CheckHealth(leaving); {
 		case g.forked:
 			g.skipped = errForked
+		case g.HasWitness():
+			g.skipped = ErrWitness
 		case g.Leader != "" && p.Cluster[g.Leader] == nil:
 			g.skipped = fmt.Errorf("its leader %s is not among the processes that answer", g.Leader)
 		case !g.led && !p.inCluster && p.abandoned(g):
