@@ -118,6 +118,9 @@ func TestRoutedCallsCostOneRoundTripMore(t *testing.T) {
 			r.add(c, 0) // it learns the route
 			total++
 			require.Equal(t, trip+hop, timeOf(func() { require.Equal(t, total, r.add(c, 1)) }))
+			if c == r.follower {
+				hop = 0 // with the leader it is a quorum
+			}
 			require.Equal(t, trip+hop, timeOf(func() { require.Equal(t, total, r.sum(c)) }))
 		}
 		time.Sleep(10 * trip)

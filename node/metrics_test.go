@@ -92,7 +92,7 @@ func TestMetrics(t *testing.T) {
 		before, after = do(lead, read(lead))
 		expect(10, 2*ms, before.Read, after.Read)
 		before, after = do(follower, read(follower))
-		expect(10, 4*ms, before.Read, after.Read)
+		expect(10, 2*ms, before.Read, after.Read) // the follower and the leader are a quorum
 
 		before = lead.Metrics()
 		_, err := lead.Snapshot(t.Context())
