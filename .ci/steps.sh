@@ -21,12 +21,12 @@ packages_matching() {
     done
 }
 
-# long_tests prints the file and the name of each long test: TestLong..., and those that call slow.Test. The simulator's
+# long_tests prints the name of each long test: TestLong..., and those that call slow.Test. The simulator's
 # scenarios are left to the step seeds.
 long_tests() {
     grep -rE --include='*_test.go' '^func Test|^[[:space:]]slow\.Test\(t\)$' . | awk -F '[: (]' '
         $2 == "func" { name = $3 }
-        ($2 != "func" || name ~ /^TestLong/) && name !~ /^Test(Scenario|Determinism)/ { print $1, name }'
+        ($2 != "func" || name ~ /^TestLong/) && name !~ /^Test(Scenario|Determinism)/ { print name }'
 }
 
 # in_every_module COMMAND... goes on after a failure, and fails at the end.
@@ -79,21 +79,30 @@ can_race() {
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
 unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|compat|deploy|kubernetes|systems|tenants))'
 
-# The tests of these packages check less under the race detector.
-weaker_if_raced='/(rafttest|typed|transport/grpctransport)/'
-
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
     ReconnectsSoonAfterThePeerIsBack SimulateNamesTheMistake SimulateExplainsWhatMembersShow HostsOnline Placement
     BackupOfHostsAndTheWayBack BackupOfTooFewHostsIsRefused BackupPicksNoSideOfASplitGroup)
 raced_pattern="^TestLong($(IFS='|'; echo "${raced[*]}"))\$"
 
-step_race() {
+# race ARGUMENT... is go test under the detector, which makes tests so slow that more of them at once would miss their deadlines.
+race() {
     can_race || skip 'go test -race needs cgo and a C compiler'
-    # The detector makes tests so slow that more of them at once would miss their deadlines.
-    local race=(gotest -race -parallel 4 -timeout 20m) code=0
-    "${race[@]}" -run . $(on_all_packages go list | grep -Ev "$unraced") || code=1
-    JRAFT_LONG=1 "${race[@]}" -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced") || code=1
+    gotest -race -parallel 4 -timeout 30m "$@"
+}
+
+# The quick tests, and real processes that are killed.
+step_race() {
+    local code=0
+    race $(on_all_packages go list | grep -Ev "$unraced") || code=1
+    JRAFT_LONG=1 race -run '^TestLongChaos$' ./test/chaos || code=1
+    return $code
+}
+
+step_allrace() {
+    local code=0
+    race -run . $(on_all_packages go list | grep -Ev "$unraced") || code=1
+    JRAFT_LONG=1 race -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced") || code=1
     return $code
 }
 
@@ -101,24 +110,14 @@ step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat;
 
 step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat -all-releases; }
 
-# run_long runs the tests that long_tests has printed, except those of the step compat.
-run_long() {
+# The long tests, except those of the step compat.
+step_long() {
     local names
-    names=$(cut -d ' ' -f 2 | sort -u | paste -s -d '|' -)
+    names=$(long_tests | sort -u | paste -s -d '|' -)
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
     JRAFT_LONG=1 gotest -run "^($names)\$" -timeout 20m $(packages_matching "^func ($names)\(" | grep -v /test/compat)
 }
-
-# not_in_race passes on those lines of long_tests for which the step race is no substitute.
-not_in_race() {
-    can_race || { cat; return; }
-    awk -v files="$unraced|$weaker_if_raced" -v raced="$raced_pattern" '$1 ~ files || $2 ~ /^TestLong/ && $2 !~ raced'
-}
-
-step_long() { long_tests | not_in_race | run_long; }
-
-step_alllong() { long_tests | run_long; }
 
 step_386() {
     [[ $(go env GOHOSTOS)/$(go env GOHOSTARCH) == linux/amd64 ]] || skip 'programs for 386 are only run on linux/amd64'
