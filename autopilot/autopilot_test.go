@@ -241,6 +241,7 @@ func TestLeaderFindsItsOnlySeedAgain(t *testing.T) {
 }
 
 func TestAdmitDecides(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.Admit = func(a autopilot.Applicant) error {
 			if a.ID == "5" {

@@ -49,6 +49,7 @@ func TestMembersLeaveAtOnceAndReturn(t *testing.T) {
 }
 
 func TestAVoterLeavesOnlyForASuccessor(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.start("012")
 		s.await("012", "")

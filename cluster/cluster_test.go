@@ -64,6 +64,7 @@ func TestALostDirectoryIsRebuiltByAdoption(t *testing.T) {
 }
 
 func TestADamagedCopyIsRebuilt(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		id := r.createWith("acme", 7)
@@ -121,6 +122,7 @@ func TestTheDirectoryKeepsAVoterInEachZone(t *testing.T) {
 }
 
 func TestAProcessThatWasTakenForDeadReturns(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 4, func(_ *node.HostOptions, o *Options) { o.DeadAfter = 20 * time.Second })
 		r.kill("n4")

@@ -48,6 +48,7 @@ func TestDeleteWaitsForAMajorityThatTheDirectoryDoesNotKnow(t *testing.T) {
 }
 
 func TestNoLeaseOutlastsDelete(t *testing.T) {
+	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		r := newRig(t, 3, slowBeats, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(_ string, o *node.Options) { o.LeaseReads = true }

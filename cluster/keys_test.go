@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -18,6 +19,7 @@ import (
 )
 
 func TestTypedCallsReadTheirOwnWritesAndExpectATerm(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		term := r.member(r.leader.hostOpts.ID, r.id).Status().Term
 		r.setLinksOf(r.follower, transport.Link{DelayMin: 50 * time.Millisecond,

@@ -101,6 +101,7 @@ func TestTheVerdictFollowsFailuresAtOnce(t *testing.T) {
 }
 
 func TestOperatingWithoutTheDirectorysQuorum(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
@@ -124,6 +125,7 @@ func TestOperatingWithoutTheDirectorysQuorum(t *testing.T) {
 }
 
 func TestAdminRoutes(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		d := r.deskAt("n1")

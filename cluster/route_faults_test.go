@@ -264,6 +264,7 @@ func TestEveryProcessServesWithOneLinkCut(t *testing.T) {
 }
 
 func TestDetourReachesAGroupOfOne(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := &routes{rig: newRig(t, 3, func(_ *node.HostOptions, o *Options) { o.Replicas = 1 })}

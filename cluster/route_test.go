@@ -233,6 +233,7 @@ func TestRouteHeedsTheBeat(t *testing.T) {
 }
 
 func TestRoutedCommandWhoseReplyIsLost(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		from, to := rigAddr(r.leader.hostOpts.ID), rigAddr(r.outsider.hostOpts.ID)
 		r.add(r.outsider, 0)
@@ -458,6 +459,7 @@ func TestWatchFollowsTheGroup(t *testing.T) {
 }
 
 func TestOnlyListedProcessesAreServed(t *testing.T) {
+	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {
 		leader := raft.Peer{ID: r.leader.hostOpts.ID, Addr: rigAddr(r.leader.hostOpts.ID)}
 		tr := r.net.Transport("stranger:1")

@@ -32,6 +32,7 @@ func groupFromBackup(t *testing.T, backup []byte, size int) *cluster {
 }
 
 func TestBackupBecomesAGroup(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)

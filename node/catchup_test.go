@@ -133,6 +133,7 @@ func (s *slowInstallation) Commit() (raft.SnapshotMeta, error) {
 
 // The leader keeps the snapshot and the log after it, although it takes newer ones.
 func TestAddWaitsForWorkOnFiles(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, lead, log := withCutLog(t, func(o *node.Options) {
 			files, err := snapshot.OpenDir(t.TempDir(),

@@ -45,6 +45,7 @@ func awaitEvent(t *testing.T, events <-chan node.Event, kind node.EventKind) nod
 }
 
 func TestEvents(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -19,6 +20,7 @@ import (
 // without stopping its members. n1 and n2 founded the group and compacted their logs; n3 joined by
 // a snapshot. The logs hold five commands, a restore that has undone them, and more commands.
 func TestGroupOf833aa33(t *testing.T) {
+	slow.Test(t)
 	for _, store := range []string{"bolt", "segments"} {
 		t.Run(store, func(t *testing.T) {
 			dir := t.TempDir()

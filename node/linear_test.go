@@ -17,6 +17,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -110,6 +111,7 @@ func TestEveryCommandCompletesOnceWhenLeadersStop(t *testing.T) {
 }
 
 func TestEveryCommandCompletesOnceWhenLeadersAreCutOff(t *testing.T) {
+	slow.Test(t)
 	c := newRealTimeCluster(t, 3, nil)
 	c.leader()
 	stop := make(chan struct{})

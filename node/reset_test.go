@@ -43,6 +43,7 @@ func firstNeverLeads(peers []raft.Peer) []raft.Peer {
 }
 
 func TestResetPeers(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)

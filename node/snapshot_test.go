@@ -461,6 +461,7 @@ func (s *shelf) content(t *testing.T) map[string]string {
 }
 
 func TestFiles(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		shelves := map[raft.PeerID]*shelf{}

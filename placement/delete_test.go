@@ -42,6 +42,7 @@ func (f *fleet) foundAgain(g raft.GroupID, voters ...raft.PeerID) {
 }
 
 func TestGroupIsDeletedWhileAProcessIsDown(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.Kill("c")
 		plan := f.must(f.DeleteGroup(t.Context(), "g0"))
@@ -181,6 +182,7 @@ func TestDeletedGroupIsFoundedAgainAfterItHasMoved(t *testing.T) {
 
 // Host.Remove is also the cure for a damaged replica, so what is left may be the last copy.
 func TestPlansOfferToFinishADeletionByRemove(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.Stop("c")
 		for _, id := range []raft.PeerID{"a", "b"} {
@@ -198,6 +200,7 @@ func TestPlansOfferToFinishADeletionByRemove(t *testing.T) {
 }
 
 func TestGroupThatDoesNotRunIsDeleted(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		for range 25 { // so that only snapshots name the life
 			f.write("g0")

@@ -88,6 +88,7 @@ func TestMoveToADrainedProcessEndsTheDrain(t *testing.T) {
 }
 
 func TestRetiredProcessTakesNothingEver(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
 		f.run(f.Drain(ctx, "a"))
@@ -121,6 +122,7 @@ func TestDrainSaysWhatHasArrivedSinceItsPlan(t *testing.T) {
 }
 
 func TestDrainsAtOnceDoNotFillEachOther(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.found(1, "b", "c", "d")
 		ids, errs := []raft.PeerID{"a", "d"}, make([]error, 2)
@@ -141,6 +143,7 @@ func TestDrainsAtOnceDoNotFillEachOther(t *testing.T) {
 }
 
 func TestDrainSaysHowToShrinkAGroupThatIsEverywhere(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.found(1, f.Running()...)
 		err := f.Run(t.Context(), f.must(f.Drain(t.Context(), "d")), nil)
@@ -177,6 +180,7 @@ func (f *fleet) withoutNotices(ids ...raft.PeerID) placement.Cluster {
 }
 
 func TestOthersRememberTheDrainOfAnEarlierRelease(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.boot("x")
 		f.Cluster = f.withoutNotices("a", "b", "c")

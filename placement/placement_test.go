@@ -79,6 +79,7 @@ func TestMoveCanBeInterruptedAnywhere(t *testing.T) {
 }
 
 func TestRebalanceCleansUpAfterAnInterruptedMove(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		for n := 1; f.holders("g0") == "abc"; n++ {
 			require.Error(t, f.interrupted(f.must(f.Move(t.Context(), "g0", "a", "d")), n))
@@ -115,6 +116,7 @@ func TestDelayedRequestsDoNoHarm(t *testing.T) {
 }
 
 func TestTwoOperatorsRunTheSamePlan(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		plan := f.must(f.Drain(t.Context(), "a"))
 		var operators sync.WaitGroup
@@ -206,6 +208,7 @@ func TestReplicateAddsNoMoreThanWanted(t *testing.T) {
 }
 
 func TestFailedMoveIsUndone(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.refuseOn("d")
 		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
@@ -232,6 +235,7 @@ func TestLearnerStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
 }
 
 func TestMoveKeepsRoleAndPriority(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Demote("a"), node.SetPriority("b", 7))
 		require.NoError(t, err)

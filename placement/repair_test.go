@@ -41,6 +41,7 @@ func (f *fleet) holdUpOn(slow raft.PeerID, wait func()) {
 }
 
 func TestZoneIsLostAndReplaced(t *testing.T) {
+	slow.Test(t)
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		f.Zone = func(id raft.PeerID) string { return string(id[:1]) }
 		f.boot("a1", "a2", "b1", "b2", "c1", "c2")
@@ -203,6 +204,7 @@ func TestGroupThatWasLostAfterItsMoveCanBeFoundedAgain(t *testing.T) {
 }
 
 func TestMoveWithoutProgressEnds(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		hang := make(chan struct{})
 		defer close(hang)
@@ -217,6 +219,7 @@ func TestMoveWithoutProgressEnds(t *testing.T) {
 }
 
 func TestSlowMoveGoesOnWhileItMakesProgress(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		for range 8 {
 			f.write("g0")
@@ -247,6 +250,7 @@ func (f *fleet) enlarge(size int) {
 }
 
 func TestRestoreIsProgressWhileItReads(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.enlarge(64 << 10)
 		f.holdUpOn("d", func() { time.Sleep(2 * time.Second) })
@@ -291,6 +295,7 @@ func TestDrainWaitsOnlyOnceForATargetThatHangs(t *testing.T) {
 }
 
 func TestPlanKnowsWhoIsFull(t *testing.T) {
+	slow.Test(t)
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
 		f.BeforeHost = func(o *node.HostOptions) {
 			if o.ID == "small" {
@@ -308,6 +313,7 @@ func TestPlanKnowsWhoIsFull(t *testing.T) {
 }
 
 func TestProcessThatRefusesIsPassedOver(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.refuseOn("d")
 		var moved []raft.PeerID

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -15,6 +16,7 @@ func (f *fleet) drainResult(id raft.PeerID) error {
 }
 
 func TestDrainIsNotDoneWhileAGroupMayBeHidden(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.found(1, "a", "d", "e")
 		f.boot("f")

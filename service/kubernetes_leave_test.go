@@ -104,6 +104,7 @@ func (p *platform) replicas(i int) int {
 func (p *platform) balanced() bool { return p.replicas(3) == 3 && p.replicas(4) == 3 }
 
 func TestPodsLeaveAGroupAndReturn(t *testing.T) {
+	slow.Test(t)
 	onPlatform(t, false, func(p *platform) {
 		p.spreadOverFive()
 		p.scale(3)

@@ -44,6 +44,7 @@ func flip(t *testing.T, pattern, text string) {
 }
 
 func TestLookAtADirectory(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1")
 	dir := g.dir("n1")
 	g.apply("n1", "first", "second")
@@ -205,6 +206,7 @@ func TestRecoverALostQuorum(t *testing.T) {
 
 // Of three members, one with its data is left: it continues alone.
 func TestRecoverOneOfThree(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2", "n3")
 	g.apply("n1", "a")
 	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {

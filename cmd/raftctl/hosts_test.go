@@ -174,6 +174,7 @@ func spoil(t *testing.T, pattern, text string) {
 }
 
 func TestDirectoryOfAHost(t *testing.T) {
+	slow.Test(t)
 	t.Chdir(t.TempDir())
 	bubble.Test(t, func(t *testing.T) {
 		c := threeHosts(t, "first")

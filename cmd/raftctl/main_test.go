@@ -184,6 +184,7 @@ func TestOperateRunningMembers(t *testing.T) {
 }
 
 func TestBackupAndRestore(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1")
 	t.Setenv(addrVariable, g.urls["n1"])
 	g.apply("n1", "a", "b")
@@ -311,6 +312,7 @@ func TestWithoutPassword(t *testing.T) {
 }
 
 func TestCheckMembers(t *testing.T) {
+	slow.Test(t)
 	g := newGroup(t, "n1", "n2")
 	g.apply("n1", "a")
 	all := []string{"members", "-a", g.urls["n1"], "-a", g.urls["n2"]}

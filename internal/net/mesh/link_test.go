@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -47,6 +48,7 @@ func (e *end) failures() uint64 { return e.Stats().Peers[wanAddr("B")].Failures 
 var newest = mesh.WithRevision(envelope.Newest)
 
 func TestResetIsNoDeath(t *testing.T) {
+	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		_, b := w.link(peer, newest)
 		w.Reset("A")
@@ -111,6 +113,7 @@ func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
 }
 
 func TestBytesThatMoveAreProgress(t *testing.T) {
+	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		a, b := w.link(newest, peer)
 		w.SetUplink("A", 30<<10)
@@ -173,6 +176,7 @@ func TestLargeFramesThatNeverArriveAreNoProgress(t *testing.T) {
 }
 
 func TestKeptPeersStayConnected(t *testing.T) {
+	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		a, _ := w.link(newest, peer)
 		w.Reset("A")
@@ -185,6 +189,7 @@ func TestKeptPeersStayConnected(t *testing.T) {
 }
 
 func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
+	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		var refuse atomic.Bool
 		a, _ := w.link(func(o *mesh.Options) {

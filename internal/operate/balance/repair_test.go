@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,6 +25,7 @@ func (w *world) goal(voters int) Goal {
 }
 
 func TestRepairComesToAnEnd(t *testing.T) {
+	slow.Test(t)
 	forSeeds(t, func(t *testing.T, r *rand.Rand, w *world) {
 		w.complicate(r)
 		goal := w.goal(3 + 2*r.IntN(2))

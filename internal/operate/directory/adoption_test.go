@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -103,6 +104,7 @@ func TestAGroupThatWorksKeepsItsNameUntilItEnds(t *testing.T) {
 }
 
 func TestCommandsForVersion1LeaveAStateOfVersion1(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(20) {
 		d, r := newTester(t), rand.New(rand.NewPCG(seed, 0))
 		for range 100 {

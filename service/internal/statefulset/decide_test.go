@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -99,6 +101,7 @@ func TestAPodThatIsNotReadyWaitsUntilThatLasts(t *testing.T) {
 // Pods are deleted at random, and fail their probes for a while. Kubernetes is slow to see that one
 // has begun to stop.
 func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		n := 3 + random.IntN(4)
