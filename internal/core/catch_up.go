@@ -159,7 +159,7 @@ func (c *Core) bypassLarge(p *follower) bool {
 	switch {
 	case p.Next != k.large.index || !c.undeliverable(&k.large):
 		return false
-	case c.lacksState():
+	case c.stateless():
 	case p.Next <= c.snapshot.Last.Index:
 		c.startInstall(p)
 		return true

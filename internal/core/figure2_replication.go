@@ -44,7 +44,7 @@ func (c *Core) takeProposals(ps []Proposal) {
 	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
 	for i := range ps {
 		p := &ps[i]
-		err := c.admit(len(p.Data), p.ExpectTerm)
+		err := c.admit(p.Kind, p.Data, p.ExpectTerm)
 		if err == nil {
 			err = c.admitKind(c.o.ID, p.Kind, p.Data)
 		}
@@ -65,10 +65,10 @@ func (c *Core) takeProposals(ps []Proposal) {
 	c.place(&r)
 }
 
-// admit returns why a command of that size can't be taken now; nil: it can. Expect is the only term
-// in which the caller wants it appended; 0: any.
-func (c *Core) admit(bytes int, expect raft.Term) error {
-	switch {
+// admit returns why a command can't be taken now; nil: it can. Expect is the only term in which the
+// caller wants it appended; 0: any.
+func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
+	switch bytes := len(data); {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
 	case c.role == Leader && c.stateless():
@@ -80,7 +80,7 @@ func (c *Core) admit(bytes int, expect raft.Term) error {
 	case c.role == Leader && !c.roomFor(bytes):
 		c.room.noteRefusal(int64(raft.FrameHead + bytes))
 		return raft.ErrDiskFull
-	case c.role == Leader && c.witnessFull():
+	case c.role == Leader && c.witnessFull() && !abortsRestore(kind, data):
 		return errWitnessFull
 	case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:
 		return raft.ErrBusy
@@ -209,7 +209,7 @@ func (c *Core) replicate(p *follower) {
 	for p.MaySend() {
 		last := c.tail.Last().Index
 		if p.Next < c.firstToSend() {
-			if !c.lacksState() { // else this leader has no snapshot to offer
+			if !c.stateless() { // else this leader has no snapshot to offer
 				c.startInstall(p)
 			}
 			return

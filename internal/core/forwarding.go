@@ -31,7 +31,7 @@ func (c *Core) enqueue(p *Proposal) error {
 	case p.NoForward || c.o.Foreign:
 		return raft.ErrNotLeader
 	}
-	if err := c.admit(len(p.Data), p.ExpectTerm); err != nil {
+	if err := c.admit(p.Kind, p.Data, p.ExpectTerm); err != nil {
 		return err
 	}
 	if err := c.admitVersion(p.Version); err != nil {
@@ -151,7 +151,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 	r := entryBatch{data: make([][]byte, 0, len(b.Commands))}
 	for i := range b.Commands {
 		cmd := &b.Commands[i]
-		err := c.admit(len(cmd.Data), cmd.ExpectTerm)
+		err := c.admit(cmd.Kind, cmd.Data, cmd.ExpectTerm)
 		if err == nil {
 			err = c.admitKind(from, cmd.Kind, cmd.Data)
 		}

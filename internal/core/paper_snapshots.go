@@ -124,9 +124,6 @@ func (c *Core) largestInstall() (bytes int64) {
 // longer in the log. The follower then fetches the snapshot in chunks. If that snapshot is of an
 // earlier life or of a diverged state, or there is none, the follower waits for the next one.
 func (c *Core) startInstall(p *follower) {
-	if c.o.Witness {
-		return
-	}
 	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
 		if c.applied >= end {
 			c.saveFor(p)

@@ -202,6 +202,16 @@ func (c *Core) witnessFull() bool {
 	})
 }
 
+// abortsRestore reports whether a command does that. It is taken at the limit, too: the voter that
+// the witness waits for may need a snapshot, and none is taken during a restore.
+func abortsRestore(kind raft.EntryKind, data []byte) bool {
+	if kind != raft.EntryRestore {
+		return false
+	}
+	chunk, err := message.DecodeRestoreChunk(data)
+	return err == nil && chunk.Abandon && chunk.Number == 0 // else it is padding, or a trial
+}
+
 // Changes of the membership.
 
 func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }

@@ -22,5 +22,5 @@ var pipelineScripted = []mutant{
 			{"const MaxStarts = 64", "const MaxStarts = 1"},
 			{"past.add(m.id, m.starts[:1])", ""}}},
 	{"an entry above the message limit is not bypassed", "internal/core/catch_up.go", [][2]string{
-		{"case c.lacksState():", "case true:"}}},
+		{"case c.stateless():", "case true:"}}},
 }

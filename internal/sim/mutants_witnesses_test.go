@@ -10,6 +10,8 @@ var witnessScripted = []mutant{
 		{"\t\treturn c.droppable\n", "\t\treturn 0\n"}}},
 	{"a leader ignores the limit of its witness", witnessFile, [][2]string{
 		{"return p.witness.Full() &&", "return false &&"}}},
+	{"a restore can't be aborted at the witness's limit", witnessFile, [][2]string{
+		{"return err == nil && chunk.Abandon", "return false && err == nil && chunk.Abandon"}}},
 	{"a witness does not count what it keeps", witnessFile, [][2]string{
 		{"c.tail.BytesAfter(c.droppable)", "0"}}},
 	{"a witness that nobody needs stops the writes", witnessFile, [][2]string{
@@ -20,8 +22,10 @@ var witnessScripted = []mutant{
 		{"c.stored) >= last {", "c.stored) <= last {"}}},
 	{"a witness's snapshot is ahead of its log", "internal/core/figure2_state.go", [][2]string{
 		{"o.DurableState || o.Witness", "o.DurableState && !o.Witness"}}},
-	{"a witness offers a snapshot to a voter that is behind", "internal/core/paper_snapshots.go",
-		[][2]string{{"if c.o.Witness {", "if false {"}}},
+	{"a witness offers a snapshot to a voter that is behind", "internal/core/figure2_replication.go",
+		[][2]string{{"if !c.stateless() { // else", "if !c.lacksState() { // else"}}},
+	{"a witness offers a snapshot in place of a large entry", "internal/core/catch_up.go",
+		[][2]string{{"case c.stateless():", "case c.lacksState():"}}},
 	{"a witness offers a snapshot to a voter without state", "internal/core/damaged_snapshot.go",
 		[][2]string{{"case c.o.Witness:", "case false:"}}},
 	{"a witness takes commands", "internal/core/figure2_replication.go", [][2]string{

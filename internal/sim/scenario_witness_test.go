@@ -167,6 +167,63 @@ func TestScenarioWitnessIsFullInVain(t *testing.T) {
 	})
 }
 
+// The witness reaches its limit during a restore. The voter that comes back needs the state, which
+// a database can't save before the restore ends. So the restore is aborted despite the limit.
+func TestScenarioWitnessIsFullInARestore(t *testing.T) {
+	w := limited()
+	w.Databases = 0b11
+	playIn(t, w, func(c *Cluster) {
+		x := c.cast()
+		x.others[0].crash(true, never)
+		for newest := (raft.SnapshotMeta{}); !newest.Mark; {
+			c.writeAndCompact(x.leader)
+			newest, _ = x.leader.snapshots.Files.Newest()
+		}
+		x.leader.proposeChunk(&message.RestoreChunk{ID: 1, Data: []byte("first")}, &chunk{})
+		c.fillWitness(x)
+		x.others[0].restartAfter(0)
+		c.awaitService()
+		c.check(c.report.Snapshots.Abandoned > 0, "I35 not vacuous", "no restore was in the way")
+	})
+}
+
+// A large entry that only the witness has is lost again and again. Another leader would send a
+// snapshot instead. The witness has none, and keeps trying.
+func TestScenarioWitnessRepeatsALargeEntry(t *testing.T) {
+	const large = 1 << 20
+	w := witnessed(2)
+	w.MakeRoom(large)
+	w.SegmentBytes = 2 * large
+	playIn(t, w, func(c *Cluster) {
+		x := c.cast()
+		x.others[0].crash(true, never)
+		c.writeTo(x.leader, commands{n: 1, bytes: large})
+		c.writeAndCompact(x.leader)
+		x.leader.crash(true, never)
+		x.others[0].restartAfter(0)
+		c.filter = func(_, _ int, data []byte) int { return int(record.Bit(len(data) < large)) }
+		c.elect(x.witness)
+		c.elapse(6 * c.swarm.Election)
+		c.check(x.others[0].Status.Committed < x.witness.Status.Committed, "I35 not vacuous",
+			"the entry has arrived")
+		c.filter = nil
+		c.awaitService()
+	})
+}
+
+// The witness can commit nothing without a voter that needs a snapshot, and that may not lead. So it
+// can't hand over either. It is blocked, and the voter that it has brought up to date replaces it.
+func TestScenarioWitnessNeedsAFarVoter(t *testing.T) {
+	playIn(t, witnessed(4), func(c *Cluster) {
+		x := c.cast()
+		near, far := x.others[0], x.others[1]
+		c.answers(x.leader, priorities(raft.NeverLeader, far), nil)
+		c.leaveWitnessAhead(x, near, far)
+		c.elect(x.witness)
+		c.awaitService()
+	})
+}
+
 // A second witness is refused. It could skip entries that a majority has only on the first.
 func TestScenarioWitnessIsAlone(t *testing.T) {
 	playIn(t, witnessed(3), func(c *Cluster) {

@@ -92,16 +92,24 @@ func (h *History) givesNoState(s *step) {
 		_, offers := s.out.Messages[i].Body.(*message.InstallSnapshot)
 		h.Check(!offers, NoState, "m%d offers a snapshot", s.m.Index)
 	}
-	h.Check(!s.appendsCommands(), NoState, "m%d takes a command", s.m.Index)
+	h.Check(!s.appends(proposed), NoState, "m%d takes a command", s.m.Index)
 	h.Check(!s.m.holdsLease(), NoState, "m%d holds a lease", s.m.Index)
 }
 
-// appendsCommands reports whether the member has appended more than its own entries as the leader.
-func (s *step) appendsCommands() bool {
+// appends reports whether the member has appended such an entry as the leader.
+func (s *step) appends(such func(raft.Entry) bool) bool {
 	return s.after.Role == core.Leader && slices.ContainsFunc(s.out.Write.Entries,
-		func(e raft.Entry) bool {
-			return e.Term == s.after.Term && e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
-		})
+		func(e raft.Entry) bool { return e.Term == s.after.Term && such(e) })
+}
+
+func proposed(e raft.Entry) bool {
+	return e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
+}
+
+// limited reports whether the limit of a witness holds for an entry: a restore can be aborted.
+func limited(e raft.Entry) bool {
+	c, err := message.DecodeRestoreChunk(e.Data)
+	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
 }
 
 // sizeError is by how much a log may underestimate a part of itself: a step at each end.
@@ -153,7 +161,7 @@ func (h *History) stopsAtLimit(s *step) {
 			*r = witnessReport{msg.From, msg.Term, b.Round, h.Now, b.Witness.Full(), has}
 		}
 	}
-	if !s.leads() || !s.appendsCommands() || last != s.m.witnessReport || !last.full ||
+	if !s.leads() || !s.appends(limited) || last != s.m.witnessReport || !last.full ||
 		last.term != s.after.Term || !k.IsVoter(last.from) || h.member(last.from).LostBefore() ||
 		h.Now-last.at > h.limits.ElectionTimeout*8/10 { // the leader's clock may be fast
 		return
