@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -49,7 +50,7 @@ func (c *Cluster) degraded() {
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
-		must = 0
+		must -= d.NoRoom
 	}
 	c.excuse(d.Served >= must)
 	c.check(d.Served >= must, "I38 a healthy majority serves",
@@ -135,6 +136,8 @@ func (c *Cluster) tryWrite() {
 			c.now+w.Election+10*c.roundTime())
 		if o.Fate == checkers.Acked {
 			d.Served++
+		} else if errors.Is(o.err, raft.ErrDiskFull) {
+			d.NoRoom++
 		}
 		c.checkVerdict(l, o.Fate, l.Status.Applied > applied)
 	}

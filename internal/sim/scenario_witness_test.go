@@ -211,8 +211,8 @@ func TestScenarioWitnessRepeatsALargeEntry(t *testing.T) {
 	})
 }
 
-// The witness can commit nothing without a voter that needs a snapshot, and that may not lead. So it
-// can't hand over either. It is blocked, and the voter that it has brought up to date replaces it.
+// The witness can commit nothing without a voter that needs a snapshot, and that may not lead. So
+// it can't hand over either. It is blocked, and the voter that it has sent its log replaces it.
 func TestScenarioWitnessNeedsAFarVoter(t *testing.T) {
 	playIn(t, witnessed(4), func(c *Cluster) {
 		x := c.cast()
@@ -268,8 +268,8 @@ func TestScenarioWitnessKeepsItsLog(t *testing.T) {
 	})
 }
 
-// leaveWitnessAhead makes a majority of the witness and two of four full voters, and stops the rest.
-// Only the witness has the whole log. Near reaches its beginning, and far needs a snapshot.
+// leaveWitnessAhead makes a majority of the witness and two of four full voters, and stops the
+// rest. Only the witness has the whole log. Near reaches its beginning, and far needs a snapshot.
 func (c *Cluster) leaveWitnessAhead(x cast, near, far *member) {
 	far.crash(true, never)
 	c.writeAndCompact(x.leader)

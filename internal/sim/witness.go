@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
@@ -143,8 +144,10 @@ func (m *member) checkOtherKind(o core.Options, log logmanager.Stored, state dec
 		state.Snapshot.Configuration.Index > k.Index {
 		return
 	}
-	o.Witness, o.Kept = !o.Witness, state.Kept
-	_, err := core.New(o, m.clock(), log, state.Snapshot)
+	o.Witness = !o.Witness
+	_, err := decide.New[*op](m.clock(), decide.Options{
+		Core: o, Log: log, State: state, Applier: apply.NewWitness(0),
+	})
 	m.c.check(errors.Is(err, raft.ErrBadConfiguration), checkers.NoState,
 		"m%d starts as the other kind of member on its directory: %v", m.Index, err)
 }

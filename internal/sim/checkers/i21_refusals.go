@@ -108,7 +108,10 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	case errors.Is(err, raft.ErrNotAllowed):
 		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
 	case errors.Is(err, raft.ErrDiskFull):
-		full := func(p core.PeerStatus) bool { return p.DiskFull || p.Witness.Full() }
+		full := func(p core.PeerStatus) bool {
+			votes := s.config.IsVoter(p.ID) || s.m.Configuration().IsVoter(p.ID)
+			return p.DiskFull || p.Witness.Full() && votes
+		}
 		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
 	case errors.Is(err, raft.ErrTransferring):
 		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||

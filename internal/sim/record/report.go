@@ -66,12 +66,14 @@ func (s *Sessions) Add(o *Sessions) {
 type Degraded struct {
 	Asked   int // writes
 	Served  int // of them acknowledged at once
+	NoRoom  int // of them refused with ErrDiskFull
 	Changed int // changes of leadership
 }
 
 // Add adds the counts of another run.
 func (d *Degraded) Add(o *Degraded) {
 	d.Asked, d.Served, d.Changed = d.Asked+o.Asked, d.Served+o.Served, d.Changed+o.Changed
+	d.NoRoom += o.NoRoom
 }
 
 // Snapshots counts what happened with snapshots in a run.
