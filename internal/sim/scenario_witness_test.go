@@ -117,9 +117,9 @@ func TestScenarioWitnessBridges(t *testing.T) {
 	})
 }
 
-// limited is a group of two and a witness whose limit a few large commands reach.
-func limited() *swarm.Swarm {
-	w := witnessed(2)
+// limited is a group with a witness whose limit a few large commands reach.
+func limited(full int) *swarm.Swarm {
+	w := witnessed(full)
 	w.Limits.CatchUpBytes, w.SegmentBytes = 640<<10, 256<<10
 	w.MakeRoom(64 << 10)
 	return w
@@ -142,7 +142,7 @@ func (c *Cluster) fillWitness(x cast) {
 
 // A full voter is lost for good. Writes stop at the witness's limit, until that voter is replaced.
 func TestScenarioWitnessAtItsLimit(t *testing.T) {
-	playIn(t, limited(), func(c *Cluster) {
+	playIn(t, limited(2), func(c *Cluster) {
 		x := c.cast()
 		x.others[0].vanish()
 		c.fillWitness(x)
@@ -154,7 +154,7 @@ func TestScenarioWitnessAtItsLimit(t *testing.T) {
 // A witness that is at its limit restarts, and gets only heartbeats. So it can't learn what is
 // committed, and can drop nothing. The two full voters serve without it.
 func TestScenarioWitnessIsFullInVain(t *testing.T) {
-	playIn(t, limited(), func(c *Cluster) {
+	playIn(t, limited(2), func(c *Cluster) {
 		x := c.cast()
 		x.others[0].crash(true, never)
 		c.fillWitness(x)
@@ -167,10 +167,24 @@ func TestScenarioWitnessIsFullInVain(t *testing.T) {
 	})
 }
 
+// Two of three full voters are no majority beside a witness, but every majority has one of them.
+// So the witness keeps nothing for the third, and never reaches its limit.
+func TestScenarioWitnessBesideThree(t *testing.T) {
+	playIn(t, limited(3), func(c *Cluster) {
+		x := c.cast()
+		x.others[0].crash(true, never)
+		for range 12 {
+			o := c.writeTo(x.leader, commands{n: 2, bytes: c.swarm.ValueBytes})
+			c.elapse(2 * c.swarm.Heartbeat)
+			c.check(o.Fate == checkers.Acked, "I38 a healthy majority serves", "%v", o.err)
+		}
+	})
+}
+
 // The witness reaches its limit during a restore. The voter that comes back needs the state, which
 // a database can't save before the restore ends. So the restore is aborted despite the limit.
 func TestScenarioWitnessIsFullInARestore(t *testing.T) {
-	w := limited()
+	w := limited(2)
 	w.Databases = 0b11
 	playIn(t, w, func(c *Cluster) {
 		x := c.cast()

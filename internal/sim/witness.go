@@ -171,16 +171,22 @@ func (c *Cluster) correctKinds() {
 	}
 }
 
-// witnessAtLimit reports whether a degraded group may refuse commands: the healthy full voters are
-// no majority, and the log of the witness has reached its limit.
+// witnessAtLimit reports whether a degraded group may refuse commands: some majority has no healthy
+// full voter, and the log of the witness has reached its limit.
 func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
-	full := func(m *member) bool { return !m.Witness && slices.Contains(healthy, m) }
+	full := func(id raft.PeerID) bool {
+		return c.counts(conf, id, func(m *member) bool {
+			return !m.Witness && slices.Contains(healthy, m)
+		})
+	}
+	keeps := !checkers.InEveryMajority(conf.Voters, full) ||
+		conf.Joint() && !checkers.InEveryMajority(conf.Outgoing, full)
 	atLimit := func(m *member) bool {
 		return m.Witness && conf.IsVoter(m.ID) && int64(c.history.Bytes(m.Member)) >= limit
 	}
 	return c.history.Excuse(checkers.WitnessAtLimit,
-		limit > 0 && !c.isQuorum(conf, full) && slices.ContainsFunc(c.members, atLimit))
+		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
 // countWitnesses counts what a step shows of witnesses. Committed is the configuration that was

@@ -112,6 +112,12 @@ func limited(e raft.Entry) bool {
 	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
 }
 
+// InEveryMajority reports whether every majority of the voters has one that is such. If their
+// number is even, half of them are enough.
+func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
+	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
+}
+
 // sizeError is by how much a log may underestimate a part of itself: a step at each end.
 const sizeError = 2 * 256 << 10
 
@@ -124,7 +130,7 @@ func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	}
 	keeps, k := 0, h.Members()
 	for i := min(b.Received, h.Commit(), m.Current.Last()); i > m.Current.base; i-- {
-		if Majority(k.Voters, func(id raft.PeerID) bool {
+		if InEveryMajority(k.Voters, func(id raft.PeerID) bool {
 			return slices.ContainsFunc(h.lives(id), func(x *Member) bool {
 				return !x.Witness && h.stores(x, i)
 			})
@@ -149,7 +155,7 @@ type witnessReport struct {
 }
 
 // stopsAtLimit is the second part: a leader takes no command while the witness says that it has
-// reached its limit, and has a committed entry that no majority of full voters has.
+// reached its limit, and has a committed entry that the full voters of some majority lack.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -166,7 +172,7 @@ func (h *History) stopsAtLimit(s *step) {
 		h.Now-last.at > h.limits.ElectionTimeout*8/10 { // the leader's clock may be fast
 		return
 	}
-	h.Check(last.match == 0 || Majority(k.Voters, func(id raft.PeerID) bool {
+	h.Check(last.match == 0 || InEveryMajority(k.Voters, func(id raft.PeerID) bool {
 		return h.counts(k, id, func(x *Member) bool {
 			return !x.Witness && h.durableChain(x, last.match) == s.m.Current.chain(last.match)
 		})
