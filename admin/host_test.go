@@ -17,7 +17,6 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -161,7 +160,6 @@ func TestListOfGroups(t *testing.T) {
 }
 
 func TestVerdictOfAHost(t *testing.T) {
-	slow.Test(t)
 	withHosts(t, func(t *testing.T, c hosts) {
 		later := func() node.HostHealth {
 			time.Sleep(15 * time.Second)
@@ -218,7 +216,6 @@ func TestLookingWakesNoGroup(t *testing.T) {
 }
 
 func TestBackupOfAHostAndTheWayBack(t *testing.T) {
-	slow.Test(t)
 	withHosts(t, func(t *testing.T, old hosts) {
 		large := strings.Repeat("x", 600<<10) // two of them are streamed, and not held in memory
 		old.Apply("n2", "a", large)
