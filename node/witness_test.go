@@ -70,12 +70,12 @@ func (g *trio) startEmpty(id raft.PeerID) *node.Node {
 	return g.start(id)
 }
 
-func (g *trio) ctx() context.Context { return within(g.t, 20*time.Second) }
+func (g *trio) soon() context.Context { return within(g.t, 20*time.Second) }
 
 func (g *trio) write(id raft.PeerID, commands ...string) {
 	g.t.Helper()
 	for _, command := range commands {
-		_, err := g.nodes[id].Apply(g.ctx(), []byte(command))
+		_, err := g.nodes[id].Apply(g.soon(), []byte(command))
 		require.NoError(g.t, err)
 	}
 }
@@ -83,7 +83,7 @@ func (g *trio) write(id raft.PeerID, commands ...string) {
 // state returns what the group has applied, as a full member sees it.
 func (g *trio) state(id raft.PeerID) []string {
 	g.t.Helper()
-	_, err := g.nodes[id].Read(g.ctx())
+	_, err := g.nodes[id].Read(g.soon())
 	require.NoError(g.t, err)
 	return g.machine[id].all()
 }
@@ -109,7 +109,7 @@ func (g *trio) fill() (warnings []node.Finding) {
 	g.t.Helper()
 	g.stop("n2")
 	for range 2 * witnessLimit >> 18 {
-		_, err := g.nodes["n1"].Apply(g.ctx(), make([]byte, 1<<18))
+		_, err := g.nodes["n1"].Apply(g.soon(), make([]byte, 1<<18))
 		if errors.Is(err, raft.ErrDiskFull) {
 			require.Equal(g.t, raft.NotAppended, raft.OutcomeOf(err))
 			return warnings
@@ -131,7 +131,7 @@ func kinds(findings []node.Finding) (all []string) {
 
 func TestWitnessRefusesWhatNeedsAState(t *testing.T) {
 	withWitness(t, digestsIn(0), func(t *testing.T, g *trio) {
-		w, ctx := g.nodes["w1"], g.ctx()
+		w, ctx := g.nodes["w1"], g.soon()
 		session, err := g.nodes["n2"].NewSession(ctx)
 		require.NoError(t, err)
 		errs := map[string]error{}
@@ -224,7 +224,7 @@ func testLossOfTheLeader(t *testing.T, g *trio) {
 
 	want := g.state("n1")
 	for _, id := range []raft.PeerID{"n1", "w1"} {
-		_, err := g.nodes[id].Snapshot(g.ctx())
+		_, err := g.nodes[id].Snapshot(g.soon())
 		require.NoError(t, err)
 	}
 	g.crash("n1")
@@ -234,7 +234,7 @@ func testLossOfTheLeader(t *testing.T, g *trio) {
 	g.eventually(func() bool { return g.log.count("because this member is a witness") > 0 })
 	var events []node.Event
 	var reader sync.WaitGroup
-	ctx, cancel := context.WithCancel(g.ctx())
+	ctx, cancel := context.WithCancel(g.soon())
 	reader.Go(func() { events = slices.Collect(w.Events(ctx)) })
 
 	g.start("n2")
@@ -258,7 +258,7 @@ func testLossOfTheLeader(t *testing.T, g *trio) {
 func TestWaysOutOfAFullWitness(t *testing.T) {
 	slow.Test(t)
 	change := func(g *trio, changes ...node.Change) {
-		_, err := g.nodes["n1"].ChangePeers(g.ctx(), changes...)
+		_, err := g.nodes["n1"].ChangePeers(g.soon(), changes...)
 		require.NoError(g.t, err)
 	}
 	for name, repair := range map[string]func(*trio){
@@ -290,13 +290,13 @@ func TestRestoreAndVersionsPassAWitnessBy(t *testing.T) {
 	slow.Test(t)
 	withWitness(t, version(3), func(t *testing.T, g *trio) {
 		var backup bytes.Buffer
-		_, err := g.nodes["n2"].Backup(g.ctx(), &backup)
+		_, err := g.nodes["n2"].Backup(g.soon(), &backup)
 		require.NoError(t, err)
-		_, err = g.nodes["n2"].Apply(g.ctx(), []byte("undone"), node.NeedsVersion(3))
+		_, err = g.nodes["n2"].Apply(g.soon(), []byte("undone"), node.NeedsVersion(3))
 		require.NoError(t, err)
 
 		g.stop("n2") // it gets the backup from the witness
-		require.NoError(t, g.nodes["n1"].Restore(g.ctx(), bytes.NewReader(backup.Bytes())))
+		require.NoError(t, g.nodes["n1"].Restore(g.soon(), bytes.NewReader(backup.Bytes())))
 		g.crash("n1")
 		g.crash("w1")
 		g.start("w1")
@@ -317,11 +317,11 @@ func TestWitnessIsReplacedAndRefilledWithoutTheState(t *testing.T) {
 	slow.Test(t)
 	withWitness(t, nil, func(t *testing.T, g *trio) {
 		g.write("n1", strings.Fields("a b c d e f g h")...)
-		_, err := g.nodes["n1"].Snapshot(g.ctx())
+		_, err := g.nodes["n1"].Snapshot(g.soon())
 		require.NoError(t, err)
 		g.stop("w1")
 		w := g.startEmpty("w2")
-		_, err = g.nodes["n2"].ChangePeers(g.ctx(), node.Add(peerNamed("w2")), node.Remove("w1"))
+		_, err = g.nodes["n2"].ChangePeers(g.soon(), node.Add(peerNamed("w2")), node.Remove("w1"))
 		require.NoError(t, err)
 		g.awaitSpare()
 		require.True(t, w.Status().Snapshot.Mark)
@@ -349,9 +349,9 @@ func TestWitnessTakesNoPartInARecovery(t *testing.T) {
 			require.ErrorIs(t, err, raft.ErrBadConfiguration)
 			require.ErrorContains(t, err, "w1 is a witness")
 		}
-		refused(g.nodes["w1"].ResetPeers(g.ctx(), []raft.Peer{w1}, node.DryRun()))
-		refused(g.nodes["n2"].ResetPeers(g.ctx(), []raft.Peer{n2, w1}, node.DryRun()))
-		_, err := g.nodes["w1"].Snapshot(g.ctx())
+		refused(g.nodes["w1"].ResetPeers(g.soon(), []raft.Peer{w1}, node.DryRun()))
+		refused(g.nodes["n2"].ResetPeers(g.soon(), []raft.Peer{n2, w1}, node.DryRun()))
+		_, err := g.nodes["w1"].Snapshot(g.soon())
 		require.NoError(t, err)
 		g.stop("w1")
 		_, err = node.Recover(g.dirs["w1"], []raft.Peer{w1}, node.DryRun())
@@ -364,9 +364,38 @@ func TestWitnessTakesNoPartInARecovery(t *testing.T) {
 		require.ErrorContains(t, err, "is the witness of its group")
 
 		g.crash("n1")
-		require.NoError(t, g.nodes["n2"].ResetPeers(g.ctx(), []raft.Peer{n2}))
+		require.NoError(t, g.nodes["n2"].ResetPeers(g.soon(), []raft.Peer{n2}))
 		require.Equal(t, []string{"first"}, g.state("n2"))
 	})
+}
+
+func TestAdviceAfterTheLossOfADisk(t *testing.T) {
+	forgotten := false
+	withWitness(t, func(o *node.Options) { o.Witness = o.Witness && !forgotten },
+		func(t *testing.T, g *trio) {
+			logs := func(text string) {
+				t.Helper()
+				g.eventually(func() bool { return g.log.count(text) > 0 })
+			}
+			g.stop("w1")
+			forgotten, g.peers = true, nil
+			g.startEmpty("w1")
+			time.Sleep(3 * electionTimeout)
+			logs("start it empty, as a witness")
+			require.Zero(t, g.log.count("nothing needs to be done"))
+
+			g.stop("w1")
+			forgotten = false
+			g.startEmpty("w1")
+			time.Sleep(3 * electionTimeout) // the leader notices
+			g.awaitSpare()
+			g.crash("n2")
+			g.crash("n1")
+			g.startEmpty("n1")
+			g.startEmpty("n2")
+			logs("restore a backup as a new group")
+			require.Zero(t, g.log.count("ResetPeers"))
+		})
 }
 
 func TestWhereWitnessesAreRefused(t *testing.T) {

@@ -92,7 +92,7 @@ func (v *view) absent(id raft.PeerID) finding {
 // whyNoLeader counts the voters that answer, in a detailed view.
 func (g *hostedGroup) whyNoLeader() string {
 	var count health.Headcount
-	var silent, mayLead []raft.PeerID
+	var silent, mayLead, empty []raft.PeerID
 	for _, m := range g.status.Members {
 		if m.Role != "voter" {
 			continue
@@ -100,9 +100,11 @@ func (g *hostedGroup) whyNoLeader() string {
 		if m.Witness {
 			m.Priority = raft.Witness
 		}
-		answers := g.of(m.ID) != nil
-		if count.Add(m.Priority, answers); !answers {
+		r := g.of(m.ID)
+		if count.Add(m.Priority, r != nil); r == nil {
 			silent = append(silent, m.ID)
+		} else if !m.Witness && r.status != nil && r.status.Log.Last == 0 {
+			empty = append(empty, m.ID)
 		}
 		if m.Priority > raft.NeverLeader {
 			mayLead = append(mayLead, m.ID)
@@ -114,12 +116,25 @@ func (g *hostedGroup) whyNoLeader() string {
 	case count.Up < count.Needed():
 		return fmt.Sprintf(": %d of %d voters answer, and %d are needed. Start %s, or ask them with "+
 			"--addr", count.Up, count.Voters, count.Needed(), join(silent, ", "))
+	case len(empty) == count.Voters-1 && g.witnessHasLog():
+		return fmt.Sprintf(": %s are empty, and the witness has no state. Start one of them on its "+
+			"old data, or restore a backup as a new group", join(empty, ", "))
 	case count.MayLead == 0:
 		return fmt.Sprintf(": every voter that answers has the priority NeverLeader. Start %s, or ask "+
 			"with --addr", join(mayLead, " or "))
 	}
 	return fmt.Sprintf(", although %d of %d voters answer: they may be electing a leader, or not "+
 		"reach each other", count.Up, count.Voters)
+}
+
+// witnessHasLog reports whether a witness among the voters answers, and has seen a leader.
+func (g *hostedGroup) witnessHasLog() bool {
+	for _, m := range g.status.Members {
+		if r := g.of(m.ID); m.Witness && m.Role == "voter" && r != nil && r.status != nil {
+			return r.status.Log.Last > 0
+		}
+	}
+	return false
 }
 
 // doubt returns which of the wanted evidence a member lacks, or the zero finding.

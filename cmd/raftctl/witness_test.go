@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -60,6 +61,26 @@ func TestOperateWithAWitness(t *testing.T) {
 		"w2 (witness, learner)")
 	require.Contains(t, ctl(t, 0, "add", "--witness", "w2=w2:7000", "--remove", "w1"),
 		"Members: n1 (voter), n2 (voter), w2 (witness)\n")
+}
+
+func TestMembersSaysThatAWitnessHasNoState(t *testing.T) {
+	slow.Test(t)
+	g := newWitnessGroup(t, "n1", "n2")
+	require.Eventually(t, func() bool { return g.nodes["w1"].Status().Applied > 0 },
+		10*time.Second, time.Millisecond)
+	g.stop("n2")
+	g.stop("n1")
+	for _, id := range []raft.PeerID{"n1", "n2"} {
+		require.NoError(t, os.RemoveAll(g.dir(id)))
+		g.start(id)
+	}
+	var out strings.Builder
+	require.Eventually(t, func() bool {
+		out.Reset()
+		run(t.Context(), []string{"members", "-a", g.urls["w1"] + "," + g.urls["n1"] + "," +
+			g.urls["n2"]}, &out, &out)
+		return strings.Contains(out.String(), "n1, n2 are empty, and the witness has no state")
+	}, 10*time.Second, 10*time.Millisecond, "%s", &out)
 }
 
 func TestDirectoryOfAWitnessIsNoSource(t *testing.T) {

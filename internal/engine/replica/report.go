@@ -82,12 +82,22 @@ func (l *loop) reportVotes(s *View) {
 		l.logged.noVote[id] = s.Configuration.Incarnation(id)
 		switch {
 		case s.Superseded, health.WhyGivenUp(s.Status) != "", slices.Contains(s.MismatchedPeers, id):
+		case id == l.replica.opts.ID && s.Configuration.IsWitness(id) && !l.replica.opts.Witness:
+			log.Error("raft: this member is the witness of its group, but runs as a full member, so its " +
+				"vote does not count; start it empty, as a witness")
 		case id == l.replica.opts.ID:
 			log.Warn("raft: this member has lost its log, or a part of it, so its vote does not count " +
 				"until the leader has brought it up to date; nothing needs to be done")
+		case hasLeader && s.Configuration.IsWitness(id):
+			log.Warn("raft: the witness has lost its log, or a part of it, so its vote does not count "+
+				"until it runs as a witness and is up to date", "member", id)
 		case hasLeader:
 			log.Warn("raft: a voter has lost its log, or a part of it, so its vote does not count until it "+
 				"is up to date; nothing needs to be done", "member", id)
+		case l.replica.opts.Witness:
+			log.Error("raft: there is no leader, and a full voter has lost its log, or a part of it; start "+
+				"one that still has its data. If there is none, restore a backup as a new group: a witness "+
+				"has no state", "member", id)
 		default:
 			log.Error("raft: there is no leader, and the vote of a voter does not count because it has "+
 				"lost its log, or a part of it; start another voter that still has its log. If there is "+

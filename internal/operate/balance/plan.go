@@ -221,8 +221,8 @@ var errForked = errors.New("its replicas belong to different groups of the same 
 	"side with the wrong data")
 
 // ErrWitness is why a group is left alone that some Hosts share with a witness.
-var ErrWitness = errors.New("it has a witness, and placement moves only full members: replace the " +
-	"witness with one, or change this group's members by hand")
+var ErrWitness = errors.New("it has a witness, and placement moves only full members: " +
+	"replace the witness with one, or change this group's members by hand")
 
 // admit returns the groups that may be changed, and notes why the others may not. The executor
 // waits for those that merely have to settle.

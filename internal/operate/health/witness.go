@@ -40,7 +40,8 @@ func (j *judge) judgeWitness() {
 		return
 	}
 	keeps := fmt.Sprintf("the witness keeps %s of entries for %s", Size(log.Bytes), j.awaitedVoters())
-	const advice = "start or replace that voter, or raise the witness's Snapshot.CatchUpBytes"
+	const advice = "start or replace that voter, or raise the witness's --witness-limit " +
+		"(Snapshot.CatchUpBytes)"
 	if j.witnessFull = log.Full() && j.Status.Configuration.IsVoter(id); j.witnessFull {
 		j.problem(id, WitnessFull, "%s, and has reached its limit: %s", keeps, advice)
 	} else {

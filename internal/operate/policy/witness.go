@@ -70,7 +70,7 @@ func (p *planner) witnessWaits() string {
 		return fmt.Sprintf("the witness %s votes only beside two full members", idle[0].ID)
 	case len(p.voters) >= p.Voters:
 		return fmt.Sprintf("the witness %s has no vote, because %d full members vote: to give it one, "+
-			"remove one of them", idle[0].ID, len(p.voters))
+			"remove one of them, or raise Voters (--voters) on every machine", idle[0].ID, len(p.voters))
 	}
 	return ""
 }
