@@ -50,7 +50,7 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 // mustStandIn reports whether this member campaigns although it normally may not lead, because it
 // has seen one of the two signs long enough ago. A voter that has not campaigned may just have been
 // started, and still wait for higher priorities. A witness does not wait after the first sign:
-// under load it is ahead of the other follower half of the time, so this is an ordinary failover.
+// under load either follower may be ahead, so this is an ordinary failover.
 // A member that has given way lets the others go first.
 func (c *Core) mustStandIn() bool {
 	l, wait := &c.leaderless, c.times.standIn
