@@ -31,9 +31,10 @@ type counters struct {
 	lastError atomic.Pointer[error]
 }
 
+// fail stores the reason first, and copy loads it last: whoever sees a failure also sees why.
 func (c *counters) fail(err error) {
-	c.failures.Add(1)
 	c.lastError.Store(&err)
+	c.failures.Add(1)
 }
 
 func (c *counters) copy() PeerStats {
