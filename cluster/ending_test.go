@@ -62,7 +62,7 @@ func TestNoLeaseOutlastsDelete(t *testing.T) {
 			_, err := n.TransferLeadership(r.minute(), old.hostOpts.ID)
 			require.NoError(t, err)
 		}
-		// A new leader's first round gives no lease if it comes before the followers have stored the term.
+		// A new leader's first round gives no lease if the followers have not stored the term yet.
 		time.Sleep(2 * old.hostOpts.HeartbeatInterval)
 		read := func() error {
 			_, err := tallySum.Do(r.within(time.Second), old.Group("acme"), struct{}{},
