@@ -21,9 +21,10 @@ packages_matching() {
     done
 }
 
-# long_tests prints the name of each long test: TestLong..., and those that call slow.Test. The simulator's
-# scenarios are left to the step seeds.
+# long_tests prints the name of each long test: TestLong..., those that call slow.Test, and the patterns given to slow.Named.
+# The simulator's scenarios are left to the step seeds.
 long_tests() {
+    grep -rhE --include='*_test.go' '^[[:space:]]slow\.Named\("' . | cut -d '"' -f 2
     grep -rE --include='*_test.go' '^func Test|^[[:space:]]slow\.Test\(t\)$' . | awk -F '[: (]' '
         $2 == "func" { name = $3 }
         ($2 != "func" || name ~ /^TestLong/) && name !~ /^Test(Scenario|Determinism)/ { print name }'

@@ -143,6 +143,7 @@ func TestImportRefuses(t *testing.T) {
 // TestExportOfDamaged: Export writes the newest undamaged snapshot, and nothing at all if every
 // snapshot is damaged.
 func TestExportOfDamaged(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, snapshotsOnRequest)

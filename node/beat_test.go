@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -267,6 +268,7 @@ func TestSleepingGroupsKeepTheirLeadersWhileAMajorityHearsThem(t *testing.T) {
 
 // A message costs as much as it would among 10,000 groups, so queues are longer than timeouts.
 func TestOverloadedHostsElectAboutOnceAndFallAsleep(t *testing.T) {
+	slow.Test(t)
 	withSleepers(t, func(t *testing.T, s *sleepers) {
 		terms := func() (sum int) {
 			for n := range s.hosts[0].Groups() {

@@ -200,6 +200,7 @@ func TestOneChangeAtATime(t *testing.T) {
 }
 
 func TestChangeIsRefused(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)
@@ -353,6 +354,7 @@ func TestAddressChanges(t *testing.T) {
 
 // TestRestartedJoiner joins, stops and starts with the same call.
 func TestRestartedJoiner(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, calm)
@@ -396,6 +398,7 @@ func TestTransfer(t *testing.T) {
 }
 
 func TestTransferToLostMember(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = 3 * electionTimeout })
@@ -536,6 +539,7 @@ func TestStopOfTheLeaderLeavesNoGap(t *testing.T) {
 // TestStopRightAfterTheElection: another member takes over even if no follower has responded to the
 // new leader yet.
 func TestStopRightAfterTheElection(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = 15 * electionTimeout })

@@ -25,6 +25,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -34,6 +35,7 @@ import (
 // TestMain runs more tests at the same time than there are processors, unless the command line says
 // how many: most of them wait.
 func TestMain(m *testing.M) {
+	slow.Named("Example.+") // a group of one waits a second before its bootstrap
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })

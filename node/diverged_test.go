@@ -92,6 +92,7 @@ type writerFunc func([]byte) (int, error)
 func (w writerFunc) Write(p []byte) (int, error) { return w(p) }
 
 func TestFindingEndsABackupInProgress(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 3, digestsIn(0), func(t *testing.T, f *fleet) {
 		f.tamper("n1")
 		_, err := f.nodes["n1"].Backup(t.Context(), writerFunc(func(p []byte) (int, error) {

@@ -134,6 +134,7 @@ func TestStateMachineAheadOfTheLogIsRefused(t *testing.T) {
 
 // The state machine still has the state of the old group, which is one command ahead of the backup.
 func TestStateMachineOfAnotherGroupIsRefused(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := newDatabases(t, 1)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -187,6 +188,7 @@ func TestHostSurvivesAFullDisk(t *testing.T) {
 // TestHostMakesRoom: the groups want to write twice what the disk holds, all at once, and
 // none has enough entries for a snapshot of its own accord.
 func TestHostMakesRoom(t *testing.T) {
+	slow.Test(t)
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		b, groups := r.boxes[0], r.found(numberedGroups(40)...)
 		results, cmd := make(chan error), make([]byte, 128<<10)

@@ -133,6 +133,7 @@ func TestEveryCommandCompletesOnceWhenLeadersAreCutOff(t *testing.T) {
 // TestForwardedOverLossyLinks: replies to forwarded commands arrive late, often after the
 // forwarding member has applied the command.
 func TestForwardedOverLossyLinks(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, calm)

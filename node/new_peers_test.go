@@ -89,6 +89,7 @@ func TestTransportDecidesOnNewAddressesOnly(t *testing.T) {
 }
 
 func TestOtherTransportsKeepTheirAddresses(t *testing.T) {
+	slow.Test(t)
 	for _, addr := range []string{"mem:0", "3:70000", "pipe:1a", "b:8080/raft", "https://b"} {
 		n, err := node.Start(optionsWithLearnerAt(t, addr))
 		require.NoError(t, err, addr)

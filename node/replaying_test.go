@@ -55,6 +55,7 @@ func (c *cluster) restartFavorite() *node.Node {
 }
 
 func TestPriorityWaitsForTheReplay(t *testing.T) {
+	slow.Test(t)
 	withReplayingFavorite(t, func(t *testing.T, c *cluster) {
 		lead := c.restartFavorite()
 		term := lead.Status().Term
@@ -69,6 +70,7 @@ func TestPriorityWaitsForTheReplay(t *testing.T) {
 }
 
 func TestTransferToAReplayingMemberIsRefused(t *testing.T) {
+	slow.Test(t)
 	withReplayingFavorite(t, func(t *testing.T, c *cluster) {
 		lead := c.restartFavorite()
 		_, err := lead.TransferLeadership(t.Context(), "n1")
@@ -113,6 +115,7 @@ func TestReadyMemberSucceedsTheLeader(t *testing.T) {
 
 // When a whole group starts, nobody knows yet who will be ready first.
 func TestReplayingLeaderHandsOver(t *testing.T) {
+	slow.Test(t)
 	withReplayingFavorite(t, func(t *testing.T, c *cluster) {
 		for _, id := range []raft.PeerID{"n3", "n2", "n1"} {
 			c.stop(id)
@@ -127,6 +130,7 @@ func TestReplayingLeaderHandsOver(t *testing.T) {
 }
 
 func TestLeaderThatFallsBehindUnderLoadStays(t *testing.T) {
+	slow.Test(t)
 	withReplayingFavorite(t, func(t *testing.T, c *cluster) {
 		term := c.nodes["n1"].Status().Term
 		for i := range 50 {

@@ -110,6 +110,7 @@ func TestRoundTripsOfConcurrentCalls(t *testing.T) {
 
 // The lease serves only reads that ask for it. Among five voters, the others need a round.
 func TestRoundTripsWithALease(t *testing.T) {
+	slow.Test(t)
 	votersAcrossRegions(t, 5, true, func(_ *testing.T, r *regions) {
 		r.moveAway("n1", "n2", "n3", "n4", "n5")
 		var all sync.WaitGroup

@@ -101,6 +101,7 @@ func newTrialGroup(t *testing.T, durable bool) *trialGroup {
 }
 
 func TestUnreadableBackupChangesNothing(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.onBackup(func(raft.PeerID) error { return errOtherVersion })
 		for _, n := range []*node.Node{g.leader(), g.follower()} {
@@ -123,6 +124,7 @@ func TestUnreadableBackupChangesNothing(t *testing.T) {
 }
 
 func TestTrialAmongCommandsLosesNone(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.onBackup(func(raft.PeerID) error { return errOtherVersion })
 		n := g.follower()
@@ -199,6 +201,7 @@ func TestDatabaseLeftByATrialIsNeverUsed(t *testing.T) {
 }
 
 func TestMemberThatAloneCannotRestoreStops(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.machine["n3"].restoring = func(fsm.SnapshotReader) error { return io.ErrShortWrite }
 		require.NoError(t, g.restore("n1"))
@@ -242,6 +245,7 @@ func TestBackupCheckerReplacesTheTrial(t *testing.T) {
 }
 
 func TestWrongFileIsRefusedByItsHead(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _, backup := groupWithBackup(t, 1, func(o *node.Options) { o.Cluster = "other" })

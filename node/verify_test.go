@@ -107,6 +107,7 @@ func TestScheduledComparisonsDoNotHoldUpCommands(t *testing.T) {
 }
 
 func TestWithoutAMajorityNobodyIsBlamed(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 2, digestsIn(0), func(t *testing.T, f *fleet) {
 		f.tamper("n1")
 		v := f.verify(f.leader())

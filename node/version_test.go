@@ -171,6 +171,7 @@ func TestOldProgramIsToldWhenItJoins(t *testing.T) {
 }
 
 func TestBackupKeepsItsVersion(t *testing.T) {
+	slow.Test(t)
 	onFleet(t, 1, version(2), func(t *testing.T, f *fleet) {
 		backup := f.takeBackup()
 		f.program = version(1)

@@ -130,6 +130,7 @@ func kinds(findings []node.Finding) (all []string) {
 }
 
 func TestWitnessRefusesWhatNeedsAState(t *testing.T) {
+	slow.Test(t)
 	withWitness(t, digestsIn(0), func(t *testing.T, g *trio) {
 		w, ctx := g.nodes["w1"], g.soon()
 		session, err := g.nodes["n2"].NewSession(ctx)
@@ -342,6 +343,7 @@ func TestWitnessIsReplacedAndRefilledWithoutTheState(t *testing.T) {
 }
 
 func TestWitnessTakesNoPartInARecovery(t *testing.T) {
+	slow.Test(t)
 	withWitness(t, nil, func(t *testing.T, g *trio) {
 		n2, w1 := peerNamed("n2"), raft.Peer{ID: "w1", Addr: "w1:1"}
 		refused := func(err error) {
@@ -370,6 +372,7 @@ func TestWitnessTakesNoPartInARecovery(t *testing.T) {
 }
 
 func TestAdviceAfterTheLossOfADisk(t *testing.T) {
+	slow.Test(t)
 	forgotten := false
 	withWitness(t, func(o *node.Options) { o.Witness = o.Witness && !forgotten },
 		func(t *testing.T, g *trio) {

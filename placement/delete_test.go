@@ -99,6 +99,7 @@ func (f *fleet) reaching(id string) placement.Cluster {
 }
 
 func TestDeletionThatOneProcessHasStoredIsCompleted(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 0, func(t *testing.T, f *fleet) {
 		for _, only := range []string{"a", "d"} { // a voter, and a process without a replica
 			f.foundAgain("g", "a", "b", "c")
@@ -137,6 +138,7 @@ func TestNoMoveBringsADeletedGroupBack(t *testing.T) {
 }
 
 func TestOldPlanDoesNotDeleteANewGroupOfTheSameName(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		plan := f.must(f.DeleteGroup(t.Context(), "g0"))
 		f.deleteGroup("g0")
@@ -148,6 +150,7 @@ func TestOldPlanDoesNotDeleteANewGroupOfTheSameName(t *testing.T) {
 }
 
 func TestNameIsUsedAgainBeforeAllHaveDeletedIt(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.Kill("c")
 		f.deleteGroup("g0")
@@ -162,6 +165,7 @@ func TestNameIsUsedAgainBeforeAllHaveDeletedIt(t *testing.T) {
 }
 
 func TestDeletedGroupIsFoundedAgainAfterItHasMoved(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.run(f.Move(t.Context(), "g0", "a", "d"))
 		f.deleteGroup("g0")
@@ -217,6 +221,7 @@ func TestGroupThatDoesNotRunIsDeleted(t *testing.T) {
 }
 
 func TestGroupThatNeverHadALeaderIsDeleted(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 0, func(t *testing.T, f *fleet) {
 		_, err := f.Process("a").StartReplica(
 			node.Options{Group: "g", Peers: f.Peers("a", "b", "c"), Bootstrap: node.BootstrapIfEmpty})
@@ -240,6 +245,7 @@ func TestDeletionReachesProcessesOfAnEarlierRelease(t *testing.T) {
 }
 
 func TestDoubtfulDeletionsAreRefused(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
 		errOf := func(_ placement.Plan, err error) error { return err }
@@ -283,6 +289,7 @@ func TestEmptyReplicaOfADeletedGroupIsCleanedUp(t *testing.T) {
 }
 
 func TestEmptyReplicaOfANewGroupIsNoOrphan(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.deleteGroup("g0")
 		f.foundAgain("g0", "a", "b", "c")

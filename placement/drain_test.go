@@ -39,6 +39,7 @@ func TestOldProcessesAreDrainedOneAfterAnother(t *testing.T) {
 }
 
 func TestDrainOfAProcessThatIsDownOutlastsAllOthers(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.Kill("a")
 		settle()
@@ -57,6 +58,7 @@ func TestDrainOfAProcessThatIsDownOutlastsAllOthers(t *testing.T) {
 }
 
 func TestOnlyAPlanThatSaysSoEndsADrain(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
 		f.run(f.Drain(ctx, "a"))
@@ -77,6 +79,7 @@ func TestOnlyAPlanThatSaysSoEndsADrain(t *testing.T) {
 }
 
 func TestMoveToADrainedProcessEndsTheDrain(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		earlier := f.must(f.Move(t.Context(), "g0", "a", "d"))
 		f.run(f.Drain(t.Context(), "d")) // it has nothing
@@ -114,6 +117,7 @@ func TestRetiredProcessTakesNothingEver(t *testing.T) {
 }
 
 func TestDrainSaysWhatHasArrivedSinceItsPlan(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		plan := f.must(f.Drain(t.Context(), "a"))
 		f.found(1, "a", "b", "c")
@@ -205,6 +209,7 @@ func TestDrainWorksWhereNoProcessCanRememberIt(t *testing.T) {
 
 // An operator with an earlier release sees no notices.
 func TestDrainedProcessRefusesWhoeverDoesNotKnow(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.run(f.Drain(t.Context(), "d"))
 		f.Cluster = f.withoutNotices(f.Running()...)

@@ -71,6 +71,7 @@ func TestGroupIsNotDeletedThroughProcessesThatItHasLeft(t *testing.T) {
 
 // A program may found the name again as soon as its replicas are gone, before the run has ended.
 func TestDeletionSparesANewGroupThatHasNoLeaderYet(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		delete(f.written, "g0")
 		plan := f.must(f.DeleteGroup(t.Context(), "g0"))
@@ -84,6 +85,7 @@ func TestDeletionSparesANewGroupThatHasNoLeaderYet(t *testing.T) {
 }
 
 func TestFailedDeletionSaysThatItIsFinal(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		delete(f.written, "g0")
 		err := f.reaching("d").Run(t.Context(), f.must(f.DeleteGroup(t.Context(), "g0")), nil)

@@ -92,6 +92,7 @@ func TestRebalanceCleansUpAfterAnInterruptedMove(t *testing.T) {
 
 // Each request of a move arrives once more, after the replica was moved back.
 func TestDelayedRequestsDoNoHarm(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		var sent []*http.Request
 		require.NoError(t, f.through(func(r *http.Request) (*http.Response, error) {
@@ -164,6 +165,7 @@ func TestOperatorsWorkAgainstEachOther(t *testing.T) {
 }
 
 func TestOnlyTheDeadProcessCanBeDrained(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		old := f.must(f.Move(t.Context(), "g0", "b", "d"))
 		f.Kill("a")
@@ -182,6 +184,7 @@ func TestOnlyTheDeadProcessCanBeDrained(t *testing.T) {
 }
 
 func TestRebalanceRefillsALostDisk(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		f.Kill("a")
 		f.Wipe("a")
@@ -193,6 +196,7 @@ func TestRebalanceRefillsALostDisk(t *testing.T) {
 }
 
 func TestReplicateAddsNoMoreThanWanted(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Remove("b", "c"))
 		require.NoError(t, err)
@@ -224,6 +228,7 @@ func TestFailedMoveIsUndone(t *testing.T) {
 
 // The leader itself lets no voter join before it has caught up, but asks nothing of a learner.
 func TestLearnerStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		_, err := f.Leader("g0").ChangePeers(t.Context(), node.Demote("a"))
 		require.NoError(t, err)

@@ -89,6 +89,7 @@ func TestRebalanceStoresANewAddress(t *testing.T) {
 }
 
 func TestTwoOfFiveProcessesSwapTheirAddresses(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 0, func(t *testing.T, f *fleet) {
 		f.found(1, f.Running()...)
 		f.Stop("d", "e")

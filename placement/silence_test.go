@@ -37,6 +37,7 @@ func TestDrainIsNotDoneWhileAGroupMayBeHidden(t *testing.T) {
 }
 
 func TestDrainGoesOnWithoutTheAddressesOfLostProcesses(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.boot("f")
 		f.Kill("a", "e", "f")
@@ -61,6 +62,7 @@ func (f *fleet) outdate() {
 }
 
 func TestDrainDoesNotGoByALeftoverReplica(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		plan := f.must(f.Drain(t.Context(), "d"))
 		f.outdate()
@@ -70,6 +72,7 @@ func TestDrainDoesNotGoByALeftoverReplica(t *testing.T) {
 }
 
 func TestDeletionDoesNotGoByALeftoverReplica(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		f.outdate()
 		_, err := f.DeleteGroup(t.Context(), "g0")
@@ -78,6 +81,7 @@ func TestDeletionDoesNotGoByALeftoverReplica(t *testing.T) {
 }
 
 func TestRepeatedDeletionIsNotDoneWhileAMajorityIsSilent(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		plan := f.must(f.DeleteGroup(t.Context(), "g0"))
 		f.Kill("b", "c")

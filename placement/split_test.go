@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -12,6 +13,7 @@ import (
 // After a recovery, the majority that was taken for lost returns. To each side, the replicas of the
 // other look like leftovers.
 func TestNoSideOfASplitGroupIsDeleted(t *testing.T) {
+	slow.Test(t)
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		ctx := t.Context()
 		f.Net.Partition([]string{"a:1"}, []string{"b:1", "c:1"})

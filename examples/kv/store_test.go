@@ -14,6 +14,7 @@ import (
 // TestStore runs the store in simulated groups whose members crash, lose power and restart, and
 // compares each result with that of a model.
 func TestStore(t *testing.T) {
+	t.Parallel()
 	rafttest.Simulate(t, 10, func() fsm.StateMachine { return &store{} },
 		rafttest.WithCommands(anyCommand), rafttest.WithModel(versions))
 }

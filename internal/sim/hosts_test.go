@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var hostSeedsFlag = flag.Int("host-seeds", 0, "how many seeds TestScenarioHosts runs")
@@ -14,6 +16,7 @@ var hostSeedsFlag = flag.Int("host-seeds", 0, "how many seeds TestScenarioHosts 
 // TestScenarioHosts runs only the phase with several groups a machine. A large batch must meet
 // every fault and every outcome.
 func TestScenarioHosts(t *testing.T) {
+	slow.Test(t)
 	seen, n := map[string]int{}, cmp.Or(*hostSeedsFlag, 3)
 	if os.Getenv(mutantGuard) != "" {
 		n = enoughSeeds

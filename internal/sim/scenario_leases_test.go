@@ -87,6 +87,7 @@ func TestScenarioLeaseEndsFirst(t *testing.T) {
 // Two voters miss the leader and want to be elected. The others have promised a lease, and keep
 // that although they restart. A promise that they would forget gives no lease.
 func TestScenarioPromiseOutlivesARestart(t *testing.T) {
+	slow.Test(t)
 	for _, durable := range []bool{true, false} {
 		w := leased(5, 0)
 		if !durable {

@@ -54,6 +54,7 @@ func TestScenarioSlowLink(t *testing.T) {
 // What a partition has lost is sent again soon after it ends (I33). Late replies during the
 // partition say nothing about the speed of the link, and no new write shows the follower its gap.
 func TestScenarioResentAfterPartition(t *testing.T) {
+	slow.Test(t)
 	const beat, span = 100 * time.Millisecond, 2 * time.Second
 	for _, deaf := range []time.Duration{0, beat, span / 2} { // the leader, before the follower
 		w := calm(3)

@@ -174,6 +174,7 @@ func TestScenarioJoinerIsEmpty(t *testing.T) {
 
 // A removed follower learns of its removal from the log, and need not find out by itself.
 func TestScenarioRemovedFollowerIsTold(t *testing.T) {
+	slow.Test(t)
 	playIn(t, roomy(3, 0), func(c *Cluster) {
 		l := c.elect()
 		c.elapse(c.swarm.Election)
@@ -207,6 +208,7 @@ func TestScenarioRemovedLeaderHandsOver(t *testing.T) {
 
 // Leadership goes to the requested member, or else to the best one, within one more term.
 func TestScenarioTransfer(t *testing.T) {
+	slow.Test(t)
 	playIn(t, roomy(5, 0), func(c *Cluster) {
 		for n := range 6 {
 			l := c.elect()
@@ -282,6 +284,7 @@ func quietly(t *testing.T, members int, script func(c *Cluster, leader *member))
 // Connections end again and again, those of one member at a time, and no new leader is elected
 // (I34).
 func TestScenarioChurn(t *testing.T) {
+	slow.Test(t)
 	quietly(t, 5, func(c *Cluster, _ *member) {
 		c.churn(100 * c.swarm.Election)
 		c.check(c.report.Membership.Suspicions > 20, "I35 not vacuous", "%d suspicions",

@@ -12,6 +12,7 @@ import (
 // Messages take longer than a turn, so all members ask at once. They settle who goes first, and no
 // term is spent on a split vote.
 func TestScenarioRivalsOnSlowLinks(t *testing.T) {
+	slow.Test(t)
 	const starts = 20
 	w := calm(3)
 	w.LinkDelay = w.Election / 20

@@ -13,7 +13,20 @@ import (
 // statement of a test: that is how .ci/steps.sh finds these.
 func Test(t *testing.T) {
 	t.Helper()
-	if os.Getenv("JRAFT_LONG") == "" && flag.Lookup("test.run").Value.String() == "" {
+	if !wanted() {
 		t.Skip("a long test: set JRAFT_LONG=1, or choose it with -run")
 	}
+}
+
+// Named does the same for those that can't call [Test], because users read them: examples, and
+// tests that the manual quotes. Call it in TestMain with a literal: .ci/steps.sh reads the pattern.
+func Named(pattern string) {
+	flag.Parse()
+	if skip := flag.Lookup("test.skip").Value; !wanted() && skip.String() == "" {
+		_ = skip.Set("^(" + pattern + ")$") // a string flag accepts every value
+	}
+}
+
+func wanted() bool {
+	return os.Getenv("JRAFT_LONG") != "" || flag.Lookup("test.run").Value.String() != ""
 }
