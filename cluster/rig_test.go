@@ -65,6 +65,12 @@ func newRig(t *testing.T, n int, adjust ...func(*node.HostOptions, *Options)) *r
 			return len(r.state(id).Processes()) < n
 		})
 	})
+	// The version rises only while all processes answer, and a test may kill one at once.
+	if !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return r.up[id].opts.HoldVersion }) {
+		r.eventually("the directory has its version", func() bool {
+			return !slices.ContainsFunc(r.ids(), func(id raft.PeerID) bool { return !r.up[id].upgraded() })
+		})
+	}
 	return r
 }
 
