@@ -128,7 +128,7 @@ func TestWitnessSettings(t *testing.T) {
 	}
 	require.Zero(t, limit("--witness-limit=9GiB"), "full members may share the witness's settings")
 	t.Setenv("JOB_QUEUE_WITNESS", "yes")
-	require.EqualValues(t, 9<<30, limit("--witness-limit=9GiB"))
+	require.EqualValues(t, int64(9<<30), limit("--witness-limit=9GiB"))
 	require.Negative(t, limit("--witness-limit=0"))
 	require.Zero(t, limit())
 
