@@ -117,7 +117,8 @@ step_long() {
     names=$(long_tests | sort -u | paste -s -d '|' -)
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 gotest -run "^($names)\$" -timeout 20m $(packages_matching "^func ($names)\(" | grep -v /test/compat)
+    JRAFT_LONG=1 gotest -run "^($names)\$" -timeout 20m \
+        $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' | grep -v /test/compat)
 }
 
 step_386() {
