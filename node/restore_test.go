@@ -270,6 +270,18 @@ func TestRestoreIsAborted(t *testing.T) {
 	})
 }
 
+func TestRestoreThatRunsOutOfTimeSaysWhy(t *testing.T) {
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, _, backup := groupWithBackup(t, 2, nil)
+		lead := c.leader()
+		c.stop(c.follower().Status().ID)
+		err := lead.Restore(within(t, 30*time.Second), bytes.NewReader(backup))
+		refused(t, err, context.DeadlineExceeded, raft.NotAppended)
+		require.ErrorContains(t, err, raft.ErrNoLeader.Error())
+	})
+}
+
 // TestRestoreNeedsLittleMemory restores a backup that is larger than MaxPendingBytes, and measures
 // the heap.
 func TestRestoreNeedsLittleMemory(t *testing.T) {

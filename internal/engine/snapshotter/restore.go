@@ -129,6 +129,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 	outcomes := make(chan settled, member.RestoreWindow+member.PaddingWindow)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var refused error // the latest failure of a chunk, which may be why the caller's time runs out
 	for {
 		for {
 			p, ok := r.Next(now())
@@ -147,10 +148,17 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 		}
 		select {
 		case o := <-outcomes:
+			if e, ok := errors.AsType[*raft.Error](o.err); ok {
+				refused = e.Err // without the outcome, which is not that of the restore
+			}
 			r.Settled(now(), o.number, o.at, o.result, o.err)
 		case <-timer.C:
 		case <-ctx.Done():
-			r.End(b.stopCause(ctx))
+			cause := b.stopCause(ctx)
+			if refused != nil {
+				cause = fmt.Errorf("%w; a chunk last failed with: %v", cause, refused)
+			}
+			r.End(cause)
 		case <-life.Done():
 			r.End(b.stopCause(ctx))
 		}
