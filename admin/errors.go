@@ -52,6 +52,8 @@ var advice = []struct {
 	{errors.ErrUnsupported, http.StatusNotImplemented, "run a program that supports it"},
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
 
+	{errNoBootstrap, http.StatusGatewayTimeout,
+		"start or correct the machines that are missing, then repeat the request"},
 	{raft.ErrDiskFull, http.StatusInsufficientStorage, "make room, then repeat the request"},
 	{raft.ErrCatchUp, http.StatusGatewayTimeout,
 		"see that the peer runs and can be reached, then repeat the request"},

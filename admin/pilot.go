@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -101,6 +102,8 @@ func (h pilotHandler) refuse(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
+var errNoBootstrap = errors.New("the bootstrap has not ended")
+
 func (h pilotHandler) bootstrap(
 	ctx context.Context, _ http.ResponseWriter, r *http.Request,
 ) (any, error) {
@@ -113,6 +116,8 @@ func (h pilotHandler) bootstrap(
 	switch err := h.pilot.Bootstrap(ctx); {
 	case errors.Is(err, errors.ErrUnsupported):
 		return nil, badRequest(errors.New(err.Error() + ": set Expect on all machines"))
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, fmt.Errorf("%w: %w", errNoBootstrap, err)
 	case err != nil:
 		return nil, err
 	}

@@ -56,7 +56,8 @@ func TestBootstrap(t *testing.T) {
 	require.Contains(t, ctl(t, exitFailed, "members", "--check"),
 		"no machine that answers is a member")
 	require.Contains(t, ctl(t, exitFailed, "transfer"), "the member does not run yet")
-	require.Contains(t, ctl(t, exitUnknown, "bootstrap", "--timeout=1s"), "there is no group yet")
+	require.Regexp(t, `(?s)there is no group yet.*machines that are missing`,
+		ctl(t, exitUnknown, "bootstrap", "--timeout=1s"))
 
 	second := launchPilot(t, network, "n2")
 	t.Setenv(addrVariable, second+","+first)
