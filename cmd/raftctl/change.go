@@ -85,6 +85,26 @@ func (c change) absentFrom(s *status) (absent []string, err error) {
 	return absent, nil
 }
 
+// checkRemoval returns why a leader would refuse the members that are left without some.
+func checkRemoval(s *status, ids []string) error {
+	var now raft.Configuration
+	for _, m := range s.Members {
+		p := raft.Peer{ID: m.ID, Addr: m.Addr, Priority: m.Priority}
+		if m.Witness {
+			p.Priority = raft.Witness
+		}
+		if m.Role == "voter" {
+			now.Voters = append(now.Voters, p)
+		}
+	}
+	removal := message.Edit{Kind: message.EditRemove}
+	for _, id := range ids {
+		removal.Peers = append(removal.Peers, raft.Peer{ID: raft.PeerID(id)})
+	}
+	_, err := message.ApplyEdits(&now, []message.Edit{removal})
+	return err
+}
+
 // changeMembers sends a change, and prints the new members.
 func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 	c, err := parseChange(typed)

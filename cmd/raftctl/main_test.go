@@ -178,6 +178,8 @@ func TestOperateRunningMembers(t *testing.T) {
 	require.Contains(t, ctl(t, 0, "remove", "n3"), "Nothing was changed")
 	require.Len(t, g.nodes["n2"].Status().Configuration.Voters, 3)
 	require.Contains(t, ctl(t, exitFailed, "remove", "n"), "n is not a member")
+	require.Contains(t, ctl(t, exitFailed, "remove", "n1,n2,n3"), "has no voter")
+	require.Contains(t, ctl(t, exitFailed, "drain", "n3"), "raftctl transfer")
 	require.NotContains(t, ctl(t, 0, "remove", "n3", "--yes"), "n3")
 
 	require.Contains(t, ctl(t, exitFailed, "transfer", "n9"), "What to do:")

@@ -129,6 +129,9 @@ func (t *tool) removeCommand() *cobra.Command {
 					return failed(fmt.Errorf("%s is not a member. Members: %s", id, members), "")
 				}
 			}
+			if err := checkRemoval(g.best(), args); err != nil {
+				return failed(err, "correct the command")
+			}
 			return t.planned("remove " + strings.Join(args, ", ") + " from the members " + members)
 		})}
 	return yesFlag(t.limited(c), &yes)

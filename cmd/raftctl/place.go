@@ -147,7 +147,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 		plan, err := makePlan(ctx, cluster, args)
 		switch {
 		case err != nil:
-			return err
+			return t.whyNoPlan(ctx, err)
 		case len(plan.Steps)+len(plan.Skipped) == 0:
 			return t.print(placed{Plan: plan}, describePlan(plan, false)+"There is nothing to do.")
 		case !yes && len(plan.Steps) == 0:
@@ -163,6 +163,18 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 		return t.print(placed{true, plan}, describePlan(plan, false)+"done.")
 	})
 	return yesFlag(t.limited(c), &yes)
+}
+
+// whyNoPlan says what to use instead if the addresses are those of a single group.
+func (t *tool) whyNoPlan(ctx context.Context, err error) error {
+	if _, noHost := t.lookAtHosts(ctx); noHost == nil {
+		return err
+	}
+	if _, noGroup := t.look(ctx); noGroup != nil {
+		return err
+	}
+	return failed(errors.New("this command is for processes with many groups, and these run one"),
+		"raftctl transfer moves its leadership, and raftctl add and remove change its members")
 }
 
 func (c *client) placementCluster(parallel int) placement.Cluster {

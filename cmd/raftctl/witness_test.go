@@ -52,7 +52,9 @@ func TestOperateWithAWitness(t *testing.T) {
 	ctl(t, 0, "restore", file, "--yes")
 	require.Equal(t, "a", g.state("n2"))
 	require.Contains(t, ctl(t, exitFailed, "transfer", "w1"), "w1 is a witness")
+	require.Contains(t, ctl(t, exitFailed, "remove", "n2"), "needs two full voters")
 	require.Contains(t, ctl(t, exitFailed, "remove", "n2", "--yes"), "needs two full voters")
+	require.Contains(t, ctl(t, 0, "remove", "n2,w1"), "This would remove n2, w1")
 	require.Contains(t, ctl(t, exitFailed, "add", "--witness", "n2=n2:7000"), "would change between")
 
 	g.start("w2")
