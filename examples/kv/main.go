@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,10 +20,13 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error
-	if len(os.Args) > 1 && os.Args[1] == "member" {
-		err = member(ctx, &state, os.Args[2:])
-	} else {
+	switch {
+	case len(os.Args) == 1:
 		err = threeMembers(ctx)
+	case os.Args[1] == "member":
+		err = member(ctx, &state, os.Args[2:])
+	default:
+		err = errors.New("usage: kv, for three members on this machine, or kv member --help")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "kv:", err)
