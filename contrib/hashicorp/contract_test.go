@@ -449,16 +449,20 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			g.must(a.Snapshot())
 			g.write(a, "y", "z")
 			settle()
-			all := a.state.all()
+			all, last := a.state.all(), a.LastIndex()
 			g.stop()
+			// No later write says that z is committed. Its own may, if both followers were faster.
+			commit, err := a.logs(nil).(CommitTrackingLogStore).GetCommitIndex()
+			require.NoError(g, err)
+			require.Contains(g, []uint64{last - 1, last}, commit)
 			if g.restart(a); g.library == theirs {
 				synctest.Wait() // it has only handed them to another goroutine
 			}
-			require.Equal(g, all[:len(all)-1], a.state.all()) // no later write has said that z is committed
+			require.Equal(g, all[:len(all)-int(last-commit)], a.state.all())
 			g.moveTo(g.library)
 			g.allHave(all...)
 
-			_, err := g.library.start(a.config, &list{}, NewInmemStore(), a.snaps, a.trans)
+			_, err = g.library.start(a.config, &list{}, NewInmemStore(), a.snaps, a.trans)
 			require.True(g, err == ErrIncompatibleLogStore || g.library == theirs && err != nil, err)
 		})
 	}
