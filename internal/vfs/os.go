@@ -122,14 +122,14 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 		_, err = f.WriteAt(text, 0)
 	}
 	if err != nil && !IsFull(err) { // the text only improves a message
-		return nil, errors.Join(wrapShortage(err), f.Close())
+		return nil, errors.Join(wrapShortage(err), unlockFile(f))
 	}
 	return osLock{f}, nil
 }
 
 type osLock struct{ f *os.File }
 
-func (l osLock) Close() error { return l.f.Close() }
+func (l osLock) Close() error { return unlockFile(l.f) }
 
 // Check ignores all other errors of the file system: they don't say that the file is gone.
 func (l osLock) Check() error {

@@ -43,3 +43,9 @@ func lockFile(name string) (*os.File, error) {
 	}
 	return f, nil
 }
+
+// unlockFile releases the lock and closes the file. Closing alone is not enough: a child process
+// shares the open file, and so the lock, from its fork until its exec.
+func unlockFile(f *os.File) error {
+	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
+}
