@@ -12,6 +12,9 @@ import (
 // first entry of its term is committed. Java programs have to ask again.
 const busy = 1009
 
+// tooSlow is the code for a peer that has not caught up, or taken over, in time.
+const tooSlow = 10003
+
 // TestCLI has the CliService of sofa-jraft manage a group whose leader is a member in Go.
 func TestCLI(t *testing.T) {
 	c := newCluster(t, 2)
@@ -22,7 +25,8 @@ func TestCLI(t *testing.T) {
 	cli := func(command string) string {
 		t.Helper()
 		e, err := c.members["j1"].Do("cli " + command)
-		for until := time.Now().Add(30 * time.Second); e.Code == busy && time.Now().Before(until); {
+		until := time.Now().Add(30 * time.Second)
+		for (e.Code == busy || e.Code == tooSlow) && time.Now().Before(until) {
 			e, err = c.members["j1"].Do("cli " + command)
 		}
 		require.NoError(t, err)
