@@ -102,7 +102,7 @@ func (h pilotHandler) refuse(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-var errNoBootstrap = errors.New("the bootstrap has not ended")
+var errNoBootstrap = errors.New("the bootstrap timed out")
 
 func (h pilotHandler) bootstrap(
 	ctx context.Context, _ http.ResponseWriter, r *http.Request,

@@ -85,7 +85,7 @@ func (c change) absentFrom(s *status) (absent []string, err error) {
 	return absent, nil
 }
 
-// checkRemoval returns why a leader would refuse the members that are left without some.
+// checkRemoval returns an error if the voters that remain would not be a valid configuration.
 func checkRemoval(s *status, ids []string) error {
 	var now raft.Configuration
 	for _, m := range s.Members {

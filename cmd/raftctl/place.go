@@ -167,10 +167,10 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 
 // whyNoPlan says what to use instead if the addresses are those of a single group.
 func (t *tool) whyNoPlan(ctx context.Context, err error) error {
-	if _, noHost := t.lookAtHosts(ctx); noHost == nil {
+	if _, hostsErr := t.lookAtHosts(ctx); hostsErr == nil {
 		return err
 	}
-	if _, noGroup := t.look(ctx); noGroup != nil {
+	if _, groupErr := t.look(ctx); groupErr != nil {
 		return err
 	}
 	return failed(errors.New("this command is for processes with many groups, and these run one"),
