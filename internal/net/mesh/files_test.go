@@ -32,21 +32,29 @@ func (f files) option() mesh.Option {
 func (f files) write(t *testing.T, own tls.Certificate, roots ...*tls.Certificate) {
 	key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
 	require.NoError(t, err)
-	writePEM(t, f.certificate, "CERTIFICATE", own.Certificate[0])
-	writePEM(t, f.key, "PRIVATE KEY", key)
-	var trusted [][]byte
+	var trusted string
 	for _, root := range roots {
-		trusted = append(trusted, root.Certificate[0])
+		trusted += pemOf("CERTIFICATE", root.Certificate[0])
 	}
-	writePEM(t, f.authorities, "CERTIFICATE", trusted...)
+	f.replace(t, pemOf("CERTIFICATE", own.Certificate[0]), pemOf("PRIVATE KEY", key), trusted)
 }
 
-func writePEM(t *testing.T, path, kind string, blocks ...[]byte) {
-	var text []byte
-	for _, b := range blocks {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b})...)
-	}
-	require.NoError(t, os.WriteFile(path, text, 0o600))
+// replace writes the files in the opposite order to that in which a transport reads them, which it
+// may do at any moment. So it never sees the new certificate with the old authorities.
+func (f files) replace(t *testing.T, certificate, key, authorities string) {
+	replaceFile(t, f.authorities, authorities)
+	replaceFile(t, f.key, key)
+	replaceFile(t, f.certificate, certificate)
+}
+
+// replaceFile lets no reader see an empty or half written file.
+func replaceFile(t *testing.T, path, text string) {
+	require.NoError(t, os.WriteFile(path+".new", []byte(text), 0o600))
+	require.NoError(t, os.Rename(path+".new", path))
+}
+
+func pemOf(kind string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
 // The files change from one authority to another, and nothing is restarted.
@@ -101,7 +109,8 @@ func TestUnusableFiles(t *testing.T) {
 		meshtest.Arrives(t, a, b.Addr(), in)
 
 		// A new certificate is there, but its key is not yet.
-		writePEM(t, ofA.certificate, "CERTIFICATE", meshtest.Issue(t, &ca, time.Time{}, "raft://c/A").Certificate[0])
+		next := meshtest.Issue(t, &ca, time.Time{}, "raft://c/A")
+		replaceFile(t, ofA.certificate, pemOf("CERTIFICATE", next.Certificate[0]))
 		for range 2 {
 			a.mesh.Disconnect(b.Addr())
 			meshtest.Arrives(t, a, b.Addr(), in)

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
-	"os"
 	"testing"
 	"time"
 
@@ -24,9 +23,7 @@ func (f files) save(t *testing.T, root, own *certstest.Cert, intermediates ...*c
 	for _, c := range intermediates {
 		chain += c.PEM
 	}
-	require.NoError(t, os.WriteFile(f.certificate, []byte(chain), 0o600))
-	require.NoError(t, os.WriteFile(f.key, []byte(own.KeyPEM), 0o600))
-	require.NoError(t, os.WriteFile(f.authorities, []byte(root.PEM), 0o600))
+	f.replace(t, chain, own.KeyPEM, root.PEM)
 }
 
 // presents reports whether the next connection would use the certificate.

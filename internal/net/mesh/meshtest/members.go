@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,13 +86,19 @@ func Until(t testing.TB, f func() bool, what string) {
 	require.Eventually(t, f, 10*time.Second, time.Millisecond, what)
 }
 
-// Arrives sends heartbeats until one arrives.
+var arrivals atomic.Uint64
+
+// Arrives sends heartbeats until one of them arrives. Those of an earlier call, which may still be
+// on their way, don't count.
 func Arrives(t testing.TB, from transport.Transport, to string, in *Inbox) {
 	t.Helper()
-	before := len(in.Messages())
+	round := 1<<32 + arrivals.Add(1) // above the rounds that tests choose
 	Until(t, func() bool {
-		from.Send(to, Heartbeat(1))
-		return len(in.Messages()) > before
+		from.Send(to, Heartbeat(round))
+		return slices.ContainsFunc(in.Messages(), func(m raft.Message) bool {
+			h, ok := m.Body.(*message.Heartbeat)
+			return ok && h.Round == round
+		})
 	}, "a heartbeat arrives")
 }
 
