@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -187,6 +188,7 @@ func TestJanitorLeavesSleepingGroupsAlone(t *testing.T) {
 		}
 		s.kill(0)
 		time.Sleep(2 * time.Second)
+		synctest.Wait() // a round that is due just now clears the flag for a moment
 		require.True(t, s.hosts[1].runtime.Dirty(), "its groups miss a voter")
 	})
 }
