@@ -25,14 +25,16 @@ fmt: ## list files that are not formatted
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'run: make fix'; exit 1; }
 
 vet: ## go vet
-	go vet $$(.ci/packages)
+	go vet ./...
+	go -C test vet ./...
 
 staticcheck: ## the version that tools/go.mod pins
 	.ci/run staticcheck
 
 tidy: ## the rules for the source tree, and go.mod
-	go test -count=1 ./test/tidy
+	go -C test test -count=1 ./tidy
 	go mod tidy -diff
+	go -C test mod tidy -diff
 
 test: ## the quick tests
 	go test ./...

@@ -2,9 +2,6 @@ module github.com/jraft-go/jraft
 
 go 1.26.0
 
-// These tests take long to build, so ./... leaves them out. Name one, or see .ci/packages.
-ignore ./test
-
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/hashicorp/go-msgpack/v2 v2.1.5

@@ -8,15 +8,11 @@ gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" "$WORK/results
 # skip REASON ends a step that can't run here.
 skip() { echo "$*"; exit 77; }
 
-# on_all_packages COMMAND... adds the packages of the module in the current directory to the arguments. ./... lacks those in test.
-root=$PWD
-on_all_packages() { "$@" $("$root/.ci/packages"); }
-
 # packages_with PREFIX prints the packages of this module that have a test function whose name begins like that.
 packages_with() { packages_matching "^func $1"; }
 
 packages_matching() {
-    on_all_packages go list -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
+    go list -f '{{.ImportPath}} {{.Dir}}' ./... | while read -r package dir; do
         if grep -Eqs "$1" "$dir"/*_test.go; then echo "$package"; fi
     done
 }
@@ -30,14 +26,20 @@ long_tests() {
         ($2 != "func" || name ~ /^TestLong/) && name !~ /^Test(Scenario|Determinism)/ { print name }'
 }
 
-# in_every_module COMMAND... goes on after a failure, and fails at the end.
-in_every_module() {
+# in_modules 'DIRECTORY...' COMMAND... runs the command in each module. It goes on after a failure, and fails at the end.
+in_modules() {
     local m code=0
-    for m in . $(nested_modules); do
-        (cd "$m" && "$@") || { echo "--- failed in module $m"; code=1; }
+    for m in $1; do
+        (cd "$m" && "${@:2}") || { echo "--- failed in module $m"; code=1; }
     done
     return $code
 }
+
+in_every_module() { in_modules ". $(nested_modules)" "$@"; }
+
+# The library and its test suites share the steps. All other modules are tested by the step modules.
+in_library_and_suites() { in_modules '. test' "$@"; }
+other_modules() { nested_modules | grep -Fvx test; }
 
 need_history() {
     [[ $(git rev-parse --is-shallow-repository 2>/dev/null) == false ]] &&
@@ -68,13 +70,13 @@ step_test() {
     gotest $args
 }
 
-# The quick tests of the packages that the README's command leaves out.
-step_suites() { gotest $(.ci/packages | grep -Fvx ./...); }
+# The quick tests of the module test, which the README's command leaves out.
+step_suites() { cd test && gotest ./...; }
 
-can_race() {
+need_race_detector() {
     local cc
     cc=$(go env CC)
-    [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null
+    [[ $(go env CGO_ENABLED) == 1 ]] && command -v "${cc%% *}" >/dev/null || skip 'go test -race needs cgo and a C compiler'
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
@@ -87,29 +89,34 @@ raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
 raced_pattern="^TestLong($(IFS='|'; echo "${raced[*]}"))\$"
 
 # race ARGUMENT... is go test under the detector, which makes tests so slow that more of them at once would miss their deadlines.
-race() {
-    can_race || skip 'go test -race needs cgo and a C compiler'
-    gotest -race -parallel 4 -timeout 30m "$@"
+race() { gotest -race -parallel 4 -timeout 30m "$@"; }
+
+race_packages() { race "$@" $(go list ./... | grep -Ev "$unraced"); }
+
+race_long_tests() {
+    JRAFT_LONG=1 race -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced")
 }
 
 # The quick tests, and real processes that are killed.
 step_race() {
     local code=0
-    race $(on_all_packages go list | grep -Ev "$unraced") || code=1
-    JRAFT_LONG=1 race -run '^TestLongChaos$' ./test/chaos || code=1
+    need_race_detector
+    in_library_and_suites race_packages || code=1
+    JRAFT_LONG=1 in_modules test race -run '^TestLongChaos$' ./chaos || code=1
     return $code
 }
 
 step_allrace() {
     local code=0
-    race -run . $(on_all_packages go list | grep -Ev "$unraced") || code=1
-    JRAFT_LONG=1 race -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced") || code=1
+    need_race_detector
+    in_library_and_suites race_packages -run . || code=1
+    in_library_and_suites race_long_tests || code=1
     return $code
 }
 
-step_compat() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./test/compat; }
+step_compat() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 20m ./compat; }
 
-step_releases() { JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./test/compat -all-releases; }
+step_releases() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./compat -all-releases; }
 
 # The long tests, except those of the step compat.
 step_long() {
@@ -117,7 +124,11 @@ step_long() {
     names=$(long_tests | sort -u | paste -s -d '|' -)
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 gotest -run "^($names)\$" -timeout 20m \
+    in_library_and_suites run_long_tests "^($names)\$"
+}
+
+run_long_tests() {
+    JRAFT_LONG=1 gotest -run "$1" -timeout 20m \
         $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' | grep -v /test/compat)
 }
 
@@ -136,11 +147,7 @@ portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbo
 # The commands at the root don't see the nested modules.
 step_modules() {
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
-    local m code=0
-    for m in $(nested_modules); do
-        (cd "$m" && JRAFT_LONG=1 gotest ./...) || code=1
-    done
-    return $code
+    JRAFT_LONG=1 in_modules "$(other_modules)" gotest ./...
 }
 
 step_install() { need_history; .ci/install; }
@@ -161,13 +168,13 @@ step_format() {
 }
 
 step_vet() {
-    in_every_module on_all_packages go vet
+    in_every_module go vet ./...
     in_every_module go mod verify | uniq
 }
 
 step_staticcheck() {
     go -C tools build -o "$WORK/staticcheck" honnef.co/go/tools/cmd/staticcheck
-    in_every_module on_all_packages "$WORK/staticcheck"
+    in_every_module "$WORK/staticcheck" ./...
 }
 
 platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
@@ -175,7 +182,7 @@ platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
 # Type checks find what fails to compile on another platform, without compiling its standard library and all dependencies.
 step_cross() {
     go -C tools build -o "$WORK/typecheck" ./typecheck
-    on_all_packages "$WORK/typecheck" -platforms "${platforms[*]}"
+    in_library_and_suites "$WORK/typecheck" -platforms "${platforms[*]}" ./...
     gotest -tags purego ./internal/prefetch
 }
 
@@ -183,8 +190,8 @@ step_crossbuild() {
     local target
     for target in "${platforms[@]}"; do
         echo "$target"
-        GOOS=${target%/*} GOARCH=${target#*/} on_all_packages go build
-        GOOS=${target%/*} GOARCH=${target#*/} on_all_packages go vet
+        GOOS=${target%/*} GOARCH=${target#*/} in_library_and_suites go build ./...
+        GOOS=${target%/*} GOARCH=${target#*/} in_library_and_suites go vet ./...
     done
 }
 
@@ -202,7 +209,7 @@ step_kubernetes() {
     lacks=$($kube lacks | paste -s -d , -)
     [[ -z $lacks ]] || skip "its Kubernetes needs $lacks"
     $kube install >"$WORK/kube.log" 2>&1 || { tail "$WORK/kube.log"; skip 'the packages of its Kubernetes could not be fetched'; }
-    PATH=$K/conda/bin:$K/deb/usr/bin:$PATH gotest ./test/deploy
+    PATH=$K/conda/bin:$K/deb/usr/bin:$PATH in_modules test gotest ./deploy
     trap "$kube down" EXIT
     trap 'exit 1' TERM INT
     $kube up || { tail "$K/run/up.log"; skip 'its Kubernetes does not start on this machine'; }
@@ -218,21 +225,21 @@ step_seeds() {
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
 step_histories() {
-    JRAFT_LONG=1 go test -count=1 -vet=off ./test/internal/history -run 'TestHistories|TestLongCrashes' \
+    JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \
         -histories 1000 -fresh -all-crashes -timeout 0
 }
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
 
-step_canaries() { JRAFT_LONG=1 gotest -timeout 0 ./test/canary -all-edits; }
+step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits; }
 
-step_explore() { go test -count=1 -vet=off ./test/explore -run TestExploreLarge -large -timeout 0 -v; }
+step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
 
 step_mutants() { gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
 
 # The steps of .ci/run quick are parts of those above.
 
-step_surface() { JRAFT_LONG=1 gotest -run '^TestLong(API|Surface|Stored)$' -timeout 20m ./test/compat; }
+step_surface() { cd test && JRAFT_LONG=1 gotest -run '^TestLong(API|Surface|Stored)$' -timeout 20m ./compat; }
 
 step_someseeds() { gotest ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" -timeout 0; }
 
@@ -246,7 +253,7 @@ step_somemutants() {
 step_somemodules() {
     local files m code=0
     files=$(changed_files)
-    for m in $(nested_modules); do
+    for m in $(other_modules); do
         if grep -q "^$m/" <<<"$files"; then (cd "$m" && gotest ./...) || code=1; fi
     done
     return $code

@@ -49,5 +49,5 @@ jobs:
         with:
           go-version: 1.26.x
       # The tests sync real files, which can take much longer than on Linux.
-      - run: go test -short -run . -timeout 40m $(.ci/packages)
+      - run: go test -short -run . -timeout 40m ./... && go -C test test -short -run . -timeout 40m ./...
         shell: bash

@@ -66,7 +66,7 @@ var searchMutants = []mutant{
 
 var (
 	whichFinding = regexp.MustCompile(`FOUND: .*`)
-	whichReplay  = regexp.MustCompile(`go test \./test/explore -v -run '(.*)' -steps '(.*)'`)
+	whichReplay  = regexp.MustCompile(`go -C test test \./explore -v -run '(.*)' -steps '(.*)'`)
 )
 
 // searchAll runs the search with those of the mutants that it must find. The command that it prints

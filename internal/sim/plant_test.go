@@ -165,8 +165,9 @@ func build(t *testing.T, pkg string, files map[string]string) (program string) {
 	require.NoError(t, err)
 	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "test.exe")
 	require.NoError(t, os.WriteFile(overlay, config, 0o600))
-	out, err := exec.Command("go", "test", "-c", "-o", program, "-overlay", overlay, "-vet=off",
-		"-ldflags=-s", pkg).CombinedOutput()
+	// The package may belong to another module, so the go command runs in the package's directory.
+	out, err := exec.Command("go", "-C", pkg, "test", "-c", "-o", program, "-overlay", overlay, "-vet=off",
+		"-ldflags=-s").CombinedOutput()
 	require.NoError(t, err, "a mutant does not compile:\n%s", out)
 	return program
 }

@@ -10,5 +10,5 @@
 //
 // The canary itself may refuse its data. By default only a few edits run; for all of them:
 //
-//	JRAFT_LONG=1 go test ./test/canary -v -all-edits
+//	JRAFT_LONG=1 go -C test test ./canary -v -all-edits
 package canary

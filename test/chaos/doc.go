@@ -2,8 +2,8 @@
 // the other TCP, as the seed decides. They have mutual TLS and real disks, and reach each other
 // through a proxy on loopback.
 //
-//	JRAFT_LONG=1 go test ./test/chaos -run Chaos                              # some 20 seconds
-//	JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run Chaos -duration 20m  # any length
+//	JRAFT_LONG=1 go -C test test ./chaos -run Chaos                              # some 20 seconds
+//	JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run Chaos -duration 20m  # any length
 //
 // Clients write and read on every member. Each round combines a fault of the network with one of a
 // process or an operator's change, and then heals both. The test fails if:
@@ -16,7 +16,7 @@
 // before each fault until groups sleep. Some are then woken during the fault, and the others have
 // to find a leader without any call. TestLongHosts plays every fault, for any length of time:
 //
-//	JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run LongHosts -duration 20m -groups 12
+//	JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run LongHosts -duration 20m -groups 12
 //
 // TestLongWitness runs a service on two machines and a witness, kills each, and replaces the
 // witness. TestWitnessCosts measures that group.

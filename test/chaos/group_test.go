@@ -95,7 +95,7 @@ func (g *group) close() {
 		return
 	}
 	g.t.Logf("logs and directories are in %s; repeat the faults with:\n"+
-		"JRAFT_LONG=1 go test ./test/chaos -v -timeout 0 -run '%s' -seed %d -duration %v -groups %d",
+		"JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run '%s' -seed %d -duration %v -groups %d",
 		g.dir, g.t.Name(), *seed, *duration, *hostedGroups)
 }
 

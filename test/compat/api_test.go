@@ -52,7 +52,7 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	oldAPI := filepath.Join(t.TempDir(), "api")
 	output(t, oldDir, apidiff, "-m", "-w", oldAPI, name)
 	changes := lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
-	// The directory test has nothing to import, and since go.mod ignores it, apidiff doesn't see it.
+	// The directory test has nothing to import. It was part of the root module in earlier releases.
 	changes = slices.DeleteFunc(changes, func(c string) bool {
 		return strings.HasPrefix(c, "- package "+module+"/test/")
 	})

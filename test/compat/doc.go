@@ -2,7 +2,7 @@
 // routes, JSON and metrics; directories and backups; and groups that are upgraded one process at a
 // time, and rolled back.
 //
-//	JRAFT_LONG=1 go test ./test/compat
+//	JRAFT_LONG=1 go -C test test ./compat
 //
 // Each directory testdata/VERSION-COMMIT stands for one release; docs/internals/RELEASING.md says
 // how to add one. The source of a release comes from git. In a checkout without that history, the

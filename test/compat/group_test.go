@@ -72,7 +72,7 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("to run it again: JRAFT_LONG=1 go test ./test/compat -run %s", t.Name())
+			t.Logf("to run it again: JRAFT_LONG=1 go -C test test ./compat -run %s", t.Name())
 		}
 	})
 	return processes

@@ -82,7 +82,7 @@ func report(t *testing.T, e *explorer, start position, f *finding) string {
 	for i, m := range moves {
 		text += fmt.Sprintf("\n%4d. %s", i+1, m)
 	}
-	return text + fmt.Sprintf("\ngo test ./test/explore -v -run '^%s$' -steps '%s;'",
+	return text + fmt.Sprintf("\ngo -C test test ./explore -v -run '^%s$' -steps '%s;'",
 		strings.Replace(t.Name(), "/", "$/^", 1), moves)
 }
 

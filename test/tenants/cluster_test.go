@@ -22,7 +22,7 @@ func TestLongCluster(t *testing.T) {
 	launch.NeedSignals(t)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("replay: JRAFT_LONG=1 go test ./test/tenants -v -run TestLongCluster -seed %d", *seed)
+			t.Logf("replay: JRAFT_LONG=1 go -C test test ./tenants -v -run TestLongCluster -seed %d", *seed)
 		}
 	})
 	s, dice := newSite(t), rand.New(rand.NewPCG(*seed, 1<<32))

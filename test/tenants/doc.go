@@ -1,7 +1,7 @@
 // Package tenants tests a cluster of real processes of examples/tenants/server, with mutual TLS and
 // real disks:
 //
-//	JRAFT_LONG=1 go test ./test/tenants -v -run TestLongCluster
+//	JRAFT_LONG=1 go -C test test ./tenants -v -run TestLongCluster
 //
 // Clients write and read through all processes, and create and delete tenants. Meanwhile one of
 // five processes is killed for good, a sixth joins, and one is frozen. Once the cluster is

@@ -30,7 +30,7 @@ func TestLongEveryProcessIsEmptiedInTurn(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("replay: JRAFT_LONG=1 go test ./test/tenants -v -run %s -tenants %d", t.Name(),
+			t.Logf("replay: JRAFT_LONG=1 go -C test test ./tenants -v -run %s -tenants %d", t.Name(),
 				*tenantCount)
 		}
 	})

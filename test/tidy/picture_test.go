@@ -107,7 +107,7 @@ func TestPicture(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile("../../" + pictureFile); err != nil || string(got) != want {
-		t.Errorf("%s is not what %s says: go test ./test/tidy -run Picture -update", pictureFile,
+		t.Errorf("%s is not what %s says: go -C test test ./tidy -run Picture -update", pictureFile,
 			pictureText)
 	}
 }

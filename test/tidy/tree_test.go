@@ -34,7 +34,7 @@ type goFile struct {
 	tree *tree
 	path string
 	dir  string // "." for the root
-	core bool   // part of the root module, not of a nested one
+	core bool   // part of the root module or of its suites in the module test
 	test bool
 	src  string
 	ast  *ast.File
@@ -134,7 +134,7 @@ func newTree(fs files, paths map[string]bool) *tree {
 		f := &goFile{tree: t, path: p, dir: path.Dir(p), src: fs[p], ast: a, core: true}
 		f.test = strings.HasSuffix(p, "_test.go")
 		for d := f.dir; d != "."; d = path.Dir(d) {
-			if paths[d+"/go.mod"] {
+			if paths[d+"/go.mod"] && d != "test" {
 				f.core = false
 			}
 		}

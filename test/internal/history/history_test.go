@@ -113,7 +113,7 @@ func (s system) playAll(t *testing.T, from, count uint64) {
 func (s system) play(t *testing.T, seed uint64) map[string]int {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("replay: go test ./test/internal/history -run 'TestHistories/%s' -from %d -histories 1 "+
+			t.Logf("replay: go -C test test ./internal/history -run 'TestHistories/%s' -from %d -histories 1 "+
 				"-only '%s' -count 20 -failfast", s.name, seed, *onlyFlag)
 		}
 	})

@@ -65,7 +65,7 @@ func crash(t *testing.T, c history.Crash) (crashed bool) {
 			t.Logf("the history of %+v:\n%s", c, strings.Join(r.Lines, "\n"))
 		}
 		for _, f := range r.Failures {
-			t.Errorf("BROKEN in step %d: %s: %s\nreplay: go test ./test/internal/history "+
+			t.Errorf("BROKEN in step %d: %s: %s\nreplay: go -C test test ./internal/history "+
 				"-run '%s' -step %d -count 20 -failfast", c.Step, f.Checker, f.Text, name, c.Step)
 		}
 	})
