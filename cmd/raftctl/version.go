@@ -7,7 +7,7 @@ import (
 )
 
 // release is the number that CHANGELOG.md gives the newest changes.
-const release = 7
+const release = 8
 
 var (
 	// tagged is a version that names a release, and no commit after or before one.
