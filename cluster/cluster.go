@@ -101,7 +101,7 @@ func (c *Cluster) start() error {
 	var err error
 	if c.rpc, err = rpc.New(rpc.Options{
 		Transport: c.hostOpts.Transport, Cluster: c.hostOpts.Cluster, ID: c.hostOpts.ID,
-		Patience: c.timeout, Errors: map[string]error{"no-group": ErrNoGroup},
+		Patience: c.timeout, Errors: routedErrors,
 	}); err != nil {
 		return err
 	}

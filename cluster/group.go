@@ -27,7 +27,8 @@ import (
 // A command is sent again only if it is known not to be in the log, or if it has a [typed.Key].
 // Without a key, it fails with the outcome [raft.Unknown] when the leader's process falls silent.
 // So that one query can't end one process after another, it fails with [raft.ErrNoLeader] when
-// another process falls silent while it runs there.
+// another process falls silent while it runs there. A query that panics fails with an error, also
+// if its replica is in the caller's process.
 type Group struct {
 	routeHandle
 	route route
@@ -59,8 +60,8 @@ func (g *Group) Apply(
 	call := groupCall{op: opApply, body: cmd}
 	if len(opts) > 0 {
 		if call.command, err = g.route.c.router.host.Command(opts); call.command.InSession {
-			err = fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
-				errors.ErrUnsupported)
+			err = bridge.Final(fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
+				errors.ErrUnsupported))
 		}
 		if err != nil {
 			return result, g.route.fail(&call, raft.NotAppended, err)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -25,6 +27,9 @@ type router struct {
 	host   bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
 	sample fsm.StateMachine // tells package typed which application the groups have
 
+	// panicLog limits how often the stack of a query's panic is logged.
+	panicLog rate.Sometimes
+
 	mu      sync.RWMutex
 	leaders map[raft.GroupID]raft.PeerID // who has served the last call
 }
@@ -33,6 +38,7 @@ func (c *Cluster) startRouter() error {
 	r := &c.router
 	r.host = bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host)
 	r.sample, r.leaders = c.newMachine(), map[raft.GroupID]raft.PeerID{}
+	r.panicLog.Interval = panicLogInterval
 	c.offer(groupService, maxCalls)
 	c.offer(watchService, maxWatches)
 	c.rpc.Handle(detourService, rpc.Service{

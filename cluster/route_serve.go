@@ -59,7 +59,7 @@ func (c *Cluster) offer(service string, limit int) {
 }
 
 // serveCall serves a call with this process's replica.
-func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, error) {
+func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupAnswer, err error) {
 	n, err := c.replicaFor(call)
 	if err != nil {
 		return groupAnswer{}, err
@@ -67,15 +67,15 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (groupAnswer, 
 	machine := bridge.Find[bridge.Machine](n.StateMachine())
 	switch {
 	case machine == nil:
-		return groupAnswer{}, call.refuse(errors.New("Options.Configure has replaced the state " +
-			"machine by one that has no method Unwrap"))
+		return groupAnswer{}, call.refuse(bridge.Final(errors.New("Options.Configure has replaced the state " +
+			"machine by one that has no method Unwrap")))
 	case call.op == opApply:
 		return serveCommand(ctx, n, machine, call)
 	}
 	if err := machine.CheckQuery(call.name, call.shape); err != nil {
 		return groupAnswer{}, call.refuse(err)
 	}
-	var answer groupAnswer
+	defer c.recoverQuery(call, &err)
 	switch {
 	case call.poll:
 		answer.reply, err = machine.Poll(ctx, call.name, call.body)

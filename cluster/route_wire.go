@@ -29,6 +29,10 @@ const (
 	flagAwait     = 1 << 3
 )
 
+// routedErrors are the sentinels that keep their identity between processes besides those of package rpc, by their
+// names on the wire. A release ignores the names that it does not know.
+var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal}
+
 // groupCall is a command or a query for a replica.
 type groupCall struct {
 	op    byte

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
@@ -57,7 +58,7 @@ func commandOptions(opts []ApplyOption) (replica.CommandOptions, error) {
 	if err == nil {
 		err = checkSession(o.Session)
 	}
-	return replica.CommandOptions(o), err
+	return replica.CommandOptions(o), bridge.Final(err)
 }
 
 // counted returns the outcome of a caller's command, and counts it in the metrics.

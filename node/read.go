@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -66,7 +67,7 @@ func readOptions(opts []ReadOption) (o replica.ReadOptions, err error) {
 	case o.MaxStale < 0:
 		err = fmt.Errorf("MaxStale is %v, need more than 0", o.MaxStale)
 	}
-	return o, err
+	return o, bridge.Final(err)
 }
 
 // Read returns when the local state machine may be read, with an index that it has applied. Then

@@ -31,7 +31,7 @@ import (
 //	503  nothing was changed, and the request may be repeated on any member after Retry-After
 //	504  the write may have happened: repeat it only with the same idempotency key
 //	507  the disk or the cluster is full, and nothing was changed
-//	500  any other error, such as a write that has happened and whose result is lost
+//	500  any other error, such as one that a retry would meet again, or a write whose result is lost
 //
 // The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
 // "changed" is "no", "yes" or "maybe", and "next" says what to do. The program's own errors have
@@ -143,6 +143,9 @@ func classify(err error) (status int, changed, next string) {
 			if errors.Is(err, r.cause) {
 				return r.status, changed, r.next
 			}
+		}
+		if errors.Is(err, bridge.ErrFinal) {
+			return http.StatusInternalServerError, changed, "don't repeat the request: it fails until the program is corrected"
 		}
 		if errors.As(err, new(bridge.Delayed)) {
 			return http.StatusServiceUnavailable, changed, "repeat the request after Retry-After"

@@ -24,7 +24,8 @@ type QueryOf[A, R any] struct {
 //
 // Only the member that is asked calls f, so f may use the clock. Queries run at the same time as
 // each other, so f must change nothing, and commands wait while it runs. The result may be a part
-// of the state: the caller gets a copy. A panic reaches the caller, and the member continues.
+// of the state: the caller gets a copy. The member survives a panic of f. The panic reaches a caller
+// whose target is a [*node.Node], and is an error for one whose target is a group of package cluster.
 //
 // Query panics if A or R would not survive encoding, or if the name is taken.
 func Query[S, A, R any](

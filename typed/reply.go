@@ -82,6 +82,16 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
+// Is gives the error the mark [bridge.ErrFinal], unless its cause is the condition of the member that was asked.
+// Another member, or the same one later, may then serve the call.
+func (e finalError) Is(target error) bool {
+	return target == bridge.ErrFinal &&
+		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
+}
+
+// memberConditions say that a member is a witness, has no room, is behind in an upgrade, or no longer runs.
+var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion, raft.ErrStopped, raft.ErrFailed}
+
 // decodeReply returns what a reply means to the caller.
 func decodeReply[R any](op operation, m *method, results coder[R], reply []byte) (R, error) {
 	var result, zero R

@@ -90,7 +90,7 @@ func (m *machine) Check(cmd []byte) error {
 	}
 	switch c, err := decodeEnvelope(cmd); {
 	case err != nil:
-		return fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err)
+		return bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
 	case m.app.commands[string(c.name)] == nil:
 		return fmt.Errorf("%w: the program of the group's leader has no command %q", raft.ErrVersion,
 			c.name)

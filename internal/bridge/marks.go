@@ -1,0 +1,30 @@
+package bridge
+
+import "errors"
+
+// ErrFinal marks the failure of a call that would fail in the same way if it were repeated, on any member and at any
+// time, until the program or the request is corrected. A cluster does not try another replica after such a failure,
+// and service.Reply does not ask the client to repeat the request. The mark survives the way between processes.
+var ErrFinal = errors.New("a retry would fail in the same way")
+
+// Final returns err with the mark [ErrFinal], and with the same text. It returns nil for nil.
+func Final(err error) error { return withMark(err, ErrFinal) }
+
+func withMark(err, mark error) error {
+	if err == nil {
+		return nil
+	}
+	return &marked{err, mark}
+}
+
+// marked is an error in which [errors.Is] also finds a mark.
+type marked struct {
+	error
+	mark error
+}
+
+// Unwrap is for [errors.Is].
+func (m *marked) Unwrap() error { return m.error }
+
+// Is is for [errors.Is].
+func (m *marked) Is(target error) bool { return target == m.mark }
