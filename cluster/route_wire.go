@@ -31,7 +31,7 @@ const (
 
 // routedErrors are the sentinels that keep their identity between processes besides those of package rpc, by their
 // names on the wire. A release ignores the names that it does not know.
-var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal}
+var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal, "key-unused": bridge.ErrKeyUnused}
 
 // groupCall is a command or a query for a replica.
 type groupCall struct {

@@ -14,7 +14,8 @@ const (
 	// Unknown: the command may have been committed, or may still be. A retry can apply it twice,
 	// unless it belongs to a session.
 	Unknown Outcome = iota
-	// NotAppended: the command is not in the log and never will be. A retry is safe.
+	// NotAppended: the command is not in the log and never will be. A retry is safe. That says nothing
+	// about an earlier call with the same idempotency key.
 	NotAppended
 	// Committed: the command is committed. Only its result is missing.
 	Committed

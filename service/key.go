@@ -20,14 +20,42 @@ import (
 // empty scope, a bare key is the same as typed.Key of the header. Whoever changes the scope or the
 // form of keys in a running service has the retries that cross that upgrade applied again.
 func Key(r *http.Request, scope string) typed.DoOption {
-	key := strings.Trim(r.Header.Get("Idempotency-Key"), " \t")
-	if m := quotedKey.FindStringSubmatch(key); m != nil {
-		key = unescapeKey.Replace(m[1])
-	}
+	key := requestKey(r)
 	if key == "" || scope == "" {
 		return typed.Key(key)
 	}
 	return typed.Key(scope + "\x00" + key) // net/http lets no header contain that byte
+}
+
+// requestKey returns the idempotency key of a request, or "" if it has none.
+func requestKey(r *http.Request) string {
+	key := strings.Trim(r.Header.Get("Idempotency-Key"), " \t")
+	if !strings.HasPrefix(key, `"`) {
+		return key
+	}
+	if m := quotedKey.FindStringSubmatch(key); m != nil {
+		return unescapeKey.Replace(m[1])
+	}
+	return key
+}
+
+func isWriteWithKey(r *http.Request) bool {
+	return r.Method != http.MethodGet && r.Method != http.MethodHead && requestKey(r) != ""
+}
+
+// answersWriteWithKey reports whether w belongs to a [Server], also behind middleware, and answers a write that has an
+// idempotency key.
+func answersWriteWithKey(w http.ResponseWriter) bool {
+	for {
+		switch outer := w.(type) {
+		case *response:
+			return outer.keyed
+		case interface{ Unwrap() http.ResponseWriter }:
+			w = outer.Unwrap()
+		default:
+			return false
+		}
+	}
 }
 
 // quotedKey is a string of RFC 8941, with any parameters.

@@ -28,14 +28,17 @@ import (
 //	413  the request or the command is too large
 //	422  another request has run with the idempotency key
 //	501  the command needs a version that not all members run yet
-//	503  nothing was changed, and the request may be repeated on any member after Retry-After
+//	503  this attempt has changed nothing, and the request may be repeated on any member after Retry-After
 //	504  the write may have happened: repeat it only with the same idempotency key
-//	507  the disk or the cluster is full, and nothing was changed
+//	507  the disk or the cluster is full, and this attempt has changed nothing
 //	500  any other error, such as one that a retry would meet again, or a write whose result is lost
 //
 // The body of a failure is {"error": ..., "changed": ..., "next": ...}, as in package admin.
 // "changed" is "no", "yes" or "maybe", and "next" says what to do. The program's own errors have
 // only "error". The text of err is sent as it is, and may name members and their addresses.
+//
+// A request with an idempotency key may be the retry of one that was applied. So it gets "maybe"
+// instead of "no", unless the group has looked its key up.
 //
 // A proxy makes up statuses of its own, also 503, when a member ends after it has applied a write.
 // So tell clients that only "changed": "no" in the body means that the request has changed nothing,
@@ -79,6 +82,15 @@ type failure struct {
 	Next    string `json:"next,omitempty"`
 }
 
+// allowForEarlierAttempt corrects the failure of a request whose key was not looked up. A client that took "no" for the
+// fate of its operation would begin it again under a new key.
+func (f *failure) allowForEarlierAttempt() {
+	if f.Changed == "no" {
+		f.Changed = "maybe"
+		f.Next += "; this attempt has changed nothing, but an earlier one with its idempotency key may have, so keep the key"
+	}
+}
+
 // refusals are the reasons for which a command was not applied, and would not be on a second try.
 var refusals = []struct {
 	cause  error
@@ -101,7 +113,11 @@ func fail(w http.ResponseWriter, err error) {
 		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
-	_ = write(w, status, failure{err.Error(), changed, next}) // strings can always be encoded
+	f := failure{err.Error(), changed, next}
+	if errors.Is(err, bridge.ErrKeyUnchecked) || answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused) {
+		f.allowForEarlierAttempt()
+	}
+	_ = write(w, status, f) // strings can always be encoded
 }
 
 // classify returns the status for an error, whether anything was changed, and what to do.

@@ -40,6 +40,9 @@ type response struct {
 
 	body     *requestBody // nil: it has no limit
 	replaced bool         // the handler's response is dropped
+
+	// keyed says that the request is a write with an idempotency key, so it may be the retry of one that was applied.
+	keyed bool
 }
 
 func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
@@ -72,6 +75,9 @@ func (r *response) WriteHeader(status int) {
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
 	if r.body.read.Load() == 0 { // otherwise the handler may have applied a part
 		f.Changed = "no"
+	}
+	if r.keyed {
+		f.allowForEarlierAttempt()
 	}
 	for _, name := range []string{"Content-Length", "Content-Encoding", "Retry-After"} {
 		r.Header().Del(name)

@@ -157,6 +157,7 @@ func (s *Server) handler() http.Handler {
 			growStack()
 		}
 		paced := newResponse(w, s.config.pieceTime())
+		paced.keyed = isWriteWithKey(r)
 		mux.ServeHTTP(paced, r)
 		paced.begin() // for what is still in the buffers
 	})

@@ -52,9 +52,20 @@ func Command[S, A, R any](
 // An error of the method is [ErrRefused]. For any other error, [raft.OutcomeOf] says whether the
 // command may have been applied. With a [Key] it is always safe to call Do again, and Do itself
 // retries when the leader changes. Without one, it never sends a command a second time.
+//
+// The outcome is that of this call. After [raft.NotAppended], an earlier call with the same key may
+// still have been applied.
 func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
-	var zero R
 	o := merged(opts)
+	result, err := c.do(ctx, to, arg, o)
+	if o.key != "" {
+		err = failureWithKey(err)
+	}
+	return result, err
+}
+
+func (c *CommandOf[A, R]) do(ctx context.Context, to Target, arg A, o DoOption) (R, error) {
+	var zero R
 	cmd, err := c.encode(&arg, o.key)
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = c.method.machineOf(n)

@@ -120,8 +120,8 @@ func decodeReply[R any](op operation, m *method, results coder[R], reply []byte)
 	case replyFull:
 		_, text, _ := strings.Cut(string(rest), beforeWait)
 		wait, _ := time.ParseDuration(text) // an earlier release does not say
-		return zero, op.fail(m, raft.NotAppended, "%w: %s", bridge.Delayed{Err: raft.ErrBusy, Wait: wait},
-			rest)
+		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
+		return zero, op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case replyEarly:
 		return zero, op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

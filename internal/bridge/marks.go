@@ -10,6 +10,17 @@ var ErrFinal = errors.New("a retry would fail in the same way")
 // Final returns err with the mark [ErrFinal], and with the same text. It returns nil for nil.
 func Final(err error) error { return withMark(err, ErrFinal) }
 
+// ErrKeyUnused marks the refusal of a command whose idempotency key was looked up in a current state, and was not
+// found. Only such a refusal may tell a caller with a key that nothing has changed. The mark survives the way between
+// processes.
+var ErrKeyUnused = errors.New("no command has run with the key")
+
+// KeyUnused returns err with the mark [ErrKeyUnused], and with the same text. It returns nil for nil.
+func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
+
+// ErrKeyUnchecked is in every other refusal of a typed command that has a key.
+var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
+
 func withMark(err, mark error) error {
 	if err == nil {
 		return nil
