@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Applied is the last index that the state machine has applied, with the callers that wait for
-// a higher one. While none of them is due, advancing costs one store and one load.
+// Applied tracks the last index that the state machine has applied, and the reads that wait for a higher index. Unless
+// a read becomes ready, Advance costs one atomic store and one load.
 type Applied struct {
 	applied atomic.Uint64
 	// wanted is the lowest index that a caller waits for, or nobodyWaits.
@@ -20,21 +20,22 @@ type Applied struct {
 
 	mu      sync.Mutex
 	waiting readHeap
-	closed  error // why no caller can be added any longer
+	// closed is the error that Add returns once the member has stopped.
+	closed error
 }
 
 const nobodyWaits = ^uint64(0)
 
-// start sets the index before anything else happens.
+// start sets the initial applied index. It must be called before any other method.
 func (a *Applied) start(i raft.Index) {
 	a.applied.Store(uint64(i))
 	a.wanted.Store(nobodyWaits)
 }
 
-// Load returns the index.
+// Load returns the applied index.
 func (a *Applied) Load() raft.Index { return raft.Index(a.applied.Load()) }
 
-// Advance raises the index. Only the applying goroutine calls it.
+// Advance raises the applied index and completes the reads that waited for it. Only the applier calls it.
 func (a *Applied) Advance(i raft.Index) {
 	a.applied.Store(uint64(i))
 	if a.wanted.Load() <= uint64(i) {
@@ -44,7 +45,7 @@ func (a *Applied) Advance(i raft.Index) {
 	}
 }
 
-// completeDue must be called with the lock held, as must updateWanted.
+// completeDue completes the reads whose index is applied. It and updateWanted require a.mu to be held.
 func (a *Applied) completeDue() {
 	for len(a.waiting) > 0 && a.waiting[0].Until <= a.Load() {
 		r := heap.Pop(&a.waiting).(*Read)
@@ -61,7 +62,7 @@ func (a *Applied) updateWanted() {
 	a.wanted.Store(uint64(a.waiting[0].Until))
 }
 
-// Add completes r once r.Until is applied, which may be at once. After an error r stays as it is.
+// Add completes r once r.Until is applied, which may be immediately. If Add returns an error, r is not completed.
 func (a *Applied) Add(r *Read) error {
 	if r.Until <= a.Load() {
 		r.Caller.Ready(nil)
@@ -81,7 +82,7 @@ func (a *Applied) Add(r *Read) error {
 	return nil
 }
 
-// Remove takes out an abandoned call, if it is there.
+// Remove removes an abandoned read, if that read is still waiting.
 func (a *Applied) Remove(r *Read) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -91,7 +92,7 @@ func (a *Applied) Remove(r *Read) {
 	}
 }
 
-// close completes all callers with an error.
+// close fails all waiting reads with cause.
 func (a *Applied) close(cause error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -104,7 +105,7 @@ func (a *Applied) close(cause error) {
 	a.updateWanted()
 }
 
-// readHeap is a heap ordered by the index that each call waits for.
+// readHeap is a min-heap of reads, ordered by Read.Until.
 type readHeap []*Read
 
 func (h readHeap) Len() int           { return len(h) }

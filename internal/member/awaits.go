@@ -6,22 +6,22 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 )
 
-// Awaits says whether a finished write, or progress of the state machine, is worth a turn. Most
-// finished writes of a leader change nothing, and neither do most entries that were applied. Such
-// news stays where it is, and the next turn takes it.
+// Awaits tells the log writer and the applier whether their progress must wake the member. Most finished writes of a
+// leader cause no output, and neither do most applied entries. Such progress is only stored, and the member's next turn
+// picks it up.
 //
-// Invariant: whoever has news stores it and then asks; a turn calls All and then loads the news. So
-// either that turn sees the news, or the answer is yes, or the answer was given for the state in
-// which the turn has left the member. No wake-up is lost.
+// Invariant: a producer stores its progress and then calls Written or Applied; a turn calls All and then loads the
+// progress. So either that turn sees the progress, or the producer is told to wake the member, or the producer's answer
+// reflects the state at the end of that turn. No wake-up is lost.
 type Awaits struct{ waiting atomic.Uint32 }
 
-// The kinds of news that can wait.
+// These bits are set for the kinds of progress that need not wake the member.
 const (
 	writtenWaits = 1 << iota
 	appliedWaits
 )
 
-// All begins a turn, before any of its inputs are read: until it ends, all news is awaited.
+// All makes every kind of progress wake the member until the current turn ends. Call it before reading the inputs.
 func (a *Awaits) All() { a.waiting.Store(0) }
 
 // Written reports whether the member needs a turn because a write has become durable.
@@ -30,7 +30,7 @@ func (a *Awaits) Written() bool { return a.waiting.Load()&writtenWaits == 0 }
 // Applied reports whether the member needs a turn because the applier has made progress.
 func (a *Awaits) Applied() bool { return a.waiting.Load()&appliedWaits == 0 }
 
-// set ends a turn.
+// set records, at the end of a turn, which kinds of progress can wait for the next turn.
 func (a *Awaits) set(o core.Shortcuts) {
 	var waiting uint32
 	if o.WrittenWaits {

@@ -8,8 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Command is a command whose caller waits for the outcome. It gets one: Applied from the applier,
-// or Refused.
+// Command is a command whose caller waits for the outcome. Exactly one of Applied and Refused is called.
 type Command interface {
 	comparable
 	apply.Waiter
@@ -17,34 +16,34 @@ type Command interface {
 	Refused(o raft.Outcome, cause error)
 }
 
-// Commands holds the commands that were proposed on this member and have no outcome yet. A command
-// is unplaced until the core reports its place in the log, which for a forwarded command takes a
-// reply of the leader. Then it is placed, and waits until the entry at its index is applied. It is
-// committed if that entry has its term, too (§5.4.3, State Machine Safety).
+// Commands tracks the commands that were proposed on this member and have no outcome yet. A command is "unplaced" until
+// the core reports its index and term, which for a forwarded command requires a reply from the leader. It is then
+// "placed", and waits until the entry at that index is applied. The command is committed if that entry also has the
+// same term (§5.4.3, State Machine Safety).
 type Commands[C Command] struct {
 	unplaced queue[C]
 	placed   places[C]
-	// dispatched is the last index that the applier was given.
+	// dispatched is the last index that was passed to the applier.
 	dispatched raft.Index
 }
 
-// StartAt sets the index that the state machine starts with.
+// StartAt sets the index that the state machine has already applied at startup.
 func (c *Commands[C]) StartAt(i raft.Index) { c.dispatched = i }
 
 // Propose adds a command. The returned id identifies it to the core.
 func (c *Commands[C]) Propose(one C) (id uint64) { return c.unplaced.add(one) }
 
-// Unplaced returns the unplaced command with that id.
+// Unplaced returns the command with the given id, whose log position must still be unknown.
 func (c *Commands[C]) Unplaced(id uint64) C { return c.unplaced.get(id) }
 
-// OnOutput handles what an output of the core says about commands. It adds to w the entries to
-// apply, with their waiters.
+// OnOutput updates the pending commands from an output of the core. It adds the entries to apply, and their waiters, to
+// w.
 func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	for i := range o.Placed {
 		c.onPlaced(&o.Placed[i], w)
 	}
-	if o.OutcomeUnknown != 0 { // the core will not learn it either, see [core.Output]
-		for _, one := range c.placed.lose(o.OutcomeUnknown, o.Committed) {
+	if o.OutcomeUnknown != 0 { // the core may never learn the outcome of these commands
+		for _, one := range c.placed.removeUncommitted(o.OutcomeUnknown, o.Committed) {
 			one.Refused(raft.Unknown, raft.ErrLeadershipLost)
 		}
 	}
@@ -56,7 +55,8 @@ func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	if o.Restore != nil {
 		c.onInstalled(o.Restore.Last)
 	}
-	w.Keep = c.unplaced.len() > 0 // their entries may be applied before they are placed
+	// A forwarded command may be applied before its log position is known, so the applier must keep results.
+	w.Keep = c.unplaced.len() > 0
 }
 
 func (c *Commands[C]) onPlaced(p *core.Placed, w *apply.Work) {
@@ -73,8 +73,8 @@ func (c *Commands[C]) onPlaced(p *core.Placed, w *apply.Work) {
 	}
 }
 
-// waiterOf returns the command that waits for the entry; nil: none does. A command that waits for
-// another entry at the same index is refused: this entry is committed, so that one never will be.
+// waiterOf returns the command that waits for the committed entry id, or nil. A command that waits for a different
+// entry at the same index can never commit, so it is refused.
 func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	for {
 		at, one, ok := c.placed.next(id.Index)
@@ -89,9 +89,9 @@ func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	}
 }
 
-// onInstalled handles an installed snapshot, which replaces all entries up to its last. It does not
-// show which commands are among them, unless they are of the term of its last entry: then one
-// leader wrote both, and it has all that this leader wrote before (§5.3, Log Matching).
+// onInstalled fails the commands whose entries an installed snapshot has replaced. The snapshot does not show which of
+// them were committed, except for commands with the term of its last entry: the same leader appended both, so the
+// snapshot includes them (§5.3, Log Matching).
 func (c *Commands[C]) onInstalled(last raft.LogID) {
 	for {
 		at, one, ok := c.placed.next(last.Index)
@@ -103,7 +103,7 @@ func (c *Commands[C]) onInstalled(last raft.LogID) {
 		switch {
 		case at.Term == last.Term:
 			one.Refused(raft.Committed, covered)
-		case at.Term > last.Term: // terms never fall in a log
+		case at.Term > last.Term: // terms never decrease along a log
 			one.Refused(raft.NotAppended, raft.ErrLeadershipLost)
 		default:
 			one.Refused(raft.Unknown, covered)

@@ -9,14 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Dispatch takes the core's next output into o, and has the host carry it out. It reports false if
-// there was none, which ends the turn.
+// Dispatch stores the core's next output in o, and has the host execute it. It returns false if there was no output,
+// which ends the turn.
 func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 	if m.shortcuts.Drained || !m.take(o) {
 		m.endTurn(o)
 		return false
 	}
-	m.Readable.Publish(&o.Readable) // this and the tenure first: a message may let another member lead
+	// Publish the lease and the tenure before sending anything: a message may allow another member to become leader.
+	m.Readable.Publish(&o.Readable)
 	m.updateTenure(o)
 	if m.hooks.Output != nil {
 		m.hooks.Output(o)
@@ -54,14 +55,14 @@ func (m *Member[C]) take(o *core.Output) (found bool) {
 }
 
 func (m *Member[C]) endTurn(last *core.Output) {
-	m.updateTenure(last) // it depends on more than the core
+	m.updateTenure(last) // the tenure can change without any output of the core
 	m.discardInstalled()
 	m.finishResets()
 	m.Awaits.set(m.shortcuts)
 	m.shortcuts = core.Shortcuts{}
 }
 
-// changeSituation follows the core to another role, term or leader.
+// changeSituation passes a change of role, term or leader on to the applier and the hook.
 func (m *Member[C]) changeSituation(now time.Duration, o *core.Output) {
 	m.applying.Leads, m.applying.Cause = 0, o.Cause
 	if o.Situation.Role == core.Leader {
@@ -72,8 +73,8 @@ func (m *Member[C]) changeSituation(now time.Duration, o *core.Output) {
 	}
 }
 
-// apply gives the applier the committed entries, each with the caller that waits for its result,
-// and the snapshot that follows them.
+// apply passes the committed entries to the applier, each with the caller that waits for its result, followed by the
+// snapshot to restore, if any.
 func (m *Member[C]) apply(now time.Duration, o *core.Output) {
 	w := &m.applying
 	kept := w.Keep
@@ -96,14 +97,14 @@ func (m *Member[C]) restoration(last raft.LogID) *apply.Restoration {
 	return &apply.Restoration{Reader: r, Done: func() { m.host.Restored(r) }}
 }
 
-// discardInstalled releases the snapshots that the core did not want restored.
+// discardInstalled closes the installed snapshots that the core did not ask to restore.
 func (m *Member[C]) discardInstalled() {
 	for _, r := range m.installed.Rest() {
 		m.host.Discard(r)
 	}
 }
 
-// finishAdmin gives the server the requests that the core has decided.
+// finishAdmin reports the outcomes of membership changes and leadership transfers to the admin server.
 func (m *Member[C]) finishAdmin(now time.Duration, o *core.Output) {
 	if len(o.Changes)+len(o.Transfers) > 0 && m.hooks.AdminDecided != nil {
 		m.hooks.AdminDecided(now, o.Changes, o.Transfers)

@@ -1,13 +1,12 @@
-// Package member is one member of one group. [Member] joins the protocol, which is package
-// internal/core, with the callers of commands, reads and admin requests, and with the applier.
-// Smaller machines run beside it, because they wait for a disk or a peer: they decide when
-// snapshots are taken and installed, how a backup goes through the log, and how admin requests
-// reach the leader.
+// Package member implements one member of one Raft group. [Member] connects the protocol (package internal/core) to the
+// applier, and to the callers of commands, reads and admin requests. Work that waits for a disk or a peer is decided by
+// smaller types: [SaveSchedule] takes snapshots, [Install] installs them, [Restore] sends a backup through the log, and
+// [AdminClient] sends admin requests to the leader.
 //
-// None has goroutines, clocks, I/O or randomness of its own. A host passes in events and the time,
-// does what the machine wants, and reports the outcome. There are two hosts: package replica runs
-// the machines in real time, package sim in virtual time. So the simulator tests the code that
-// ships. Smaller simulations run a member through package membertest.
+// These types have no goroutines, clocks, I/O or randomness of their own. A host passes in events and the time,
+// performs the I/O that they request, and reports the outcome. There are two hosts: package replica runs in real time,
+// and package sim in virtual time, so the simulator tests the code that ships. Smaller simulations use package
+// membertest.
 //
-// No other package makes a core or calls one.
+// No other package creates or calls a core.
 package member

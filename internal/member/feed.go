@@ -8,11 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Feed gives the core everything that has happened, and empties the inputs. What is finished comes
-// first, because it makes room; then messages, which may name another leader; then new calls.
+// Feed passes all inputs to the core, and empties them. Finished work comes first, because it frees capacity. Messages
+// follow, because they may announce a new leader. New calls come last.
 //
-// After an error or a panic the member must end. Each caller is then either with the member or
-// still in the inputs, never in both.
+// After an error or a panic the member must be stopped. Each caller is then either tracked by the member or still in
+// the inputs, never both.
 func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Levels) error {
 	c := m.core
 	m.shortcuts = core.Shortcuts{}
@@ -56,9 +56,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	return nil
 }
 
-// feedSnapshots gives the core the snapshots that were taken here or received from other members.
+// feedSnapshots reports to the core the snapshots that were taken locally or received from other members.
 func (m *Member[C]) feedSnapshots(now time.Duration, in *Storage) {
-	if in.Saved.Last.Index > 0 { // everything it covers is applied, and the core knows that by now
+	if in.Saved.Last.Index > 0 { // Feed has already told the core that the snapshot's entries are applied
 		m.core.Saved(now, in.Saved)
 		in.Saved = raft.SnapshotMeta{}
 	}
@@ -78,7 +78,8 @@ func (m *Member[C]) feedSnapshots(now time.Duration, in *Storage) {
 	in.Installed = emptied(in.Installed)
 }
 
-// feedFetched gives the core old entries. It returns the error of those that it can't do without.
+// feedFetched passes the entries that were read from disk to the core. It returns the error of a failed read that the
+// core can't recover from.
 func (m *Member[C]) feedFetched(now time.Duration, in *Storage) error {
 	for _, f := range in.Fetched {
 		switch {
@@ -94,8 +95,7 @@ func (m *Member[C]) feedFetched(now time.Duration, in *Storage) error {
 	return nil
 }
 
-// feedMessages gives the core the messages, and the events of streams where they occurred between
-// them.
+// feedMessages passes messages and stream events to the core, in the order in which they arrived.
 func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
 	next := 0
 	for _, e := range in.Streams {
@@ -117,7 +117,7 @@ func (m *Member[C]) feedMessages(now time.Duration, in *Inputs[C]) {
 	in.Messages, in.Streams = emptied(in.Messages), emptied(in.Streams)
 }
 
-// feedCommands proposes the commands of this turn at once.
+// feedCommands proposes all commands of this turn as one batch.
 func (m *Member[C]) feedCommands(now time.Duration, in *Inputs[C]) {
 	if len(in.Commands) == 0 {
 		return
@@ -136,7 +136,7 @@ func (m *Member[C]) feedCommands(now time.Duration, in *Inputs[C]) {
 	in.proposals = emptied(in.proposals)
 }
 
-// feedAdmin gives the server the requests that arrived, and the core those that the server accepts.
+// feedAdmin passes new admin requests to the admin server, and then the server's tasks to the core.
 func (m *Member[C]) feedAdmin(now time.Duration, in *Inputs[C]) {
 	for i := range in.Admin {
 		if a := &in.Admin[i]; a.Withdrawn != nil {

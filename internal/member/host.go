@@ -10,19 +10,19 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Host carries out what a [Member] wants done. Its methods only start the work: they don't wait,
-// and keep no slice. The outcomes come back as [Inputs] of a later turn.
+// Host performs I/O for a [Member]. Its methods only start the work: they must not block, or retain a slice argument.
+// The outcomes come back as [Inputs] of a later turn.
 type Host interface {
 	// Write appends to the log, after all earlier writes.
 	Write(w logmanager.Write)
 	// Send sends messages, which may be lost.
 	Send(msgs []raft.Message)
-	// Fetch reads old entries from the log.
+	// Fetch reads entries that are no longer in memory from the log.
 	Fetch(f core.Fetch)
-	// Apply adds to the applier's queue, see [apply.Work.Add].
+	// Apply adds work to the applier's queue. See [apply.Work.Add].
 	Apply(now time.Duration, w *apply.Work)
 
-	// Install fetches a snapshot of another member, instead of any before.
+	// Install fetches a snapshot from another member, and cancels any earlier install.
 	Install(i core.Install)
 	// Restored closes an installed snapshot that the applier is done with. The applier calls it.
 	Restored(r snapshot.Reader)
@@ -30,31 +30,31 @@ type Host interface {
 	Discard(r snapshot.Reader)
 	// Offer takes a snapshot that a follower can install.
 	Offer()
-	// MakeRoom takes a snapshot because the log needs room.
+	// MakeRoom takes a snapshot so that the log can be compacted to free space.
 	MakeRoom()
-	// MadeRoom records that the member has dropped what it could, as [Inputs].Shed asked.
+	// MadeRoom reports that the member has compacted its log as far as it could, as requested by [Inputs].Shed.
 	MadeRoom(now time.Duration)
 
-	// SetTenure begins, renews or ends the tenure. When it returns, the work of a tenure that has
-	// ended must have been told to stop.
+	// SetTenure begins, renews or ends a period of exclusive leadership. If the period has ended, SetTenure must cancel
+	// the leader-only work before it returns.
 	SetTenure(t Tenure)
 }
 
 // Hooks let a host log, measure and check a turn. Each may be nil.
 type Hooks struct {
-	// Output sees an output of the core before it is carried out.
+	// Output is called with each output of the core, before the host executes it.
 	Output func(o *core.Output)
-	// Situation sees another role, term or leader, before any call fails because of it.
+	// Situation is called when the role, term or leader changes, before any call fails because of the change.
 	Situation func(now time.Duration, s core.Situation, cause error)
-	// Reads sees the core's answer to a group of reads, before their callers do.
+	// Reads is called with the core's answer to a batch of reads, before their callers are notified.
 	Reads func(now time.Duration, group []*Read, answer core.ReadReady)
-	// FetchFailed sees an error that the member survives: the peer gets a snapshot instead.
+	// FetchFailed is called when entries for a peer can't be read from the log. The peer gets a snapshot instead.
 	FetchFailed func(peer raft.PeerID, err error)
 
-	// AdminAccepted sees a task before the core does, and may amend it.
+	// AdminAccepted is called before an admin task is passed to the core, and may modify the task.
 	AdminAccepted func(t AdminTask) AdminTask
-	// AdminStarted sees a task after the core has taken it.
+	// AdminStarted is called after an admin task was passed to the core.
 	AdminStarted func(now time.Duration, t AdminTask)
-	// AdminDecided sees the core's decisions before the callers do, and may amend them.
+	// AdminDecided is called with the outcomes of admin tasks before their callers are notified, and may modify them.
 	AdminDecided func(now time.Duration, changes []core.Changed, transfers []core.Transferred)
 }

@@ -10,26 +10,29 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Inputs is what has happened to a member since its last turn. The host bounds the lists.
+// Inputs collects the events for a member since its last turn. The host must bound the length of the slices.
 type Inputs[C Proposer] struct {
 	Storage
 	Operator
 	Messages []raft.Message
-	Streams  []StreamEvent // see AddStreamEvent
+	Streams  []StreamEvent // filled by AddStreamEvent
 	Commands []C
 	Admin    []AdminInput
 	Reads    []*Read
-	Shed     bool // the shared log needs the room that this member's entries take
+	// Shed asks the member to compact its log, because the shared log needs the space.
+	Shed bool
 
-	proposals []core.Proposal // buffer for one call of core.Propose
+	// proposals is a reusable buffer for the argument of core.Propose.
+	proposals []core.Proposal
 }
 
-// Storage is the news from the log and the snapshots. Where only the newest value matters there is
-// no list, and zero means no news.
+// Storage holds the results of log and snapshot I/O. The fields that are not slices keep only the newest value, and are
+// zero if nothing has happened.
 type Storage struct {
-	Written    uint64 // the highest write number that is durable
+	// Written is the sequence number of the latest durable log write.
+	Written    uint64
 	Fetched    []Fetched
-	Saved      raft.SnapshotMeta // see AddSaved
+	Saved      raft.SnapshotMeta // set by AddSaved
 	Installing InstallProgress
 	Installed  []InstallEnd
 }
@@ -41,36 +44,45 @@ func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 	}
 }
 
-// Levels are the inputs that have a value at all times.
+// Levels are the inputs that are current values rather than events. The host passes them in every turn.
 type Levels struct {
-	// Room is the bytes that the log has left. Read it after Storage.Written, or it may be too high.
-	Room             int64
-	AppliedTime      time.Time // the latest that the state machine has seen
-	Saving           bool      // the state is being written to a snapshot
-	Unsaved          bool      // see [core.Core.Unsaved]
-	WantsTenure      bool      // there is work that needs a [Tenure]
-	Working          bool      // some of it is running
-	Verifying        Verifying
-	WithheldVersions uint32 // see [core.Core.WithholdVersions]
+	// Room is the free space of the log, in bytes. Read it after Storage.Written, or it may be too high.
+	Room int64
+	// AppliedTime is the latest timestamp that the state machine has seen.
+	AppliedTime time.Time
+	// Saving is set while the state is being written to a snapshot.
+	Saving bool
+	// Unsaved is set while a snapshot is being taken, and after a failed attempt.
+	Unsaved bool
+	// WantsTenure is set if the application has leader-only work, which needs a [Tenure].
+	WantsTenure bool
+	// Working is set while leader-only work is running.
+	Working   bool
+	Verifying Verifying
+	// WithheldVersions delays an upgrade of the group's version. See [core.Core.WithholdVersions].
+	WithheldVersions uint32
 }
 
-// Verifying is a member's part in the comparison of states.
+// Verifying holds the inputs for the consistency check that compares the states of the members.
 type Verifying struct {
-	After  raft.Index     // a caller waits for a comparison at a later index
-	Digest message.Digest // the newest one, see [apply.Applier].Compare
-	// Paced: the member asks for a comparison only while it has one of its Host's Permits.
+	// After is set when a caller waits for a comparison at an index higher than After.
+	After raft.Index
+	// Digest is the newest digest of this member's state. See [apply.Applier].Compare.
+	Digest message.Digest
+	// Paced is set if the Host limits concurrent comparisons. The member then starts one only while Permits is not
+	// zero.
 	Paced   bool
 	Permits int
 }
 
-// UnlimitedRoom is the room of a log that knows of no limit.
+// UnlimitedRoom is the value of Levels.Room for a log without a known space limit.
 const UnlimitedRoom = math.MaxInt64
 
-// Proposer is a command that the core has not been given yet.
+// Proposer is a command that has not been passed to the core yet.
 type Proposer interface {
 	Command
-	// Proposal is called once, when the member takes the command. The member fills in the id. False:
-	// the caller has stopped waiting, so the command is refused.
+	// Proposal is called once, just before the command is proposed. The member fills in the ID. Proposal returns false
+	// if the caller has stopped waiting, and the command is then refused.
 	Proposal(now time.Duration) (core.Proposal, bool)
 }
 
@@ -87,22 +99,25 @@ type InstallProgress struct {
 	Bytes int64
 }
 
-// InstallEnd says that a snapshot was received, or is not available.
+// InstallEnd reports that a snapshot was received completely, or that its source no longer has it.
 type InstallEnd struct {
-	Meta   raft.SnapshotMeta
-	Reader snapshot.Reader // keeps the snapshot from being removed; nil: not available
+	Meta raft.SnapshotMeta
+	// Reader keeps the snapshot from being removed. It is nil if the snapshot was not available.
+	Reader snapshot.Reader
 }
 
 // AdminInput is a request for the [AdminServer], or the withdrawal of an earlier one.
 type AdminInput struct {
-	Request   AdminRequest
-	Caller    AdminCaller
-	Withdrawn error // why; nil: this is a request
+	Request AdminRequest
+	Caller  AdminCaller
+	// Withdrawn is the reason why the request is withdrawn. It is nil for a new request.
+	Withdrawn error
 }
 
-// StreamEvent is what the transport has said of a peer's stream, after some of the messages.
+// StreamEvent is a notification from the transport about the stream to or from a peer.
 type StreamEvent struct {
-	after int // messages
+	// after is the number of Inputs.Messages that arrived before the event.
+	after int
 	input StreamInput
 	peer  raft.PeerID
 }
@@ -110,19 +125,19 @@ type StreamEvent struct {
 // StreamInput is a kind of [StreamEvent].
 type StreamInput uint8
 
-// The kinds are explained at the methods of [core.Core] with the same names.
+// Each kind is explained at the method of [core.Core] with the same name.
 const (
 	StreamBroken StreamInput = iota
 	StreamReset
 	Delivering
 )
 
-// AddStreamEvent records an event after the messages that came before it.
+// AddStreamEvent records a stream event, ordered after the messages that are already in the inputs.
 func (in *Inputs[C]) AddStreamEvent(input StreamInput, peer raft.PeerID) {
 	in.Streams = append(in.Streams, StreamEvent{len(in.Messages), input, peer})
 }
 
-// emptied returns a list without its elements, for reuse.
+// emptied zeroes and truncates list, so that its array can be reused.
 func emptied[T any](list []T) []T {
 	clear(list)
 	return list[:0]

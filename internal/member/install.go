@@ -10,29 +10,32 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Install installs one snapshot of another member, the source. The [snapshot.Installation] knows
-// which chunks are missing. This machine decides when to request how many of them, and what follows
-// an error. It ends when the snapshot is published, or when the source no longer has it.
+// Install drives the download of one snapshot from another member, the source. The [snapshot.Installation] tracks which
+// chunks are missing. Install decides when to request chunks, how many at a time, and how to retry after an error. It
+// ends when the snapshot is published, or when the source no longer has it.
 //
-// The host does what Next says, and reports the outcome with the method that the step names.
+// The host executes the step that Next returns, and reports the outcome with the method that the step names.
 type Install struct {
 	meta         raft.SnapshotMeta
-	installation snapshot.Installation // nil: none is open
+	installation snapshot.Installation // nil while no installation is open
 	busy         bool                  // the host is opening or publishing the installation
 	notBefore    time.Duration         // Next returns InstallWait until then
-	now          time.Duration         // of the last Next
+	now          time.Duration         // the time of the last call of Next
 
-	requests uint64   // the number of the last request
-	inFlight []uint64 // requests of this installation; a reply to any other one is stale
-	window   int      // the limit of inFlight
+	requests uint64 // the sequence number of the last request
+	// inFlight lists the unanswered requests of the open installation. A reply to any other request is stale.
+	inFlight []uint64
+	window   int // the maximum length of inFlight
 
-	requestPause time.Duration // after the last failed request
-	openPause    time.Duration // after the last failed installation
-	gonePause    time.Duration // after the source was last found not to have the snapshot
+	// These are the current backoffs after a failed request, after a failed installation, and after the source turned
+	// out not to have the snapshot.
+	requestPause time.Duration
+	openPause    time.Duration
+	gonePause    time.Duration
 
 	gone bool // the source does not have the snapshot
 	over bool
-	err  error // the last one; nil: the last request succeeded
+	err  error // the last error, or nil if the last request succeeded
 }
 
 // InstallRequest is a request for a chunk of a snapshot.
@@ -44,27 +47,27 @@ type InstallRequest struct {
 // InstallStep is what the host of an [Install] does next.
 type InstallStep uint8
 
-// The steps.
+// The steps that [Install.Next] returns.
 const (
-	InstallWait    InstallStep = iota // nothing, see [Install.Deadline]
+	InstallWait    InstallStep = iota // do nothing until a report or [Install.Deadline]
 	InstallOpen                       // open the installation, then call Opened
 	InstallSend                       // send the request to the source, then call Replied
 	InstallPublish                    // commit the installation, then call Published
-	InstallGone                       // the source no longer has it: report that to the leader
+	InstallGone                       // report to the leader that the source no longer has the snapshot
 )
 
 const (
 	maxInstallRequests = 4
 	firstInstallPause  = 20 * time.Millisecond
 	lastInstallPause   = time.Second
-	// fullDiskPause is longer, because what was installed so far had to be deleted, and would be
-	// transferred again each time.
+	// fullDiskPause is the backoff after the disk has filled up. It is long because the partial snapshot had to be
+	// deleted, and every retry transfers it again.
 	fullDiskPause = 30 * time.Second
 )
 
-// NewInstall returns the machine that installs a snapshot. Last is the member's install before it;
-// nil: there was none. A leader may name a snapshot again and again that it does not have, so the
-// pause before it is asked for another one grows from one install to the next.
+// NewInstall starts installing the snapshot meta. last is the member's previous install, or nil. A leader may keep
+// announcing a snapshot that it does not have, so the backoff before asking it for another snapshot carries over from
+// last.
 func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	i := &Install{meta: meta}
 	if last != nil {
@@ -73,7 +76,7 @@ func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	return i
 }
 
-// Next returns what to do now, and with [InstallSend] the request.
+// Next returns the next step. The request is set only for [InstallSend].
 func (i *Install) Next(now time.Duration) (step InstallStep, r InstallRequest) {
 	i.now = now
 	switch {
@@ -100,13 +103,13 @@ func (i *Install) Next(now time.Duration) (step InstallStep, r InstallRequest) {
 	return InstallWait, r
 }
 
-// Deadline returns when Next will have something to do although nothing is reported; false: it
-// waits for a report.
+// Deadline returns when to call Next again. It returns false if Next has nothing to do until the host reports an
+// outcome.
 func (i *Install) Deadline() (time.Duration, bool) {
 	return i.notBefore, !i.over && !i.busy && i.now < i.notBefore
 }
 
-// Opened takes over the installation, or the error.
+// Opened reports the outcome of [InstallOpen]. On success, i becomes responsible for closing the installation.
 func (i *Install) Opened(now time.Duration, in snapshot.Installation, err error) {
 	i.busy = false
 	if err != nil {
@@ -116,11 +119,11 @@ func (i *Install) Opened(now time.Duration, in snapshot.Installation, err error)
 	i.installation, i.inFlight, i.window = in, nil, 1
 }
 
-// Replied takes the reply to a request, or the error. Only the first one counts, and only in the
-// installation that has made the request.
+// Replied reports the outcome of [InstallSend]. Duplicate replies, and replies for an earlier installation, are
+// ignored.
 //
-// The window grows with each success, and is one after an error: on a slow connection several
-// requests would share the bandwidth, and all of them would time out.
+// The window grows with each success, and shrinks to one request after an error: on a slow connection several requests
+// would share the bandwidth, and all of them would time out.
 func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err error) {
 	at := slices.Index(i.inFlight, r.number)
 	if i.installation == nil || at < 0 {
@@ -143,7 +146,7 @@ func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err
 	}
 }
 
-// Published ends the install, or takes the error.
+// Published reports the outcome of [InstallPublish]. Success ends the install.
 func (i *Install) Published(now time.Duration, err error) {
 	i.busy = false
 	if err != nil {
@@ -153,7 +156,7 @@ func (i *Install) Published(now time.Duration, err error) {
 	i.installation, i.over, i.gonePause = nil, true, 0
 }
 
-// fail closes the installation. The next one continues with what is on disk.
+// fail closes the installation and backs off. The next installation resumes from the chunks that are on disk.
 func (i *Install) fail(now time.Duration, err error) {
 	i.err = err
 	if i.installation != nil {
@@ -176,16 +179,16 @@ func longerPause(d time.Duration) time.Duration {
 	return min(max(2*d, firstInstallPause), lastInstallPause)
 }
 
-// Delay makes Next wait until the time, because a limit of bytes per second is reached.
+// Delay makes Next wait until the given time. The host uses it to limit bandwidth.
 func (i *Install) Delay(until time.Duration) { i.notBefore = max(i.notBefore, until) }
 
-// Err returns the last error; nil: the last request succeeded.
+// Err returns the last error, or nil if the last request succeeded.
 func (i *Install) Err() error { return i.err }
 
 // Stuck reports whether requests have failed for so long that Err should be logged.
 func (i *Install) Stuck() bool { return i.requestPause >= lastInstallPause }
 
-// Close aborts the install. What is on disk stays for the next one.
+// Close aborts the install. The chunks on disk are kept for the next install.
 func (i *Install) Close() error {
 	i.over = true
 	if i.installation == nil {

@@ -7,14 +7,14 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Installed holds the readers of installed snapshots until the core has decided on them. While its
-// reader is open, a snapshot is not removed, although a newer one may have replaced it.
+// Installed keeps the readers of installed snapshots until the core has decided whether to restore them. An open reader
+// keeps its snapshot from being removed, even if a newer snapshot has replaced it.
 type Installed struct{ readers []snapshot.Reader }
 
-// Add adds the reader of a snapshot that the core is told about.
+// Add adds the reader of a snapshot that is being reported to the core.
 func (i *Installed) Add(r snapshot.Reader) { i.readers = append(i.readers, r) }
 
-// Take returns the reader of the snapshot that the core wants restored; nil: there is none.
+// Take removes and returns the reader of the snapshot that ends at last, or nil if there is none.
 func (i *Installed) Take(last raft.LogID) snapshot.Reader {
 	at := slices.IndexFunc(i.readers, func(r snapshot.Reader) bool { return r.Meta().Last == last })
 	if at < 0 {
@@ -25,8 +25,8 @@ func (i *Installed) Take(last raft.LogID) snapshot.Reader {
 	return r
 }
 
-// Rest returns the readers to close. Call it when there is no more output: then the core has wanted
-// all that it will want.
+// Rest removes and returns the remaining readers, for the caller to close. Call it when the core has no more output,
+// because by then the core has requested every restore that it needs.
 func (i *Installed) Rest() []snapshot.Reader {
 	rest := i.readers
 	i.readers = nil

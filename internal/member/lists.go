@@ -6,17 +6,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// compactAt is how many removed elements may be left at the front of a list before the others are
-// moved there.
+// compactAt is the number of removed elements at the front of a slice from which on the slice may be compacted.
 const compactAt = 1024
 
-// queue holds values under consecutive ids, so that an id leads to an index by subtraction. A
-// removed value is replaced by the zero value of C.
+// queue stores values under consecutive ids, so that the position of a value is its id minus base. A removed value is
+// replaced by the zero value of C.
 type queue[C comparable] struct {
 	list []C
 	base uint64 // the id of list[0]
-	head int    // list[:head] are removed
-	left int    // the number of values
+	head int    // the values in list[:head] have been removed
+	left int    // the number of values that have not been removed
 }
 
 func (q *queue[C]) len() int { return q.left }
@@ -53,11 +52,11 @@ func (q *queue[C]) drain() []C {
 	return all
 }
 
-// places holds values in the order of their indexes in the log. New ones belong at the end, except
-// for a late reply from the leader of an earlier term.
+// places stores values sorted by log index. A new value almost always belongs at the end; the exception is a late reply
+// from the leader of an earlier term.
 type places[C any] struct {
 	list []place[C]
-	head int // list[:head] are removed
+	head int // the values in list[:head] have been removed
 }
 
 type place[C any] struct {
@@ -89,8 +88,8 @@ func (p *places[C]) next(i raft.Index) (at raft.LogID, one C, ok bool) {
 	return found.at, found.value, true
 }
 
-// lose removes and returns the values above index i whose term is not after the given one.
-func (p *places[C]) lose(term raft.Term, i raft.Index) (lost []C) {
+// removeUncommitted removes and returns the values above the commit index i whose term is at most term.
+func (p *places[C]) removeUncommitted(term raft.Term, i raft.Index) (lost []C) {
 	rest := make([]place[C], 0, len(p.list)-p.head)
 	for _, one := range p.list[p.head:] {
 		if one.at.Term <= term && one.at.Index > i {

@@ -85,7 +85,7 @@ func TestPlacesAreSorted(t *testing.T) {
 					}
 				}
 				model = slices.DeleteFunc(model, gone)
-				if got := p.lose(term, above); !slices.Equal(got, want) {
+				if got := p.removeUncommitted(term, above); !slices.Equal(got, want) {
 					t.Fatalf("lost %d, want %d", len(got), len(want))
 				}
 			default:

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is one member of one group: the core, and all callers that wait for it. A host gives it a
-// turn when something has happened, and at its [Member.Deadline]:
+// Member is one member of one group: the Raft core, and all callers that wait for it. When there is input, and at
+// [Member.Deadline], the host runs one iteration of the member's event loop, called a turn:
 //
 //	m.Awaits.All()
 //	err := m.Feed(now, wall, &inputs, levels)
@@ -18,9 +18,10 @@ import (
 //	for m.Dispatch(now, &output) {
 //	}
 //
-// It keeps neither inputs nor output, so one goroutine can run many members, with one output.
+// A Member retains neither inputs nor output, so one goroutine can run many members with a single output buffer.
 type Member[C Proposer] struct {
-	// These are for readers in any goroutine. All else belongs to the one that gives the turns.
+	// Readable, Applied and Awaits may be used from any goroutine. All other fields belong to the goroutine that runs
+	// the turns.
 	Readable Readable
 	Applied  Applied
 	Awaits   Awaits
@@ -29,40 +30,49 @@ type Member[C Proposer] struct {
 	host  Host
 	hooks Hooks
 
-	core      *core.Core
-	commands  Commands[C]
-	reads     readGroups
-	admin     AdminServer
-	resets    []Reset // that are not durable yet
+	core     *core.Core
+	commands Commands[C]
+	reads    readGroups
+	admin    AdminServer
+	// resets are the forced recoveries whose new configuration is not durable yet.
+	resets    []Reset
 	installed Installed
 	tenure    tenure
 
-	shortcuts core.Shortcuts // of this turn's last Take; zero: none since the last input
-	levels    Levels         // as the core knows them
-	applied   raft.Index     // as the core knows it
-	applying  apply.Work     // what the applier is to be given next
+	// shortcuts came with the core's latest output in this turn. Any input to the core clears them.
+	shortcuts core.Shortcuts
+	// levels and applied are the values that were last passed to the core.
+	levels  Levels
+	applied raft.Index
+	// applying collects the next batch of work for the applier.
+	applying apply.Work
 
-	minApplyBytes, maxApplyBytes int // see TrimCache
+	// TrimCache limits the size of an apply batch to one of these two values.
+	minApplyBytes, maxApplyBytes int
 
 	sharedLog bool
-	shedding  bool // feedShed waits for a snapshot
+	// shedding is set while feedShed waits for a snapshot before it compacts the log.
+	shedding bool
 }
 
-// Options are what a member starts with.
+// Options configure a new [Member].
 type Options struct {
-	Core    core.Options // without Kept and Damaged, which come from State
-	Log     logmanager.Stored
-	State   Recovered
-	Applier *apply.Applier // that [Recover] has put into that state
+	// Core configures the Raft core. New overwrites its Kept and Damaged fields from State.
+	Core  core.Options
+	Log   logmanager.Stored
+	State Recovered
+	// Applier must already have been restored to State by [Recover].
+	Applier *apply.Applier
 	Host    Host
 	Hooks   Hooks
 
-	SharedLog bool // other groups write to the same log, see room.go
-	// MinApplyBytes replaces Core.MaxApplyBytes while memory is short, see [Member.TrimCache].
+	// SharedLog is set if other groups write to the same log. See room.go.
+	SharedLog bool
+	// MinApplyBytes replaces Core.MaxApplyBytes while memory is short. See [Member.TrimCache].
 	MinApplyBytes int
 }
 
-// New starts a member. It does not call the host before its first turn.
+// New creates a member. The member does not call the host before its first turn.
 func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	o.Core.Kept, o.Core.Damaged = o.State.Kept, o.State.Damaged
 	c, err := core.New(o.Core, now, o.Log, o.State.Snapshot)
@@ -82,7 +92,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	return m, nil
 }
 
-// Deadline returns when the member needs a turn even if nothing happens.
+// Deadline returns when the member needs its next turn, even if no input arrives.
 func (m *Member[C]) Deadline() time.Duration {
 	next := m.core.NextDeadline()
 	if at, ok := m.admin.Deadline(); ok {
@@ -91,8 +101,8 @@ func (m *Member[C]) Deadline() time.Duration {
 	return next
 }
 
-// Tick acts on the core's timeouts, and reports whether one was due. It follows Feed, so that a
-// late turn does not mistake waiting messages for silence.
+// Tick handles the core's timeouts, and reports whether one was due. Call it after Feed, so that a delayed turn does
+// not time out a peer whose messages are already queued.
 func (m *Member[C]) Tick(now time.Duration) bool {
 	due := now >= m.core.NextDeadline()
 	if due {
@@ -102,8 +112,8 @@ func (m *Member[C]) Tick(now time.Duration) bool {
 	return due
 }
 
-// End answers all callers that the member has taken, and those that a stopped applier has returned.
-// It may follow a panic in a turn, so it does not use the core. See also [Member.Refuse].
+// End fails every caller that still waits for the member, including the committed and late waiters that the stopped
+// applier has handed back. End may follow a panic in a turn, so it does not use the core. See also [Member.Refuse].
 func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late) {
 	if r := m.applying.Restore; r != nil {
 		r.Done()
@@ -130,7 +140,7 @@ func (m *Member[C]) End(cause error, committed []apply.Waiter, late []apply.Late
 	m.Applied.close(cause)
 }
 
-// Refuse answers the callers among inputs that will never be fed, and empties the inputs.
+// Refuse fails the callers in inputs that will never be passed to Feed, and empties the inputs.
 func (m *Member[C]) Refuse(cause error, in *Inputs[C]) {
 	for _, c := range in.Commands {
 		c.Refused(raft.NotAppended, cause)

@@ -7,11 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Operator is what an operator has told this member alone, without going through the leader.
+// Operator holds the requests that an operator makes to this member directly, without going through the leader.
 type Operator struct {
 	Resets []Reset
-	Tune   *Tuning      // in force when Feed returns; nil: it stays
-	Hints  *[]raft.Peer // see [core.Core.SetHints]; nil: they stay
+	// Tune, if not nil, takes effect before Feed returns.
+	Tune *Tuning
+	// Hints, if not nil, replaces the address hints. See [core.Core.SetHints].
+	Hints *[]raft.Peer
 }
 
 // Tuning is the options that can change while a member runs.
@@ -20,18 +22,18 @@ type Tuning struct {
 	Retention core.Retention
 }
 
-// Reset replaces the members of the group, see [core.Core.ResetPeers].
+// Reset is a forced recovery: it replaces the group's voters without a quorum. See [core.Core.ResetPeers].
 type Reset struct {
 	Voters []raft.Peer
-	// Done is called once: with [raft.Committed] when the new configuration is on this member's disk.
-	// It must not block, and may only ask the member questions if there is no error.
+	// Done is called once, with [raft.Committed] when the new configuration is on this member's disk. It must not
+	// block. It may query the member only if err is nil.
 	Done func(o raft.Outcome, err error)
 
-	until raft.Index // of the new configuration
+	until raft.Index // the index of the new configuration entry
 }
 
-// feedOperator follows the other inputs, so that a snapshot that was finished before a new tuning
-// compacts the log by the policy of its time.
+// feedOperator passes the operator's requests to the core. It runs after the other inputs, so that a snapshot that
+// finished before a change of options compacts the log according to the old options.
 func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 	for ; len(in.Resets) > 0; in.Resets = in.Resets[1:] {
 		r := in.Resets[0]
@@ -54,7 +56,7 @@ func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 	*in = Operator{}
 }
 
-// finishResets answers the resets whose configuration is durable.
+// finishResets completes the forced recoveries whose configuration is durable.
 func (m *Member[C]) finishResets() {
 	for len(m.resets) > 0 && m.resets[0].until <= m.core.Status().Durable {
 		r := m.resets[0]

@@ -7,13 +7,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A host may ask these questions during a turn, and between two. None of them changes the member.
+// A host may call the methods in this file during a turn and between turns. None of them changes the member.
 
-// Status is [core.Core.Status]. It allocates, so it is not for every turn.
+// Status returns [core.Core.Status]. It allocates, so avoid calling it in every turn.
 func (m *Member[C]) Status() core.Status { return m.core.Status() }
 
-// Facts returns what the member contributes to a verdict on its health. It shares no memory that
-// the member changes.
+// Facts returns the member's inputs to the health check. The result shares no memory that the member modifies.
 func (m *Member[C]) Facts() health.Facts {
 	status, seen := m.core.Status(), m.core.Observations()
 	return health.Facts{
@@ -21,43 +20,43 @@ func (m *Member[C]) Facts() health.Facts {
 	}
 }
 
-// Summary is [core.Core.Summary].
+// Summary returns the core's summary of its status.
 func (m *Member[C]) Summary() core.Summary { return m.core.Summary() }
 
-// SeesWrongClock is [core.Core.SeesWrongClock].
+// SeesWrongClock reports whether the core has observed clock skew, or a timestamp in the future.
 func (m *Member[C]) SeesWrongClock() bool { return m.core.SeesWrongClock() }
 
-// Asleep is [core.Core.Asleep].
+// Asleep reports whether the member is quiescent: it is idle, and neither sends nor expects heartbeats.
 func (m *Member[C]) Asleep() bool { return m.core.Asleep() }
 
-// Timeouts returns those in force.
+// Timeouts returns the timeouts that are currently in effect.
 func (m *Member[C]) Timeouts() core.Timeouts { return m.core.Timeouts() }
 
-// Address returns where a peer is reached.
+// Address returns the network address of a peer.
 func (m *Member[C]) Address(id raft.PeerID) (addr string, known bool) { return m.core.Address(id) }
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
 func (m *Member[C]) Settled() (first, last raft.Index) { return m.core.Settled() }
 
-// DiskFull reports whether the log has too little room for commands.
+// DiskFull reports whether the log has too little free space to accept commands.
 func (m *Member[C]) DiskFull() bool { return m.core.DiskFull() }
 
-// Backlogged is [core.Core.Backlogged].
+// Backlogged reports whether commands are refused because too many entries can't be compacted yet.
 func (m *Member[C]) Backlogged() bool { return m.core.Backlogged() }
 
-// Comparison is [core.Core.Comparison].
+// Comparison reports whether the member wants to start a comparison of the members' states, and whether one is running.
 func (m *Member[C]) Comparison() (wanted, running bool) { return m.core.Comparison() }
 
-// Compared is [core.Core.Compared].
+// Compared returns the index of the last state comparison whose result is in the log.
 func (m *Member[C]) Compared() raft.Index { return m.core.Compared() }
 
-// Sizes is [core.Core.Sizes].
+// Sizes returns the core's current size counters. See [core.Sizes].
 func (m *Member[C]) Sizes() core.Sizes { return m.core.Sizes() }
 
-// Unplaced returns the command that a [core.Placed] is about, during [Hooks].Output.
+// Unplaced returns the command that a [core.Placed] refers to. Call it from [Hooks].Output.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 
-// Footprint lists the memory that nearly every turn uses.
+// Footprint adds the memory that nearly every turn touches to l, for prefetching.
 func (m *Member[C]) Footprint(l *prefetch.List) {
 	prefetch.Add(l, m)
 	m.core.Footprint(l)

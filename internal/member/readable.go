@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Readable is the newest [core.Readable], for concurrent readers. They check it against the clocks
-// at the moment of the read, because the goroutine that publishes it may be late.
+// Readable publishes the newest [core.Readable] to concurrent readers. Readers check it against the clocks at the
+// moment of the read, because the goroutine that publishes it may be delayed.
 //
-// Invariant: after a jump of the clock, Publish clears leaseEnd and freshAt before it stores the
-// new wallOffset. It stores committed before leaseEnd, and freshIndex before freshAt. Lease and
-// Within load wallOffset first, then the time, then its index. So each combination of old and new
-// values that a reader can see was true at some moment since it began.
+// Invariant: after a jump of the clock, Publish clears leaseEnd and freshAt before it stores the new wallOffset. It
+// stores committed before leaseEnd, and freshIndex before freshAt. Lease and Within load wallOffset first, then the
+// time, then the matching index. So each combination of old and new values that a reader can see was true at some
+// moment since the read began.
 type Readable struct {
 	tolerance  atomic.Int64
 	wallOffset atomic.Int64
@@ -25,29 +25,30 @@ type Readable struct {
 	freshIndex atomic.Uint64
 }
 
-// Start must be called before anything else, and when the tolerance has changed.
+// Start sets the clock tolerance. Call it before any other method, and whenever the tolerance changes.
 func (r *Readable) Start(tolerance time.Duration) { r.tolerance.Store(int64(tolerance)) }
 
-// Tolerance is [core.Core.ClockTolerance].
+// Tolerance returns how far the wall clock may deviate from the monotonic clock. See [core.Core.ClockTolerance].
 func (r *Readable) Tolerance() time.Duration { return time.Duration(r.tolerance.Load()) }
 
-// Publish must be called with each output, before anything else of it is carried out.
+// Publish must be called for each output of the core, before any other part of that output is executed.
 func (r *Readable) Publish(now *core.Readable) {
-	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // a jump, not a drift
+	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // the clock has jumped
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
 	}
 	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
-	if now.Fresh.At != 0 { // else a reader that has loaded the old time needs the old index
+	// When the time is cleared, keep the old index: a reader that has already loaded the old time needs it.
+	if now.Fresh.At != 0 {
 		r.freshIndex.Store(uint64(now.Fresh.Index))
 	}
 	r.freshAt.Store(int64(now.Fresh.At))
 }
 
-// Lease returns the index from which on the state is linearizable, if this member has a lease. Both
-// clocks are read by the caller, after the read has begun.
+// Lease reports whether this member has a valid lease, and returns the index that a linearizable read must wait for.
+// The caller must read both clocks after the read has begun.
 func (r *Readable) Lease(now time.Duration, wall time.Time) (raft.Index, bool) {
 	offset := r.wallOffset.Load()
 	end := r.leaseEnd.Load()
@@ -55,8 +56,8 @@ func (r *Readable) Lease(now time.Duration, wall time.Time) (raft.Index, bool) {
 	return committed, int64(now) < end && r.agree(offset, now, wall)
 }
 
-// Within returns the index from which on the state has everything that was acknowledged up to d
-// ago. It returns false if no such index is known.
+// Within returns the index that a read must wait for to see every write that was acknowledged at least d ago. It
+// returns false if no such index is known.
 func (r *Readable) Within(d, now time.Duration, wall time.Time) (raft.Index, bool) {
 	offset := r.wallOffset.Load()
 	at := time.Duration(r.freshAt.Load())
@@ -68,7 +69,7 @@ func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
 	return clock.Agree(offset, wall.UnixNano()-int64(now), r.Tolerance())
 }
 
-// LeaseLeft returns how much is left of the lease; 0: there is none.
+// LeaseLeft returns the remaining duration of the lease, or 0 if there is no lease.
 func (r *Readable) LeaseLeft(now time.Duration) time.Duration {
 	return max(time.Duration(r.leaseEnd.Load())-now, 0)
 }

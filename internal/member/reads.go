@@ -7,31 +7,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Read waits until this member has applied an index. Among the [Inputs] it is linearizable: the
-// leader names the index first. One that needs to ask nobody goes straight to [Applied.Add].
+// Read is a caller that waits until this member has applied an index. A Read in [Inputs] is linearizable: the member
+// first gets a read index from the leader. A Read that needs no read index is passed directly to [Applied.Add].
 type Read struct {
 	Caller Reader
-	Until  raft.Index    // only rises until the caller is answered
-	Lease  bool          // the leader may answer from its lease
-	Since  time.Duration // when the member took it
+	// Until is the index to wait for. It never decreases while the caller waits.
+	Until raft.Index
+	Lease bool          // the leader may answer from its lease
+	Since time.Duration // when Feed received the read
 
-	at int // its position in a readHeap plus one; 0: in none
+	// at is the read's position in a readHeap plus one, or 0 if it is not in a heap.
+	at int
 }
 
 // Reader is the caller of a [Read]. Its methods must neither block nor call the member.
 type Reader interface {
-	// Ready is called at most once: when the state may be read, or with the reason why not.
+	// Ready is called at most once: with nil when the state may be read, or with the error that failed the read.
 	Ready(err error)
 	// Abandoned reports whether the caller has stopped waiting.
 	Abandoned() bool
 }
 
-// readGroups holds the reads that wait for the core. Reads that came in the same turn
-// form a group, and the core confirms a group at once. Groups have consecutive ids.
+// readGroups stores the reads that wait for a read index. Reads that arrive in the same turn form a group, which the
+// core confirms as a whole. Groups have consecutive ids.
 type readGroups struct {
-	groups [][]*Read // nil: removed
+	groups [][]*Read // a removed group is nil
 	base   uint64    // the id of groups[0]
-	spare  [][]*Read // emptied slices
+	spare  [][]*Read // empty slices for reuse
 }
 
 // add stores a copy of the group.
@@ -44,7 +46,7 @@ func (g *readGroups) add(group []*Read) (id uint64) {
 	return g.base + uint64(len(g.groups)-1)
 }
 
-// remove takes out a group, which must be there.
+// remove removes and returns a group, which must exist.
 func (g *readGroups) remove(id uint64) []*Read {
 	group := g.groups[id-g.base]
 	g.groups[id-g.base] = nil
@@ -58,7 +60,7 @@ func (g *readGroups) remove(id uint64) []*Read {
 	return group
 }
 
-// reuse takes back the slice of a removed group.
+// reuse recycles the slice of a removed group.
 func (g *readGroups) reuse(group []*Read) {
 	clear(group)
 	if len(g.spare) < 16 {
@@ -75,8 +77,8 @@ func (g *readGroups) drain() (all []*Read) {
 	return all
 }
 
-// feedReads gives the core the reads of this turn, for it to confirm: those that may depend on a
-// lease as one group, and the others as another.
+// feedReads asks the core for read indexes for the reads of this turn. Reads that may use a lease form one group, and
+// the remaining reads form another.
 func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	all, leased := in.Reads, 0
 	for i, r := range all {
@@ -92,7 +94,7 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	if leased < len(all) {
 		byQuorum = m.reads.add(all[leased:])
 	}
-	in.Reads = emptied(all) // m.reads has them now, also if the core fails
+	in.Reads = emptied(all) // m.reads owns the reads now, even if the core panics
 	if leased > 0 {
 		m.core.ReadAfterLeaseMiss(now, byLease)
 	}
@@ -101,7 +103,7 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	}
 }
 
-// finishReads lets a group continue: each read now waits until its index is applied here.
+// finishReads handles the read index for a group of reads. Each read then waits until that index is applied locally.
 func (m *Member[C]) finishReads(now time.Duration, ready core.ReadReady) {
 	group := m.reads.remove(ready.ID)
 	if m.hooks.Reads != nil {

@@ -9,35 +9,37 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// AdminClient sends one admin request to the leader, and to the next leader if that changes, until
-// the request is decided. It corresponds to com.alipay.sofa.jraft.CliService.
+// AdminClient sends one admin request to the leader, and resends it to each new leader until the outcome is known. It
+// corresponds to com.alipay.sofa.jraft.CliService.
 //
-// A change must not be made twice, because the second time would undo what others have changed in
-// between. But a reply may be lost, and a request may arrive late, at a member that leads again by
-// then. So every change names the index of the configuration that it changes. The leader makes it
-// only if that is still the newest one, and recognizes a repetition ([core.Core.Change]). If the
-// caller did not name a configuration, the client names the one that this member knows. If the
-// leader has a newer one, the client names that instead, unless the change may have been made.
+// A membership change must not be made twice, because the second time would undo what others have changed in between.
+// But a reply may be lost, and a request may arrive late, at a member that leads again by then. So every change carries
+// the index of the configuration that it modifies. The leader makes the change only if that configuration is still the
+// newest, and it recognizes duplicates ([core.Core.Change]). If the caller did not specify an index, the client uses
+// that of this member's newest configuration. If the leader has a newer configuration, the client retries with its
+// index, unless the change may already have been made.
 //
-// The host does what Next says, and reports the outcome with Replied or Decided.
+// The host executes the step that Next returns, and reports the outcome with Replied or Decided.
 type AdminClient struct {
 	self    raft.PeerID
 	unit    time.Duration
-	until   time.Duration // when the caller stops waiting; 0: never
+	until   time.Duration // the caller's deadline, or 0 for none
 	request AdminRequest
-	unbound bool // the caller did not name the configuration to change
+	unbound bool // the caller did not specify the configuration to change
 
-	leader   raft.PeerID   // at the last Next
-	target   raft.PeerID   // the member that the last attempt was sent to
-	attempts uint64        // the number of the last one
-	inFlight bool          // the last one has no reply yet
-	wait     time.Duration // until then for the reply, or before target gets another attempt
+	leader   raft.PeerID // the leader at the last call of Next
+	target   raft.PeerID // the member that the last attempt was sent to
+	attempts uint64      // the number of the last attempt
+	inFlight bool        // the last attempt has no reply yet
+	// wait is the deadline for the reply while an attempt is in flight. Otherwise it is the earliest time of the next
+	// attempt at the same target.
+	wait time.Duration
 
-	accepted bool // target has the request, and has not decided
-	lost     int  // attempts at target without a reply; each may still arrive
-	unsure   bool // an earlier target may have done it, or may still do it
+	accepted bool // target has received the request, but has not finished it
+	lost     int  // the number of unanswered attempts at target; each may still arrive
+	unsure   bool // an earlier attempt may have taken effect, or may still do so
 
-	last      error // why there is no decision yet
+	last      error // why the last attempt did not finish the request
 	cause     error // why the caller stopped waiting
 	withdrawn bool
 	over      bool
@@ -47,39 +49,41 @@ type AdminClient struct {
 // AdminStep is what the host of an [AdminClient] does next.
 type AdminStep uint8
 
-// The steps.
+// The steps that [AdminClient.Next] returns.
 const (
-	// AdminWait: nothing. Call Next when the leader changes, and at [AdminClient.Deadline].
+	// AdminWait means that there is nothing to do. Call Next when the leader changes, and at [AdminClient.Deadline].
 	AdminWait     AdminStep = iota
 	AdminSend               // send Bytes to the member To, then call Replied
 	AdminServe              // this member leads: pass Request to its server, then call Decided
 	AdminWithdraw           // withdraw Request from this member's server, which still replies
-	AdminDone               // see [AdminClient.Reply]
+	AdminDone               // the outcome is available from [AdminClient.Reply]
 )
 
-// AdminAttempt is one attempt to send a request. It replaces the one before, whose reply no longer
-// matters.
+// AdminAttempt is one attempt to send a request. It supersedes the previous attempt, whose reply is then ignored.
 type AdminAttempt struct {
 	Number  uint64
 	To      raft.Peer
 	Request AdminRequest
-	Bytes   []byte // the request, encoded; with AdminSend
+	Bytes   []byte // the encoded request; set only for AdminSend
 }
 
-// Waiting times, in units of the election timeout or one second, whichever is shorter.
+// The timeouts of admin requests are relative to a unit of time, which adminUnit returns.
 const (
-	adminReplyUnits   = 3  // until a reply counts as lost; a live server sends one after each unit
-	adminNeglectUnits = 5  // until a request is withdrawn whose sender stopped polling
-	adminPauses       = 10 // pauses between attempts in one unit
+	// An attempt counts as lost after adminReplyUnits without a reply. A working server replies once per unit.
+	adminReplyUnits = 3
+	// The server withdraws a request whose sender has not polled for adminNeglectUnits.
+	adminNeglectUnits = 5
+	// The pause between two attempts is one unit divided by adminPauses.
+	adminPauses = 10
 )
 
-// adminUnit returns that unit.
+// adminUnit returns the unit of time for the timeouts of admin requests.
 func adminUnit(electionTimeout time.Duration) time.Duration {
 	return min(electionTimeout, time.Second)
 }
 
-// NewAdminClient returns the client for a request of the member self. The request's ID is drawn at
-// random. The caller waits until the given time; 0: forever.
+// NewAdminClient returns the client for a request made on the member self. r.ID must be random. until is the caller's
+// deadline, or 0 for none.
 func NewAdminClient(
 	self raft.PeerID, electionTimeout time.Duration, r AdminRequest, until time.Duration,
 ) *AdminClient {
@@ -89,9 +93,9 @@ func NewAdminClient(
 	}
 }
 
-// Next returns what to do now, given the leader (a zero peer: unknown), the index of the newest
-// configuration that this member knows, and whether this member was removed from the group. Then it
-// sends no new request, and waits for no leader.
+// Next returns the next step. leader is the zero Peer if no leader is known, and known is the index of this member's
+// newest configuration. If this member was removed from the group, the client sends no new request, and does not wait
+// for a leader.
 func (c *AdminClient) Next(
 	now time.Duration, leader raft.Peer, known raft.Index, removed bool,
 ) (AdminStep, AdminAttempt) {
@@ -120,14 +124,14 @@ func (c *AdminClient) Next(
 	return c.attempt(now, leader, known)
 }
 
-// attempt begins an attempt.
+// attempt starts a new attempt to send the request to leader.
 func (c *AdminClient) attempt(
 	now time.Duration, leader raft.Peer, known raft.Index,
 ) (AdminStep, AdminAttempt) {
 	if open := c.accepted || c.lost > 0; open && leader.ID != c.target {
 		c.unsure, c.accepted, c.lost = true, false, 0
 		if c.request.Op == OpTransfer && (c.request.To == "" || c.request.To == leader.ID) {
-			return c.end(AdminReply{To: leader.ID}) // it was transferred there, or already led
+			return c.end(AdminReply{To: leader.ID}) // an acceptable member leads now, so the transfer is done
 		}
 	}
 	if c.unbound && c.request.IfIndex == 0 {
@@ -150,8 +154,7 @@ func (c *AdminClient) attempt(
 	return step, a
 }
 
-// Deadline returns when Next will have something to do although nothing is reported; false: it
-// waits for a report.
+// Deadline returns when to call Next again. It returns false if Next has nothing to do until the host reports an event.
 func (c *AdminClient) Deadline() (time.Duration, bool) {
 	if c.inFlight {
 		return c.wait, c.target != c.self
@@ -159,7 +162,7 @@ func (c *AdminClient) Deadline() (time.Duration, bool) {
 	return c.wait, !c.over && c.leader != ""
 }
 
-// Replied takes what the transport returned for an attempt: the reply, or an error.
+// Replied reports the outcome of [AdminSend]: the encoded reply, or the transport's error.
 func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, err error) {
 	if !c.inFlight || attempt != c.attempts {
 		return
@@ -170,7 +173,7 @@ func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, e
 		r, err = DecodeAdminReply(reply)
 	case errors.Is(err, raft.ErrTooLarge), errors.Is(err, raft.ErrWrongCluster):
 		r, err = AdminReply{Err: err}, nil
-	case errors.Is(err, transport.ErrNoMember), errors.Is(err, raft.ErrBusy): // it was not accepted
+	case errors.Is(err, transport.ErrNoMember), errors.Is(err, raft.ErrBusy): // the request was not accepted
 		r, err = AdminReply{Err: fmt.Errorf("%w: %w", raft.ErrNoLeader, err)}, nil
 	}
 	if err != nil {
@@ -184,22 +187,22 @@ func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, e
 	c.Decided(now, attempt, r)
 }
 
-// noReply ends an attempt without a reply. It may have arrived, or may still arrive.
+// noReply ends an attempt that got no reply. The request may have arrived, or may still arrive.
 func (c *AdminClient) noReply(now time.Duration, err error) {
 	c.inFlight, c.last = false, err
 	c.lost++
 	c.wait = now + c.unit/adminPauses
 }
 
-// Decided takes the reply of a server, this member's or another one's.
+// Decided handles the reply of an admin server, whether local or remote.
 func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 	if !c.inFlight || attempt != c.attempts {
 		return
 	}
 	if r.Known && !c.accepted && c.lost > 0 {
-		c.lost-- // one of them has arrived: that is how the server knows the request
+		c.lost-- // the server knows the request, so one of the lost attempts did arrive
 	}
-	// A server that accepted the request, and does not know it, was restarted.
+	// If a server accepted the request earlier and no longer knows it, that server has restarted.
 	c.unsure = c.unsure || c.lost > 0 || c.accepted && !r.Known || r.Unknown
 	c.inFlight, c.accepted, c.lost = false, r.Pending, 0
 	c.wait = now + c.unit/adminPauses
@@ -207,7 +210,7 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 		c.last = fmt.Errorf("the leader %s has not decided yet", c.target)
 		return
 	}
-	c.request.ID++ // this request is decided; another attempt is a new one
+	c.request.ID++ // the server has finished this ID, so a retry needs a new ID
 	switch {
 	case c.unbound && !c.unsure && errors.Is(r.Err, raft.ErrConfigurationStale) &&
 		r.Configuration.Index != 0:
@@ -220,7 +223,7 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 	}
 }
 
-// undecided reports whether the error means that the member could not decide.
+// undecided reports whether err means that the request should be retried, because the target is not a stable leader.
 func undecided(op AdminOp, err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrNoLeader) ||
 		errors.Is(err, raft.ErrLeadershipLost) ||

@@ -10,31 +10,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// AdminServer receives the admin requests of a member's own users and of other members, passes them
-// to the core, and sends the replies. Clients repeat a request until it is decided; the same id
-// means the same request. It corresponds to
-// com.alipay.sofa.jraft.rpc.impl.cli.BaseCliRequestProcessor.
+// AdminServer receives admin requests from local callers and from other members, passes them to the core, and sends the
+// replies. Clients repeat a request until it has an outcome, and the server recognizes a repeated request by its ID. It
+// corresponds to com.alipay.sofa.jraft.rpc.impl.cli.BaseCliRequestProcessor.
 //
-// The host passes what Next returns to the core, and reports the core's decisions with Changed and
-// Transferred.
+// The host passes the tasks that Next returns to the core, and reports their outcomes with Changed and Transferred.
 type AdminServer struct {
 	unit     time.Duration
-	requests []*served // oldest first
-	open     int       // requests that are not decided
-	waiting  int       // callers that are other members
-	number   uint64    // of the newest request
+	requests []*trackedRequest // oldest first
+	open     int               // the number of requests without an outcome
+	waiting  int               // the number of remote callers that wait for a reply
+	number   uint64            // the sequence number of the newest request
 	tasks    []AdminTask
 }
 
 // AdminCaller waits for the reply to a request, and gets exactly one.
 type AdminCaller interface{ AdminReplied(r AdminReply) }
 
-// served is a request that the server knows.
-type served struct {
+// trackedRequest is a request that the server is executing, or whose reply it has cached.
+type trackedRequest struct {
 	AdminRequest
-	number    uint64
-	callers   []adminCaller
-	until     time.Duration // withdrawn then, unless it is repeated; only for other members
+	number  uint64
+	callers []adminCaller
+	// until is when a remote request is withdrawn, unless its sender polls again.
+	until     time.Duration
 	withdrawn bool
 	decided   bool
 	reply     AdminReply
@@ -42,15 +41,17 @@ type served struct {
 
 type adminCaller struct {
 	AdminCaller
-	known bool          // the server knew the request already
-	until time.Duration // asked to poll again then; only for other members
+	known bool // the server already knew the request when this caller arrived
+	// until is when a remote caller gets a Pending reply, which makes it poll again.
+	until time.Duration
 }
 
-// AdminTask is an input for the core.
+// AdminTask tells the core to start or to abandon an admin request.
 type AdminTask struct {
-	Number    uint64 // identifies the request to the core
-	Request   AdminRequest
-	Withdrawn error // why the change is withdrawn; nil: it begins
+	Number  uint64 // identifies the request to the core
+	Request AdminRequest
+	// Withdrawn is the reason to abandon the change. It is nil for a task that starts a request.
+	Withdrawn error
 }
 
 // do passes the task to the core.
@@ -68,15 +69,15 @@ func (t *AdminTask) do(now time.Duration, c *core.Core) {
 }
 
 const (
-	maxAdminOpen    = 64 // requests that are not decided
-	maxAdminDecided = 64 // requests of other members whose replies are kept
-	// maxAdminWaiting is how many requests of other members may wait for a decision. Each occupies one
-	// of the transport's slots, which snapshot requests of all groups need, too. Further ones are
-	// asked to poll again.
+	maxAdminOpen    = 64 // the limit of requests without an outcome
+	maxAdminDecided = 64 // the limit of cached replies to remote requests
+	// maxAdminWaiting limits the remote callers that may block until there is an outcome. Each occupies one of the
+	// transport's request slots, which the snapshot transfers of all groups also need. Further callers are told to poll
+	// again.
 	maxAdminWaiting = 4
 )
 
-// errNeglected is why a request is withdrawn whose sender stopped polling.
+// errNeglected is the cause with which the server withdraws a request whose sender has stopped polling.
 var errNeglected = errors.New("request withdrawn: its sender stopped polling for the outcome")
 
 // NewAdminServer returns the server of a member that has just started.
@@ -84,11 +85,11 @@ func NewAdminServer(electionTimeout time.Duration) *AdminServer {
 	return &AdminServer{unit: adminUnit(electionTimeout)}
 }
 
-// Receive takes a request. The caller gets the reply when the request is decided. Another member is
-// asked to poll again after a while, and may do so even if it is no longer allowed to send new
-// requests: it may have removed itself.
+// Receive handles a request. A local caller gets its reply when the outcome is known. A remote caller is told to poll
+// again after a while. It may poll even if it is no longer allowed to send new requests, because its request may have
+// removed it from the group.
 func (s *AdminServer) Receive(now time.Duration, r AdminRequest, who AdminCaller) {
-	i := slices.IndexFunc(s.requests, func(q *served) bool {
+	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool {
 		return q.ID == r.ID && q.From == r.From
 	})
 	known := i >= 0
@@ -106,7 +107,7 @@ func (s *AdminServer) Receive(now time.Duration, r AdminRequest, who AdminCaller
 		i = len(s.requests)
 		s.number++
 		s.open++
-		s.requests = append(s.requests, &served{AdminRequest: r, number: s.number})
+		s.requests = append(s.requests, &trackedRequest{AdminRequest: r, number: s.number})
 		s.tasks = append(s.tasks, AdminTask{Number: s.number, Request: r})
 	}
 	q := s.requests[i]
@@ -136,8 +137,7 @@ func (c *adminCaller) reply(r AdminReply) {
 	c.AdminReplied(r)
 }
 
-// Withdraw reports that a user of this member no longer waits for a request. The caller gets a
-// reply with the outcome.
+// Withdraw reports that a local caller no longer waits for a request. The caller still gets a reply with the outcome.
 func (s *AdminServer) Withdraw(id uint64, cause error) {
 	for _, q := range s.requests {
 		if q.ID == id && q.From == "" {
@@ -147,7 +147,7 @@ func (s *AdminServer) Withdraw(id uint64, cause error) {
 	}
 }
 
-func (s *AdminServer) withdraw(q *served, cause error) {
+func (s *AdminServer) withdraw(q *trackedRequest, cause error) {
 	if q.withdrawn || q.decided {
 		return
 	}
@@ -159,7 +159,7 @@ func (s *AdminServer) withdraw(q *served, cause error) {
 	s.tasks = append(s.tasks, AdminTask{Number: q.number, Request: q.AdminRequest, Withdrawn: cause})
 }
 
-// Next returns the next task for the core; false: none now.
+// Next returns the next task for the core, or false if there is none.
 func (s *AdminServer) Next(now time.Duration) (t AdminTask, ok bool) {
 	if at, waits := s.Deadline(); waits && now >= at {
 		s.expire(now)
@@ -171,7 +171,7 @@ func (s *AdminServer) Next(now time.Duration) (t AdminTask, ok bool) {
 	return t, true
 }
 
-// Deadline returns when Next will have something to do although nothing is received; false: never.
+// Deadline returns the next time at which Next has a timeout to handle, or false if there is none.
 func (s *AdminServer) Deadline() (at time.Duration, ok bool) {
 	if s.open == 0 {
 		return 0, false
@@ -215,20 +215,20 @@ func (s *AdminServer) expire(now time.Duration) {
 	}
 }
 
-// Changed takes the core's decision about a change.
+// Changed reports the outcome of a membership change.
 func (s *AdminServer) Changed(ch *core.Changed) {
 	s.decide(ch.ID, AdminReply{Configuration: ch.Configuration, Err: ch.Err, Unknown: ch.Unknown})
 }
 
-// Transferred takes the core's decision about a transfer of leadership.
+// Transferred reports the outcome of a leadership transfer.
 func (s *AdminServer) Transferred(t *core.Transferred) {
 	s.decide(t.ID, AdminReply{To: t.To, Err: t.Err, Unknown: t.Unknown})
 }
 
-// decide replies to all callers that wait for a request. It keeps the reply for another member that
-// may repeat the request, because the reply may be lost.
+// decide replies to all callers that wait for a request. It caches the reply to a remote request, because the reply may
+// be lost and the request repeated.
 func (s *AdminServer) decide(number uint64, r AdminReply) {
-	i := slices.IndexFunc(s.requests, func(q *served) bool { return q.number == number })
+	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool { return q.number == number })
 	if i < 0 || s.requests[i].decided {
 		return // the transfer was withdrawn
 	}
@@ -245,7 +245,7 @@ func (s *AdminServer) decide(number uint64, r AdminReply) {
 	if q.From == "" || q.withdrawn {
 		s.requests = slices.Delete(s.requests, i, i+1)
 	} else if len(s.requests)-s.open > maxAdminDecided {
-		i = slices.IndexFunc(s.requests, func(q *served) bool { return q.decided })
+		i = slices.IndexFunc(s.requests, func(q *trackedRequest) bool { return q.decided })
 		s.requests = slices.Delete(s.requests, i, i+1)
 	}
 }

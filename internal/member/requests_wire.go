@@ -17,45 +17,50 @@ import (
 // AdminOp is what an admin request asks for. The numbers are part of the wire format.
 type AdminOp uint8
 
-// The operations.
+// The operations that an admin request can ask for.
 const (
 	OpChangePeers AdminOp = 1
-	OpTransfer    AdminOp = 2 // of leadership
+	OpTransfer    AdminOp = 2 // a leadership transfer
 )
 
-// AdminRequest asks the leader for a membership change or a transfer of leadership. That may take
-// long, so clients repeat the request, and the leader recognizes it by its id.
+// AdminRequest asks the leader for a membership change or a leadership transfer. Either may take long, so clients
+// repeat the request, and the leader recognizes it by its ID.
 type AdminRequest struct {
-	// From is the member that sent the request; empty: this member. Allowed reports that it may do so.
-	// Neither is encoded: the receiver fills them in.
+	// From is the member that sent the request, or empty for a local request. Allowed is set if that member is
+	// authorized. Neither field is encoded: the receiver fills them in.
 	From    raft.PeerID
 	Allowed bool
 
-	ID       uint64 // drawn at random
-	Op       AdminOp
-	Edits    []message.Edit // for OpChangePeers
-	IfIndex  raft.Index     // for OpChangePeers: the index of the configuration to change; 0: any
-	To       raft.PeerID    // for OpTransfer; empty: the best candidate
-	Patience time.Duration  // how long the client will repeat the request; 0: forever
+	ID uint64 // chosen at random
+	Op AdminOp
+	// Edits are the steps of an OpChangePeers.
+	Edits []message.Edit
+	// IfIndex is the index of the configuration that an OpChangePeers must apply to, or 0 for any configuration.
+	IfIndex raft.Index
+	// To is the target of an OpTransfer. If it is empty, the leader picks the best candidate.
+	To raft.PeerID
+	// Patience is how long the client will keep repeating the request, or 0 for no limit.
+	Patience time.Duration
 }
 
 // AdminReply answers an admin request.
 type AdminReply struct {
-	// Unauthorized means that the request is new, and not Allowed. It is not encoded: the host checks
-	// whether the sender may do it, and then passes the request to the server again.
+	// Unauthorized means that the request is new, and its Allowed field was not set. It is not encoded: the host checks
+	// the sender's authorization, and then passes the request to the server again.
 	Unauthorized bool
-	Pending      bool // not decided yet, poll again
-	Known        bool // the server knew the request already
-	// Configuration is the new one after a change. With [raft.ErrConfigurationStale] it is the current
-	// one.
+	Pending      bool // there is no outcome yet, so the client must poll again
+	Known        bool // the server had received the request before
+	// Configuration is the result of a membership change. With [raft.ErrConfigurationStale] it is the leader's current
+	// configuration.
 	Configuration raft.Configuration
 	To            raft.PeerID // the new leader
 	Err           error
-	Unknown       bool // with Err: the request may have been carried out, or may still be
+	// Unknown is set together with Err if the request may have taken effect, or may still do so.
+	Unknown bool
 }
 
-// The wire format, see docs/internals/FORMAT.md: magic, version, one msgpack map, and a checksum of
-// all that.
+// An encoded request or reply consists of a magic string, a version, one msgpack map, and a checksum of those three.
+// See docs/internals/FORMAT.md.
 const (
 	adminRequestMagic = "JRPQ"
 	adminReplyMagic   = "JRPA"
@@ -63,14 +68,13 @@ const (
 	adminHeadBytes    = len(adminRequestMagic) + 1
 	adminMinBytes     = adminHeadBytes + 4
 
-	// Limits of what is accepted from another member.
-	adminMaxBytes    = 512 << 10 // a reply has all members, and a text that may name them
-	adminMaxNumber   = 1 << 62   // above all indexes, as in package transport
+	// The remaining constants limit what is accepted from another member.
+	adminMaxBytes    = 512 << 10 // a reply lists all members, and its error text may list them again
+	adminMaxNumber   = 1 << 62   // higher than any log index, as in package transport
 	adminMaxPatience = 1000 * time.Hour
-	// adminMaxNamed limits the edits of a request plus the peers in them. The leader compares each
-	// with each.
+	// adminMaxNamed limits the number of edits plus peers in a request, because the leader compares them pairwise.
 	adminMaxNamed  = 4096
-	adminMaxLists  = 4 * adminMaxNamed // lists and maps: edits, peers, and the lists of these
+	adminMaxLists  = 4 * adminMaxNamed // the limit of msgpack lists and maps in one message
 	adminMaxErrors = 64                // a later release may know more errors than this one
 )
 
@@ -92,7 +96,7 @@ type wireAdminRequest struct {
 	Edits    []wireEdit `codec:"edits,omitempty"`
 	IfIndex  uint64     `codec:"if_index,omitempty"`
 	To       string     `codec:"to,omitempty"`
-	Patience int64      `codec:"patience,omitempty"` // ms
+	Patience int64      `codec:"patience,omitempty"` // in milliseconds
 }
 
 type wireAdminReply struct {
@@ -106,9 +110,9 @@ type wireAdminReply struct {
 	Unknown       bool   `codec:"unknown,omitempty"`
 }
 
-// EncodeAdminRequest encodes a request. It refuses what no leader would accept: a target that is
-// not a valid peer id with [raft.ErrNotElectable], an index that no entry can have with
-// [raft.ErrConfigurationStale], too many edits with [raft.ErrTooLarge].
+// EncodeAdminRequest encodes a request. It rejects requests that no leader would accept: a target that is not a valid
+// peer id with [raft.ErrNotElectable], an impossibly high index with [raft.ErrConfigurationStale], and too many edits
+// with [raft.ErrTooLarge].
 func EncodeAdminRequest(r *AdminRequest) ([]byte, error) {
 	w := wireAdminRequest{ID: r.ID, Op: uint8(r.Op), IfIndex: uint64(r.IfIndex), To: string(r.To),
 		Patience: min(r.Patience, adminMaxPatience).Milliseconds()}
@@ -119,7 +123,7 @@ func EncodeAdminRequest(r *AdminRequest) ([]byte, error) {
 		return nil, fmt.Errorf("admin request: %w: no configuration has index %d",
 			raft.ErrConfigurationStale, r.IfIndex)
 	}
-	if n := named(r.Edits); n > adminMaxNamed {
+	if n := countEditsAndPeers(r.Edits); n > adminMaxNamed {
 		return nil, fmt.Errorf("admin request: %w: %d edits and peers, the limit is %d; split "+
 			"the change", raft.ErrTooLarge, n, adminMaxNamed)
 	}
@@ -144,7 +148,7 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 			Kind: message.EditKind(e.Kind), Peers: fromWire(e.Peers), Learners: fromWire(e.Learners),
 		})
 	}
-	switch n := named(r.Edits); {
+	switch n := countEditsAndPeers(r.Edits); {
 	case r.Op != OpChangePeers && r.Op != OpTransfer:
 		return AdminRequest{}, corrupt("unknown operation %d", w.Op)
 	case n > adminMaxNamed:
@@ -161,8 +165,8 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 	return r, nil
 }
 
-// named returns the number of edits plus that of the peers in them.
-func named(edits []message.Edit) (n int) {
+// countEditsAndPeers returns the number that adminMaxNamed limits.
+func countEditsAndPeers(edits []message.Edit) (n int) {
 	for _, e := range edits {
 		n += 1 + len(e.Peers) + len(e.Learners)
 	}
@@ -177,8 +181,8 @@ func validTo(p raft.PeerID) error {
 	return p.Validate()
 }
 
-// EncodeAdminReply encodes a reply. An error travels as its text and the numbers of the errors that
-// it wraps, see adminErrors.
+// EncodeAdminReply encodes a reply. An error is encoded as its text, and the positions in adminErrors of the errors
+// that it wraps.
 func EncodeAdminReply(r *AdminReply) ([]byte, error) {
 	w := wireAdminReply{Pending: r.Pending, Known: r.Known, To: string(r.To), Unknown: r.Unknown}
 	if len(r.Configuration.Voters) > 0 {
@@ -224,10 +228,10 @@ type remoteError struct {
 	is   []error
 }
 
-// Error returns the text that the error had there.
+// Error returns the text of the original error.
 func (e remoteError) Error() string { return e.text }
 
-// Unwrap returns the errors that it wrapped there.
+// Unwrap returns the sentinel errors that the original error wrapped.
 func (e remoteError) Unwrap() []error { return e.is }
 
 // adminErrors are the errors for which errors.Is works with a decoded reply. Their positions are
@@ -313,18 +317,18 @@ func open(magic string, b []byte, w any) error {
 	return decodeMap(body, w)
 }
 
-// decodeMap decodes body, which must be exactly one msgpack map as the encoder writes it. The codec
-// itself is more tolerant: it takes an array or nil for a struct, ignores trailing bytes, and lets
-// the last of equal keys win. All of that changes when the value is encoded again.
+// decodeMap decodes body, which must be exactly one msgpack map as the encoder writes it. The codec alone is too
+// tolerant: it accepts an array or nil for a struct, ignores trailing bytes, and allows duplicate keys. decodeMap
+// detects such input by encoding the value again and comparing the bytes.
 func decodeMap(body []byte, w any) error {
 	if len(body) == 0 || body[0]>>4 != 0x8 && body[0] != 0xde && body[0] != 0xdf {
 		return corrupt("%.8x does not begin a map", body)
 	}
-	var all any // including fields that this release does not know
+	var all any // keeps the fields that this release does not know
 	if err := codec.NewDecoderBytes(body, newHandle()).Decode(&all); err != nil {
 		return corrupt("%v", err)
 	}
-	if n := lists(all); n > adminMaxLists {
+	if n := countContainers(all); n > adminMaxLists {
 		return corrupt("%d lists and maps", n)
 	}
 	if again, err := encode(all); err != nil || !bytes.Equal(again, body) {
@@ -336,17 +340,18 @@ func decodeMap(body []byte, w any) error {
 	return nil
 }
 
-// lists counts lists and maps. An empty one is a single byte on the wire, and much more in memory.
-func lists(v any) int {
+// countContainers counts the lists and maps in v. An empty container is a single byte on the wire, but takes much more
+// memory.
+func countContainers(v any) int {
 	n := 1
 	switch v := v.(type) {
 	case []any:
 		for _, e := range v {
-			n += lists(e)
+			n += countContainers(e)
 		}
 	case map[string]any:
-		for _, e := range v { // order: a sum has none
-			n += lists(e)
+		for _, e := range v { // order: the sum does not depend on it
+			n += countContainers(e)
 		}
 	default:
 		n = 0

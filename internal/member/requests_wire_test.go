@@ -293,7 +293,7 @@ func FuzzDecodeRequest(f *testing.F) {
 			return
 		}
 		require.True(t, 0 <= r.Patience && r.Patience <= adminMaxPatience && r.IfIndex < adminMaxNumber)
-		require.LessOrEqual(t, named(r.Edits), adminMaxNamed)
+		require.LessOrEqual(t, countEditsAndPeers(r.Edits), adminMaxNamed)
 		b, err := EncodeAdminRequest(&r)
 		require.NoError(t, err)
 		again, err := DecodeAdminRequest(b)

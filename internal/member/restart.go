@@ -12,22 +12,22 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Recovered says which state a member starts with.
+// Recovered describes the state that a member starts with.
 type Recovered struct {
-	// Kept is the last entry that the state machine had itself; see fsm.Durable.
+	// Kept is the last index that a durable state machine already had in its own storage. See fsm.Durable.
 	Kept raft.Index
-	// Snapshot is the newest usable one. What the state machine did not have comes from there.
+	// Snapshot is the newest usable snapshot. It provides whatever state the state machine did not have.
 	Snapshot raft.SnapshotMeta
-	// Damaged is the newest one that can't be used. Its last entry and configuration are known.
+	// Damaged is the newest snapshot that was skipped as unusable. Its last entry and configuration are still known.
 	Damaged raft.SnapshotMeta
 }
 
-// Recover restores the state of a member that starts from its newest usable snapshot. It tells
-// passOver why it can't use a newer one. Any other error may be temporary, so the member must not
-// start without that snapshot.
+// Recover restores a starting member's state from its newest usable snapshot. It skips snapshots that are corrupt or
+// missing, and reports each to onSkip. Any other error may be temporary, so Recover fails instead of skipping the
+// snapshot.
 func Recover(
 	a *apply.Applier, store snapshot.Store, log *logmanager.Stored,
-	passOver func(raft.SnapshotMeta, error),
+	onSkip func(raft.SnapshotMeta, error),
 ) (r Recovered, err error) {
 	if r.Kept, err = a.Begin(); err != nil {
 		return r, err
@@ -43,7 +43,7 @@ func Recover(
 			return r, fmt.Errorf("can't read snapshot %v: %w; the snapshot itself seems undamaged: start "+
 				"again when the cause is removed", meta.Last, err)
 		}
-		passOver(meta, err)
+		onSkip(meta, err)
 		if r.Damaged.Last.Index == 0 {
 			r.Damaged = meta
 		}
@@ -58,8 +58,8 @@ func Recover(
 	return r, errors.Join(err, reader.Close())
 }
 
-// openVerified opens a snapshot if everything that the applier reads of it is undamaged: a state
-// must not be replaced by half. The state may be large, so it is only verified if it is needed.
+// openVerified opens a snapshot after verifying every part that the applier will read, so that a restore can't stop
+// halfway at damaged data. The state may be large, so it is verified only if it is needed.
 func openVerified(
 	a *apply.Applier, store snapshot.Store, meta raft.SnapshotMeta,
 ) (snapshot.Reader, error) {
@@ -82,11 +82,12 @@ func openVerified(
 	return r, nil
 }
 
-// checkNotAhead refuses a state machine that has entries which the member does not have: other
-// commands may get their places in the log.
+// checkNotAhead returns an error if the state machine has applied entries that the member's log does not have.
+// Different commands could later be committed at those indexes.
 func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	last := max(log.Last.Index, r.Snapshot.Last.Index)
-	// The first entry after an import is the configuration, where another log may have a command.
+	// After an import, the first entry is a configuration. A state machine that last applied a command at that index
+	// was following a different log.
 	isCommand := r.Kept <= max(r.Snapshot.Last.Index, r.Damaged.Last.Index) ||
 		!slices.ContainsFunc(log.Configurations, func(e raft.Entry) bool { return e.Index == r.Kept })
 	if r.Kept <= last && isCommand {

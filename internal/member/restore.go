@@ -9,31 +9,32 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Restore sends a backup through the log of a running group, in chunks and in order. Every member
-// stages the chunks, and replaces its state at the last one. If the outcome of a chunk is unknown,
-// that chunk and all after it are sent again; members ignore those that they have staged already.
-// The last chunk takes effect, so it is sent alone.
+// Restore sends a backup through the log of a running group, as a sequence of chunks. Every member stages the chunks,
+// and replaces its state when it applies the last one. If the outcome of a chunk is unknown, that chunk and all later
+// ones are sent again; members ignore chunks that they have already staged. The last chunk takes effect, so it is sent
+// only when all others are staged.
 //
-// Before all that it sends the two entries of an [apply.Trial], again and again until there is a
-// verdict: a command may get between them. Then it pads a log that is shorter than the backup's
-// was, see [padding].
+// Two steps come before the chunks. First, Restore sends the two entries that start a trial restore ([apply.Trial]). It
+// repeats them until the trial has a result, because a command may be appended between them. Second, it pads the log up
+// to the backup's index. See [padding].
 //
-// The host proposes what Next returns, and reports each outcome with Settled.
+// The host proposes the chunks that Next returns, and reports each outcome with Settled.
 type Restore struct {
 	id    uint64
 	size  int64
 	sum   uint32
 	chunk int64
-	tried bool // the trial has found the backup readable
+	tried bool // the trial restore has succeeded
 
 	padding padding
 
 	next     uint32        // the chunk to send next
 	staged   uint32        // the number of chunks that every member has, or will have
-	inFlight []sent        // oldest first
-	pause    time.Duration // before the next time that chunks are sent again
+	inFlight []sentChunk   // oldest first
+	pause    time.Duration // the backoff before the next resend
 
-	// A chunk was lost: once nothing is in flight, all from staged on are sent again.
+	// resend is set when a chunk was lost. Once nothing is in flight and resendAt has passed, sending resumes at chunk
+	// number staged.
 	resend   bool
 	resendAt time.Duration
 
@@ -45,8 +46,8 @@ type Restore struct {
 	err     error
 }
 
-// sent is a chunk in flight.
-type sent struct {
+// sentChunk is a chunk in flight.
+type sentChunk struct {
 	number  uint32
 	settled bool // the outcome is known
 	result  any
@@ -61,9 +62,8 @@ const (
 	lastRestorePause  = time.Second
 )
 
-// NewRestore returns the machine for a backup that was taken at the index last. It has size bytes
-// with the CRC-32C sum, and is sent in chunks of at most chunk bytes. The id is drawn at random,
-// and identifies the restore.
+// NewRestore starts restoring a backup that was taken at index last. The backup has size bytes and the CRC-32C sum, and
+// is sent in chunks of at most chunk bytes. id must be random; it identifies the restore.
 func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *Restore {
 	return &Restore{
 		id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause,
@@ -71,10 +71,10 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 	}
 }
 
-// TrialID returns the [apply.Trial].ID for which the host has to try the backup.
+// TrialID returns the [apply.Trial].ID that identifies the trial restore of this backup.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// Pending returns the id of what members may have staged, for a chunk with Abandon.
+// Pending returns the ID under which members may have staged chunks. The host needs it to abandon the restore.
 func (r *Restore) Pending() uint64 {
 	if r.tried {
 		return r.id
@@ -90,10 +90,10 @@ type RestoreProposal struct {
 	Length int
 }
 
-// total is the number of chunks. The last one has no data.
+// total returns the number of chunks, including the last one, which has no data.
 func (r *Restore) total() uint32 { return uint32((r.size+r.chunk-1)/r.chunk) + 1 }
 
-// Next returns the next chunk to propose; false: none now, see [Restore.Deadline].
+// Next returns the next chunk to propose, or false if there is none yet. See [Restore.Deadline].
 func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 	if r.over || r.resend && (len(r.inFlight) > 0 || now < r.resendAt) {
 		return RestoreProposal{}, false
@@ -118,7 +118,7 @@ func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 		p.Chunk.Last, p.Chunk.Bytes, p.Chunk.Sum = true, uint64(r.size), r.sum
 		r.ending = true
 	}
-	r.inFlight = append(r.inFlight, sent{number: r.next})
+	r.inFlight = append(r.inFlight, sentChunk{number: r.next})
 	r.next++
 	return p, true
 }
@@ -128,13 +128,12 @@ func (r *Restore) nextOfTrial() (p RestoreProposal, ok bool) {
 		return p, false
 	}
 	p.Chunk = message.RestoreChunk{ID: r.TrialID(), Number: r.next, Abandon: r.next == 1}
-	r.inFlight = append(r.inFlight, sent{number: r.next})
+	r.inFlight = append(r.inFlight, sentChunk{number: r.next})
 	r.next++
 	return p, true
 }
 
-// Deadline returns when Next will have a chunk although nothing is reported; false: it waits for a
-// report.
+// Deadline returns when to call Next again. It returns false if Next has nothing to do until Settled is called.
 func (r *Restore) Deadline() (time.Duration, bool) {
 	return r.resendAt, !r.over && r.resend && len(r.inFlight) == 0
 }
@@ -162,8 +161,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 			r.settleTrial(now, &oldest)
 			continue
 		}
-		switch err := r.judge(&oldest); {
-		case r.resend: // it is sent again, whatever its outcome
+		switch err := r.stagingError(&oldest); {
+		case r.resend: // this chunk will be resent, whatever its outcome
 		case err == nil:
 			r.staged++
 			r.pause = firstRestorePause
@@ -178,8 +177,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	}
 }
 
-// settleTrial takes the outcome of one of the two entries of the trial.
-func (r *Restore) settleTrial(now time.Duration, s *sent) {
+// settleTrial handles the outcome of one of the two entries that start the trial restore.
+func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 	verdict, _ := s.result.(*apply.Verdict)
 	switch {
 	case s.err != nil && !isTransient(s.err):
@@ -199,8 +198,8 @@ func (r *Restore) resendLater(now time.Duration) {
 	r.pause = min(2*r.pause, lastRestorePause)
 }
 
-// judge returns why a chunk does not count as staged; nil if it does.
-func (r *Restore) judge(s *sent) error {
+// stagingError returns why a chunk does not count as staged, or nil if it does.
+func (r *Restore) stagingError(s *sentChunk) error {
 	refused, _ := s.result.(error)
 	switch {
 	case s.err != nil:
@@ -236,9 +235,8 @@ func (r *Restore) End(cause error) {
 	}
 }
 
-// Outcome returns the outcome once the restore is over. With [raft.NotAppended] every member keeps
-// its state. After any error the host proposes a chunk with Abandon, so that members discard what
-// they have staged.
+// Outcome returns the outcome once the restore is over. With [raft.NotAppended] every member keeps its state. After any
+// error the host must propose a chunk with Abandon, so that members discard the chunks that they have staged.
 func (r *Restore) Outcome() (o raft.Outcome, err error, over bool) {
 	return r.outcome, r.err, r.over
 }

@@ -10,12 +10,12 @@ import (
 // PaddingWindow is the limit of padding entries in flight.
 const PaddingWindow = 4096
 
-// padding takes the log to the index of a backup, with entries that have no effect in any release.
-// States keep indexes as ids and revisions, so a command after a restore must get a higher index
-// than any that the restored state has seen.
+// padding extends the log up to the index of a backup, with entries that have no effect in any release. State machines
+// use log indexes as ids and revisions, so a command after a restore must get a higher index than any that the restored
+// state has seen.
 type padding struct {
-	goal     raft.Index // the last entry in the backup
-	reached  raft.Index // an entry that is committed
+	goal     raft.Index // the index of the last entry in the backup
+	reached  raft.Index // the highest index that is known to be committed
 	inFlight int
 }
 
@@ -30,7 +30,8 @@ func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
 	return p, true
 }
 
-// settlePadding needs no order and no exact count: one entry too many does no harm.
+// settlePadding handles the outcome of a padding entry. Order and exact count don't matter, because an extra entry is
+// harmless.
 func (r *Restore) settlePadding(now time.Duration, err error) {
 	r.padding.inFlight--
 	switch {

@@ -2,18 +2,18 @@ package member
 
 import "time"
 
-// A member with a log of its own takes a snapshot when the disk is full, so that old entries can
-// go. On a shared log all members would do that at once, and their snapshots take room, too. There
-// the host asks the few whose entries are in the way: see [Inputs].Shed.
+// A member with its own log takes a snapshot when the disk is full, so that it can compact the log. On a shared log all
+// members would do that at once, and their snapshots need space too. So there the host picks the few members whose
+// entries keep space from being freed, and sets [Inputs].Shed for them.
 
-// onDiskFull is for when the log has just run out of room.
+// onDiskFull is called when the log has just run out of space.
 func (m *Member[C]) onDiskFull() {
 	if !m.sharedLog {
 		m.host.MakeRoom()
 	}
 }
 
-// feedShed takes a snapshot if the host has asked for room, and then drops what that covers.
+// feedShed handles the host's request to free log space: it takes a snapshot if necessary, and then compacts the log.
 func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
 	asked := in.Shed
 	in.Shed = false

@@ -11,25 +11,27 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// SaveSchedule decides when a member takes a snapshot of its own state: when the policy says so,
-// when a caller requests one, and when the newest one is damaged. It allows one at a time, and
-// pauses after a failure.
+// SaveSchedule decides when a member takes a snapshot: when the policy says so, when a caller or another member
+// requests one, and when the newest snapshot is damaged. It allows one snapshot at a time, and backs off after a
+// failure.
 //
-// The host calls Next whenever something has changed, and at Deadline. When Next returns SaveBegin
-// it takes a snapshot, and reports the outcome with End.
+// The host calls Next whenever something has changed, and at Deadline. When Next returns SaveBegin, the host takes a
+// snapshot, and reports the outcome with End.
 type SaveSchedule struct {
-	policy  snapshot.Policy
-	marks   bool // the state machine is durable, so a snapshot need not contain the state
+	policy snapshot.Policy
+	// marks is set if the state machine is durable, so that a metadata-only snapshot (a mark) is usually enough.
+	marks   bool
 	rand    *rand.Rand
 	applied raft.Index
-	bytes   int64 // of the entries that were applied since the start
+	bytes   int64 // the total size of the entries applied since startup
 
-	// The newest snapshot: its last index, and what time it was and what bytes was at that index.
+	// covered is the last index of the newest snapshot, coveredAt is when that snapshot was recorded, and coveredBytes
+	// is the value of bytes at that index.
 	covered      raft.Index
 	coveredAt    time.Duration
 	coveredBytes int64
-	newestBytes  int64 // its size
-	// The policy wants the next snapshot after this many entries or bytes, or this long; 0: never.
+	newestBytes  int64 // the size of the newest snapshot
+	// The next snapshot is due after this many entries, this many bytes, or this much time. Zero disables a threshold.
 	entries raft.Index
 	size    int64
 	every   time.Duration
@@ -38,35 +40,41 @@ type SaveSchedule struct {
 	asked   bool // a caller waits for a snapshot
 	working bool // a snapshot is being taken
 
-	wanted need          // what the next snapshot must have
-	taking need          // what the one being taken has, or the last one had
-	noMark time.Duration // until then the policy wants no snapshot without the state
-	// Another member has asked since the last Next, and may need the state until then.
+	// wanted says who needs the state in the next snapshot.
+	wanted stateDemand
+	// taking says who needs the state in the snapshot being taken, or needed it in the last attempt.
+	taking stateDemand
+	// noMark is the time until which the policy triggers no metadata-only snapshot. See offerTime.
+	noMark time.Duration
+	// offered is set if another member has asked for a snapshot since the last call of Next. That request expires at
+	// neededUntil.
 	offered     bool
 	neededUntil time.Duration
 
-	pause      time.Duration // after the last failure; 0: the last one succeeded
-	quietUntil time.Duration // only a caller's request counts before
-	// The restore that prevented the last snapshot, and when it last made progress.
+	// pause is the current backoff. It is 0 if the last snapshot succeeded.
+	pause time.Duration
+	// quietUntil is the end of the backoff. Until then, only a caller's request starts a snapshot.
+	quietUntil time.Duration
+	// restore identifies the backup restore that blocked the last snapshot. restoreSince is when it last made progress.
 	restore      apply.RestoringError
 	restoreSince time.Duration
 }
 
-// need says who needs a snapshot that contains the state. A mark is not enough for them: that is a
-// snapshot of a durable state machine which only names the index that the state has reached.
-type need struct {
-	caller bool // a caller, who waits for it
-	member bool // another member, which learns of it later
+// stateDemand says who needs a full snapshot, with the state. A metadata-only snapshot, which just records the index
+// that a durable state machine has reached, is not enough for them.
+type stateDemand struct {
+	caller bool // a local caller waits for the snapshot
+	member bool // another member needs to install the snapshot
 }
 
 // SaveStep is what the host of a [SaveSchedule] does next.
 type SaveStep uint8
 
-// The steps.
+// The steps that [SaveSchedule.Next] returns.
 const (
-	SaveWait   SaveStep = iota // nothing, see [SaveSchedule.Deadline]
+	SaveWait   SaveStep = iota // do nothing until a change or [SaveSchedule.Deadline]
 	SaveBegin                  // take a snapshot, then call End
-	SaveExists                 // the newest one covers everything: give it to callers that wait
+	SaveExists                 // the newest snapshot is up to date: return it to the waiting callers
 )
 
 const (
@@ -75,27 +83,26 @@ const (
 	minSaveBytes   = 64 << 20
 	firstSavePause = 250 * time.Millisecond
 	lastSavePause  = time.Minute
-	// By default no entry waits much longer than minSaveInterval for a snapshot: a member that starts
-	// without a quorum has nothing else to read or export. A large state waits longer, so that such
-	// snapshots write no more than quietBytesPerSecond on average.
+	// By default, an applied entry is in a snapshot after about minSaveInterval, because a member that starts without a
+	// quorum can read or export only its snapshot. The interval is longer for a large state, so that these periodic
+	// snapshots write at most quietBytesPerSecond on average.
 	minSaveInterval     = 10 * time.Minute
 	quietBytesPerSecond = 256 << 10
 	// restorePatience is how long a restore may make no progress before a member that wants to take a
 	// snapshot aborts it: the member that sends the backup may be gone.
 	restorePatience = 30 * time.Second
-	// offerTime is how long another member has to begin to install a snapshot that was taken for it.
-	// If a mark followed at once, that member would be told to install the mark, and need another
-	// snapshot.
+	// offerTime is how long another member has to start installing a full snapshot that was taken for it. If a
+	// metadata-only snapshot followed immediately, that member would be told to install the newer snapshot, and would
+	// need yet another full one.
 	offerTime = time.Minute
-	// needTime is how long another member that has asked for the state is taken to need it. It asks
-	// again before that. If it no longer does, a state for which the disk has no room must not fill
-	// the disk again and again.
+	// needTime is how long another member's request for a full snapshot stays valid. A member that still needs the
+	// snapshot asks again in time. The request must expire, or a state that does not fit on the disk would fill the
+	// disk again and again.
 	needTime = 2 * lastSavePause
 )
 
-// NewSaveSchedule returns the schedule of a member that has started from a snapshot; the zero
-// value: from none. The policy has its defaults. Marks means that the state machine keeps its state
-// itself, see fsm.Durable.
+// NewSaveSchedule returns the schedule of a member that has started from the snapshot from, which is zero if there was
+// none. p must have its defaults filled in. marks is set if the state machine stores its own state; see fsm.Durable.
 func NewSaveSchedule(
 	p snapshot.Policy, marks bool, seed uint64, now time.Duration, from raft.SnapshotMeta,
 ) *SaveSchedule {
@@ -106,8 +113,8 @@ func NewSaveSchedule(
 	return s
 }
 
-// Covered records that a snapshot is durable, whether it was taken here or installed. Bytes is what
-// the applier had counted at its last index; 0: unknown.
+// Covered records that a snapshot is durable, whether it was taken here or installed. bytes is the applier's byte count
+// at the snapshot's last index, or 0 if that is unknown.
 func (s *SaveSchedule) Covered(now time.Duration, newest raft.SnapshotMeta, bytes int64) {
 	if newest.Last.Index < s.covered {
 		return
@@ -126,8 +133,8 @@ func (s *SaveSchedule) SetPolicy(p snapshot.Policy) {
 	s.drawThresholds()
 }
 
-// drawThresholds draws them at random, so that the members of a group don't all take their
-// snapshots at the same time.
+// drawThresholds randomizes the policy's thresholds, so that the members of a group don't all take their snapshots at
+// the same time.
 func (s *SaveSchedule) drawThresholds() {
 	spread := func(n int64) int64 { return int64(float64(n) * (0.75 + s.rand.Float64()/2)) }
 	s.entries, s.size, s.every = 0, 0, time.Duration(spread(int64(s.interval())))
@@ -135,7 +142,8 @@ func (s *SaveSchedule) drawThresholds() {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
 	usual := max(s.newestBytes, minSaveBytes)
-	if s.marks { // a mark is small, although the last snapshot may have the state for another member
+	// The next snapshot will be metadata-only and small, even if the last one was a full snapshot for another member.
+	if s.marks {
 		usual = minSaveBytes
 	}
 	if n := cmp.Or(s.policy.Bytes, usual); n > 0 {
@@ -143,7 +151,7 @@ func (s *SaveSchedule) drawThresholds() {
 	}
 }
 
-// interval returns how long after the newest snapshot the next one is due; 0: never.
+// interval returns how long after the newest snapshot the next one is due, or 0 if time does not trigger snapshots.
 func (s *SaveSchedule) interval() time.Duration {
 	switch {
 	case s.policy.Every > 0 || s.policy.Bytes < 0:
@@ -158,12 +166,12 @@ func (s *SaveSchedule) interval() time.Duration {
 // start.
 func (s *SaveSchedule) Applied(i raft.Index, bytes int64) { s.applied, s.bytes = i, bytes }
 
-// Replace makes another snapshot due: the newest one is damaged or missing.
+// Replace schedules a new snapshot, because the newest one is damaged or missing.
 func (s *SaveSchedule) Replace() { s.replace = true }
 
-// CheckNewest compares the newest snapshot in the store with the newest that was ever there. The
-// store drops one that turns out to be damaged. Then another one is due, because followers can't
-// catch up without it.
+// CheckNewest reports whether the store has lost its newest snapshot, given the last index of the newest one that it
+// still has. The store drops a snapshot that turns out to be damaged. A replacement is then scheduled, because
+// followers can't catch up without it.
 func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	if newest < s.covered {
 		s.replace = true
@@ -171,8 +179,8 @@ func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	return newest < s.covered
 }
 
-// Offer makes a snapshot due that another member can install, unless one is being taken. A large
-// state takes long to save, and until then that member asks again and again.
+// Offer schedules a full snapshot for another member to install, unless one is already being taken. A large state takes
+// long to save, and that member keeps asking in the meantime.
 func (s *SaveSchedule) Offer() {
 	s.offered = true
 	if s.working && s.WithState() {
@@ -182,29 +190,28 @@ func (s *SaveSchedule) Offer() {
 	s.wanted.member = true
 }
 
-// Ask makes a snapshot due because a caller waits for it, whatever failed before.
+// Ask schedules a snapshot for a waiting caller, ignoring any backoff.
 func (s *SaveSchedule) Ask(withState bool) {
 	s.asked = true
 	s.wanted.caller = s.wanted.caller || withState
 }
 
 // WithState reports whether the snapshot being taken must contain the state.
-func (s *SaveSchedule) WithState() bool { return !s.marks || s.taking != need{} }
+func (s *SaveSchedule) WithState() bool { return !s.marks || s.taking != stateDemand{} }
 
-// due looks at the state, not at events, so that no snapshot is forgotten because another one was
-// in progress or has failed.
+// due reports whether a snapshot is due. It is computed from the current state rather than from events, so that no
+// snapshot is forgotten because another one was in progress or has failed.
 func (s *SaveSchedule) due(now time.Duration) bool {
-	return s.wanted.member && s.covers() || s.dueAnyway(now)
+	return s.wanted.member && s.canReplaceNewest() || s.dueWithoutDemand(now)
 }
 
-// covers reports whether a snapshot could replace the newest one: not one of an earlier state, nor
-// one of no state.
-func (s *SaveSchedule) covers() bool { return s.applied > 0 && s.applied >= s.covered }
+// canReplaceNewest reports whether anything has been applied, and the state is at least as new as the newest snapshot.
+func (s *SaveSchedule) canReplaceNewest() bool { return s.applied > 0 && s.applied >= s.covered }
 
-// dueAnyway reports whether a snapshot is due although nobody needs the state.
-func (s *SaveSchedule) dueAnyway(now time.Duration) bool {
+// dueWithoutDemand reports whether a snapshot is due because of the policy, or because the newest one is damaged.
+func (s *SaveSchedule) dueWithoutDemand(now time.Duration) bool {
 	if s.replace {
-		return s.covers()
+		return s.canReplaceNewest()
 	}
 	if s.applied <= s.covered || now < s.noMark {
 		return false
@@ -219,9 +226,8 @@ func (s *SaveSchedule) Due(now time.Duration) bool {
 	return !s.working && (s.asked || now >= s.quietUntil && s.due(now))
 }
 
-// Next returns what to do now. The host passes the last index that is applied, which may be later
-// than the one that Applied has reported, and the newest snapshot in the store; the zero value:
-// there is none.
+// Next returns the next step. applied is the current applied index, which may be higher than the one reported to
+// Applied. newest is the newest snapshot in the store, or zero if there is none.
 func (s *SaveSchedule) Next(
 	now time.Duration, applied raft.Index, newest raft.SnapshotMeta,
 ) SaveStep {
@@ -236,13 +242,13 @@ func (s *SaveSchedule) Next(
 	if !s.Due(now) {
 		return SaveWait
 	}
-	next, later := s.wanted, need{}
-	if s.marks && s.taking.member && !s.wanted.caller && (s.asked || s.dueAnyway(now)) {
-		// The disk may have no room for the state. Then it is the marks that keep the log small.
-		next, later = need{}, s.wanted
+	next, later := s.wanted, stateDemand{}
+	if s.marks && s.taking.member && !s.wanted.caller && (s.asked || s.dueWithoutDemand(now)) {
+		// The full snapshot may not fit on the disk. Take a metadata-only snapshot first, so that the log stays small.
+		next, later = stateDemand{}, s.wanted
 	}
 	s.asked, s.taking, s.wanted = false, next, later
-	if newest.Last.Index > 0 && newest.Last.Index >= s.applied && !(newest.Mark && next != need{}) {
+	if newest.Last.Index > 0 && newest.Last.Index >= s.applied && !(newest.Mark && next != stateDemand{}) {
 		s.Covered(now, newest, 0)
 		s.End(now, nil)
 		return SaveExists
@@ -255,9 +261,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since returns the size of the entries that were applied after a pinned state, and whether the
-// snapshot of that state is overdue: the log is long enough for the next one, or the newest one is
-// damaged.
+// Since returns the size of the entries that were applied after the state being saved, which was captured at index last
+// and byte count bytes. The snapshot is overdue if the log is already long enough for the next one, or if the newest
+// snapshot is damaged.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||
@@ -267,9 +273,8 @@ func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdu
 // Working reports whether a snapshot is being taken.
 func (s *SaveSchedule) Working() bool { return s.working }
 
-// End reports the outcome of a snapshot. It returns how long the policy pauses after a failure. If
-// the reason is a restore that has not made progress for long, it returns that too, for the host to
-// abort.
+// End reports the outcome of a snapshot, and returns the backoff before the next attempt. If the snapshot was blocked
+// by a backup restore that has stalled for restorePatience, End also returns that restore, for the host to abort.
 func (s *SaveSchedule) End(
 	now time.Duration, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -278,7 +283,7 @@ func (s *SaveSchedule) End(
 		s.wanted.member = true
 	}
 	switch {
-	case err == nil && s.wanted.member: // the pause is for the state, which is still to be saved
+	case err == nil && s.wanted.member: // keep the backoff, because the full snapshot is still outstanding
 	case err == nil:
 		s.pause = 0
 		if s.marks && s.taking.member {
@@ -302,14 +307,14 @@ func (s *SaveSchedule) End(
 	return s.pause, nil
 }
 
-// Deadline returns when Next will have something to do although nothing else happens; false: never.
+// Deadline returns when Next must be called even if nothing else happens, or false if there is no such time.
 func (s *SaveSchedule) Deadline() (time.Duration, bool) {
 	switch {
 	case s.working:
 		return 0, false
 	case s.due(s.quietUntil):
 		return s.quietUntil, true
-	case s.noMark > 0: // whatever is applied until then
+	case s.noMark > 0: // entries that are applied in the meantime may make a snapshot due then
 		return max(s.quietUntil, s.noMark), true
 	case s.every > 0 && s.applied > s.covered:
 		return max(s.coveredAt+s.every, s.quietUntil), true

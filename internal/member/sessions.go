@@ -18,18 +18,18 @@ const (
 	RetryProgress              // until pending commands are done
 )
 
-// Attempts are the attempts to have one command applied. A command of a session can be repeated
-// until its outcome is known, because the group applies it once.
+// Attempts decides whether to retry one command. A command of a session can be retried until its outcome is known,
+// because the group applies it only once.
 type Attempts struct {
-	// Plain: the command belongs to no session, so it is repeated only if it was not appended.
+	// Plain is set if the command belongs to no session. It is then retried only if it was not appended.
 	Plain bool
-	// All: nobody else has tried, or will try.
+	// All is set if these are all attempts: nobody else has proposed the same command, or will do so.
 	All   bool
-	maybe bool // one of them may have been appended
+	maybe bool // an earlier attempt may have been appended
 }
 
-// Failed returns what follows when an attempt has failed with that outcome and cause. With
-// [RetryNever], or if the caller gives up, the outcome of the command is the one returned.
+// Failed records a failed attempt, and returns whether and when to retry. The returned outcome is the one to report if
+// the result is [RetryNever], or if the caller gives up.
 func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	is := func(err error) bool { return errors.Is(cause, err) }
 	if a.Plain && (o != raft.NotAppended || !is(raft.ErrNoLeader) && !is(raft.ErrTransferring)) {
@@ -37,11 +37,11 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	}
 	if is(raft.ErrSessionExpired) {
 		if o == raft.Unknown && a.All && !a.maybe {
-			o = raft.NotAppended // the only attempt, and the group has ignored it
+			o = raft.NotAppended // this was the only attempt, and the group ignored it
 		}
 		return RetryNever, o
 	}
-	if is(raft.ErrCompacted) { // a snapshot has replaced the entry, and has the result
+	if is(raft.ErrCompacted) { // a snapshot has replaced the entry, and its session table has the result
 		a.maybe = true
 		return RetryLeader, o
 	}
@@ -64,15 +64,15 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	return RetryNever, o
 }
 
-// Numbers numbers the commands of a session, and keeps track of those without an answer.
+// Numbers assigns sequence numbers to the commands of a session, and tracks which of them are unanswered.
 type Numbers struct {
 	last     uint64
-	answered uint64          // all up to this number are answered, or won't be repeated
-	later    map[uint64]bool // those above that are, too
+	answered uint64          // all commands up to this number are answered, or won't be retried
+	later    map[uint64]bool // the answered commands with higher numbers
 }
 
-// Next returns the number of the next command, and up to which number all are answered. It returns
-// false if an old command has no answer yet, so that the group would have to remember too many.
+// Next returns the number of the next command, and the number up to which all commands are answered. It returns false
+// if an old command is still unanswered, so that the group would have to remember too many results.
 func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	if n.last-n.answered >= apply.SessionWindow {
 		return 0, 0, false
@@ -81,7 +81,7 @@ func (n *Numbers) Next() (number, answered uint64, ok bool) {
 	return n.last, n.answered, true
 }
 
-// Answered records that a command won't be repeated. It reports whether there is room for more.
+// Answered records that a command won't be retried. It reports whether that has made room for more commands.
 func (n *Numbers) Answered(number uint64) (room bool) {
 	if n.later == nil {
 		n.later = map[uint64]bool{}

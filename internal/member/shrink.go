@@ -2,9 +2,9 @@ package member
 
 import "slices"
 
-// TrimCache drops the entries from memory that nobody needs any longer, and asks the host whether
-// it can afford the bytes of the others. If not, the member keeps only what it can't read again,
-// and gives the applier little at a time. A host that shares memory calls it at the end of a turn.
+// TrimCache evicts the cached entries that are no longer needed, and calls affords with the size of the rest. If
+// affords returns false, the member also evicts the entries that it can read from disk again, and switches to small
+// apply batches. A host with a shared memory budget calls TrimCache at the end of a turn.
 func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	if affords(m.core.EvictUnneeded()) {
 		m.core.SetMaxApplyBytes(m.maxApplyBytes)
@@ -14,8 +14,8 @@ func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	m.core.SetMaxApplyBytes(m.minApplyBytes)
 }
 
-// Shrink frees what a busy member keeps for speed. The host calls it between two turns, when the
-// member has been quiet for a while. Callers that wait are not affected.
+// Shrink frees the buffers that a busy member keeps for speed. The host calls it between turns, when the member has
+// been idle for a while. Waiting callers are not affected.
 func (m *Member[C]) Shrink() {
 	m.core.Shrink()
 	m.applying.Shrink()
@@ -28,5 +28,5 @@ func (m *Member[C]) Shrink() {
 	trim(&m.Applied.waiting)
 }
 
-// trim moves a list to an array of its own size. An empty one becomes nil.
+// trim reallocates a slice without spare capacity. An empty slice becomes nil.
 func trim[S ~[]T, T any](list *S) { *list = slices.Concat(*list) }

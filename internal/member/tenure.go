@@ -7,24 +7,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tenure is a time in which a member may do what only one member may do at a time: it leads with a
-// lease, and has applied everything that earlier leaders acknowledged. The zero value is none.
+// Tenure is a period of exclusive leadership, in which a member may run leader-only work: it leads with a lease, and
+// has applied everything that earlier leaders acknowledged. The zero value means that there is no such period.
 //
-// The member's next turn may be late. So the host ends a tenure by itself at End, and checks
+// The member's next turn may be delayed. So the host must end a tenure on its own at End, and must check
 // [Readable.Lease] before it starts work.
 type Tenure struct {
 	Term raft.Term
-	End  time.Duration // unless it is renewed
+	End  time.Duration // when the tenure expires, unless it is renewed
 }
 
-// tenure is what a member knows about its Tenure.
+// tenure is the state from which updateTenure computes the current Tenure.
 type tenure struct {
-	told  Tenure     // what the host was last told
-	term  raft.Term  // the last one in which it had a lease
-	after raft.Index // what was committed when it first had one in that term
+	reported Tenure     // the value last passed to Host.SetTenure
+	term     raft.Term  // the last term in which the member had a lease
+	after    raft.Index // the commit index when the member first had a lease in that term
 }
 
-// updateTenure tells the host if the tenure has changed.
+// updateTenure notifies the host if the period of exclusive leadership has begun, ended or been extended.
 func (m *Member[C]) updateTenure(o *core.Output) {
 	t, next := &m.tenure, Tenure{}
 	if o.Situation.Role == core.Leader && o.Readable.LeaseEnd > 0 {
@@ -35,8 +35,8 @@ func (m *Member[C]) updateTenure(o *core.Output) {
 			next = Tenure{t.term, o.Readable.LeaseEnd}
 		}
 	}
-	if next != t.told {
-		t.told = next
+	if next != t.reported {
+		t.reported = next
 		m.host.SetTenure(next)
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Trial is what a host provides for an [apply.Trial], in which one member restores a backup to find
-// out whether it is readable. The applier waits for each step.
+// Trial holds the host's functions for a trial restore ([apply.Trial]), in which one member restores a backup to find
+// out whether it is readable. The applier blocks during each step.
 type Trial struct {
 	Store snapshot.Store
-	// Save takes a snapshot of the present state. With [raft.ErrBusy] the trial is postponed.
+	// Save takes a snapshot of the current state. If it returns [raft.ErrBusy], the trial is postponed.
 	Save func() (raft.SnapshotMeta, error)
-	// Damaged reports that this snapshot can't be read back.
+	// Damaged is called if the snapshot that Save took can't be read back.
 	Damaged func()
-	// Run calls [apply.Trial.Run] while it keeps readers out, and closes own.
+	// Run calls [apply.Trial.Run] while it blocks reads of the state machine, and then closes own.
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 
@@ -26,8 +26,8 @@ type Trial struct {
 var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
 	"and that failed")
 
-// Try tries a backup on this member's state machine, and returns whether it is readable; nil: that
-// is not known yet, and the sender asks again.
+// Try restores a backup on this member's state machine as a trial, and returns whether the backup is readable. It
+// returns nil if the trial was postponed; the sender then asks again.
 func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	if v := t.Check(backup); v != nil {
 		return v
@@ -44,14 +44,14 @@ func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	return h.Run(own)
 }
 
-// saveOwn takes, verifies and opens the snapshot that a trial returns to.
+// saveOwn takes, verifies and opens the snapshot from which the member's own state is restored after the trial.
 func (h Trial) saveOwn(t apply.Trial) (snapshot.Reader, error) {
 	meta, err := h.Save()
 	if err != nil {
 		return nil, err
 	}
 	if !t.CanReturnTo(meta) {
-		return nil, raft.ErrBusy // a newer one was installed
+		return nil, raft.ErrBusy // a newer snapshot was installed in the meantime
 	}
 	if err := h.Store.Verify(meta.Last); err != nil {
 		h.Damaged()

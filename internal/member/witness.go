@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// WitnessStore returns a store of snapshots as a witness uses it. Told to install a snapshot, it
-// fetches nothing, and writes a mark with the same last entry and configuration.
+// WitnessStore wraps a snapshot store for a witness, which keeps no state. Installing a snapshot downloads nothing, and
+// writes a metadata-only snapshot with the same last entry and configuration.
 func WitnessStore(s snapshot.Store) snapshot.Store { return witnessStore{s} }
 
 type witnessStore struct{ snapshot.Store }
@@ -21,7 +21,7 @@ func (s witnessStore) Install(meta raft.SnapshotMeta) (snapshot.Installation, er
 	}}, nil
 }
 
-// markInstallation is complete from the start.
+// markInstallation installs a metadata-only snapshot. It needs no chunks, so it is always Done.
 type markInstallation struct {
 	store snapshot.Store
 	mark  raft.SnapshotMeta
@@ -30,7 +30,7 @@ type markInstallation struct {
 // Commit implements snapshot.Installation.
 func (i markInstallation) Commit() (raft.SnapshotMeta, error) {
 	w, err := i.store.Create(i.mark)
-	if errors.Is(err, fs.ErrExist) { // an earlier attempt has published it
+	if errors.Is(err, fs.ErrExist) { // an earlier attempt has already published the snapshot
 		return i.mark, nil
 	}
 	if err != nil {
