@@ -15,30 +15,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Options are what an engine starts with. All are required, and none of the functions may block.
+// Options configure an [Engine]. All fields are required, and none of the functions may block.
 type Options struct {
-	Store           logmanager.Store // the caller closes it after [Engine.Stop]
+	Store           logmanager.Store // the caller closes the store after [Engine.Stop]
 	Send            func(addr string, msgs []raft.Message)
 	Shards, Readers int
-	Epoch           time.Time // what deadlines count from
+	Epoch           time.Time // deadlines are durations since Epoch
 	Logger          *slog.Logger
 
-	// Synced is told how long a write to the log took.
+	// Synced is called with the duration of each write to the log.
 	Synced func(took time.Duration)
-	// RoomChanged is called when [Engine.Room] has changed, and is low.
+	// RoomChanged is called when the log's free space ([Engine.Room]) changes while it is low.
 	RoomChanged func()
-	// Shed is given the groups whose entries a [SharedStore] wants to be rid of, the largest first.
+	// Shed is called with the groups that must compact their logs so that a [SharedStore] can free space, largest
+	// first.
 	Shed func(groups []raft.GroupID)
-	// Failed is told why no member can continue. They still get turns, in which they must end.
+	// Failed is called with an error that is fatal for all members. They still get turns, in which they must stop.
 	Failed func(err error)
 }
 
-// Engine gives members their turns, and does their I/O on the log. Its methods may be called
-// concurrently.
+// Engine runs the event loops of members, and performs their log I/O. Its methods may be called concurrently.
 type Engine struct {
 	o      Options
 	loops  []*loop
-	added  atomic.Uint32 // members, ever
+	added  atomic.Uint32 // counts the calls of Add, to assign shards round-robin
 	writer writer
 	reader reader
 
@@ -46,10 +46,10 @@ type Engine struct {
 	running  sync.WaitGroup
 }
 
-// ErrGoexit is the fault if user code, a store or a transport ends the goroutine that called it.
+// ErrGoexit is the error with which a member fails if user code, a store or a transport calls runtime.Goexit.
 var ErrGoexit = errors.New("code that the member called has ended its goroutine (runtime.Goexit)")
 
-// Start starts the goroutines.
+// Start starts an engine and its goroutines.
 func Start(o Options) *Engine {
 	e := &Engine{o: o, stopping: make(chan struct{})}
 	e.writer.start(e)
@@ -62,8 +62,8 @@ func Start(o Options) *Engine {
 	return e
 }
 
-// Stop ends the goroutines, and waits for them. All members must have left. What they wrote is made
-// durable first, unless the disk has no room for it.
+// Stop ends the goroutines, and waits for them. All members must already have stopped. Their queued writes are made
+// durable first, unless the disk is full.
 func (e *Engine) Stop() {
 	close(e.stopping)
 	e.running.Wait()
@@ -94,14 +94,15 @@ func guard(where string, f func(), failed func(error)) {
 	returned = true
 }
 
-// Stats is what an engine has done since its start.
+// Stats are an engine's counters since it started.
 type Stats struct {
-	Turns  uint64        // of shards
-	Served uint64        // turns of members, in those
-	Waited time.Duration // the sum over Turns of the longest time that a member waited for its own
-	Syncs  uint64        // batches that were made durable
-	Writes uint64        // of members, in those
-	Room   int64         // see [Engine.Room]
+	Turns  uint64 // iterations of the shards' loops
+	Served uint64 // turns of members within those iterations
+	// Waited is the sum, over all iterations, of the longest time that a member waited for its turn.
+	Waited time.Duration
+	Syncs  uint64 // batches of writes that were made durable
+	Writes uint64 // the members' writes in those batches
+	Room   int64  // the log's free space, see [Engine.Room]
 }
 
 // Stats returns the counters.
@@ -124,7 +125,7 @@ func (e *Engine) Lag() time.Duration {
 	return max(now-oldest, 0)
 }
 
-// signal wakes a goroutine. Several that it has not received yet count as one.
+// signal wakes a goroutine. Signals that are sent before the goroutine receives are merged into one.
 type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }

@@ -9,27 +9,27 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// loop gives a shard its turns, in a goroutine of its own or in one that has brought an input (see
+// loop runs the turns of one shard, either in its own goroutine or in a goroutine that delivers an input (see
 // [Slot.Serve]). A turn never waits for a disk, the network or a state machine.
 type loop struct {
 	engine *Engine
 	wake   signal
 
 	mu     sync.Mutex
-	woken  []*Slot       // each at most once
-	since  time.Duration // when the first of them was woken
-	held   bool          // a goroutine has the right to give a turn
-	missed bool          // the loop's own goroutine has wanted that right meanwhile
+	woken  []*Slot       // the slots that need a turn, each at most once
+	since  time.Duration // when the first slot in woken was added
+	held   bool          // some goroutine has acquired the loop, to run a turn
+	missed bool          // the loop's own goroutine failed to acquire it, and must be woken again
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
-	due           atomic.Int64 // the shard's deadline, as it was before the turn in progress
+	due           atomic.Int64 // the shard's deadline; during a turn, the deadline that the turn began with
 
-	// These belong to the goroutine that holds the loop.
-	shard shard.Shard[seated]
+	// The remaining fields belong to the goroutine that has acquired the loop.
+	shard shard.Shard[shardMember]
 	spare []*Slot
 	timer *time.Timer
-	armed time.Duration // when it fires
+	armed time.Duration // when timer fires
 }
 
 func newLoop(e *Engine) *loop {
@@ -52,7 +52,7 @@ func (l *loop) enqueue(s *Slot) {
 	}
 }
 
-// run outlives a transport that ends the goroutine, because members need a turn to end.
+// run serves the loop. If a transport calls runtime.Goexit, run restarts itself, because members need a turn to stop.
 func (l *loop) run() {
 	guard("the loop", l.serve, func(error) { l.engine.running.Go(l.run) })
 }
@@ -65,27 +65,27 @@ func (l *loop) serve() {
 		case <-l.engine.stopping:
 			return
 		}
-		// Let callers that are about to call do so first: results wake many of them at once, and what is
-		// taken together costs one write, and one message to each peer.
+		// Yield, so that runnable callers can submit their commands first. Results wake many callers at once, and
+		// commands in the same turn share one write, and one message to each peer.
 		runtime.Gosched()
-		if l.hold() {
+		if l.acquire() {
 			l.turnAndRelease()
 		}
 	}
 }
 
-// hold takes the right to give a turn, for the loop's own goroutine. If another one has it, the
-// loop is woken again afterwards.
-func (l *loop) hold() bool {
+// acquire takes the right to run a turn, for the loop's own goroutine. If another goroutine has that right, acquire
+// returns false, and the loop is woken again when it is released.
+func (l *loop) acquire() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.missed, l.held = l.held, true
 	return !l.missed
 }
 
-// borrow takes the right to give a turn, for any other goroutine. It fails if a turn is running or
-// about to.
-func (l *loop) borrow() bool {
+// acquireIfIdle takes the right to run a turn, for a goroutine other than the loop's own. It fails if a turn is running
+// or about to run.
+func (l *loop) acquireIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	idle := !l.held && len(l.woken) == 0
@@ -98,13 +98,14 @@ func (l *loop) turnAndRelease() {
 	guard("the loop", l.turn, l.engine.o.Failed)
 }
 
-// release ends hold or borrow, and leaves further turns to the loop's goroutine.
+// release gives up the right to run a turn, and schedules the next turn in the loop's own goroutine.
 func (l *loop) release() {
 	now, next := l.engine.now(), l.shard.Deadline()
 	if l.armed <= now {
 		l.armed = shard.Never
 	}
-	// A timer that fires too early costs one idle turn. Setting it in each turn would cost more.
+	// Only move the timer to an earlier time. Firing too early costs one idle turn, which is cheaper than resetting the
+	// timer in every turn.
 	if now < next && next < l.armed {
 		l.timer.Reset(next - now)
 		l.armed = next
@@ -118,7 +119,7 @@ func (l *loop) release() {
 	}
 }
 
-// turn gives the shard one turn.
+// turn runs the members that are ready, and then hands their messages to the transport and their writes to the writer.
 func (l *loop) turn() {
 	l.mu.Lock()
 	woken, since := l.woken, l.since
@@ -135,7 +136,7 @@ func (l *loop) turn() {
 	if served == 0 {
 		return
 	}
-	l.shard.TakeMessages(l.engine.o.Send) // first: followers have their own syncs ahead of them
+	l.shard.TakeMessages(l.engine.o.Send) // send first, because followers still have to sync their own logs
 	l.queueWrites()
 	l.turns.Add(1)
 	l.served.Add(uint64(served))
@@ -144,7 +145,7 @@ func (l *loop) turn() {
 
 func (l *loop) noteDue() { l.due.Store(int64(l.shard.Deadline())) }
 
-// oldest returns since when the shard has had work that is not finished, or a time in the future.
+// oldest returns the time at which the shard's oldest unfinished work became due. An idle shard returns a future time.
 func (l *loop) oldest() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reader is the queue of fetches of old entries, and the goroutines that read them. A core has at
-// most one fetch for each peer in flight, which bounds the queue.
+// reader is the queue of requests for entries that are no longer in memory, and the goroutines that read those entries
+// from the log. A core has at most one fetch in flight for each peer, which bounds the queue.
 type reader struct {
 	engine *Engine
 	wake   signal
@@ -58,12 +58,12 @@ func (r *reader) next() (f fetch, ok bool) {
 	return f, true
 }
 
-// run reads what was asked for. A panic costs the member that asked.
+// run executes fetches until the engine stops. A panic fails only the member whose fetch caused it.
 func (r *reader) run() {
 	var f fetch
 	guard("the log reader", func() {
 		for ok := true; ok; {
-			f = fetch{} // an idle reader keeps no member alive
+			f = fetch{} // so that an idle reader does not keep a stopped member in memory
 			if f, ok = r.next(); ok {
 				r.read(f)
 			}
@@ -74,8 +74,8 @@ func (r *reader) run() {
 	})
 }
 
-// read answers a fetch. Entries that were truncated or compacted since are simply missing: the core
-// then decides again. It also decides what an error means.
+// read executes a fetch. Entries that were truncated or compacted in the meantime are left out of the result. The core
+// decides how to handle missing entries and errors.
 func (r *reader) read(f fetch) {
 	entries, err := r.engine.o.Store.Read(f.slot.group, f.Lo, f.Hi, f.MaxBytes, nil)
 	if errors.Is(err, raft.ErrCompacted) {

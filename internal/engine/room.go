@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// lowRoom is the room below which the writer asks the store more often, and reports changes.
+// lowRoom is the free space, in bytes, below which the writer polls the store more often, and reports every change.
 const lowRoom = 64 << 20
 
-// room is the space that the log has left. A core allows for its own writes in flight, but knows
-// nothing of other groups: each would take all of the room for itself.
+// room tracks the free space of the log. A core accounts for its own writes in flight, but knows nothing of other
+// groups, so without a shared count each group would assume that all free space is its own.
 type room struct {
 	shared   bool
-	measured atomic.Int64 // bytes that the store can take, as it last said
-	reserved atomic.Int64 // bytes on their way there; only counted if the store is shared
+	measured atomic.Int64 // the free bytes that the store last reported
+	reserved atomic.Int64 // the bytes of writes in flight; counted only if the store is shared
 }
 
 func (r *room) reserve(entries []raft.Entry) {
@@ -31,25 +31,25 @@ func (r *room) reserve(entries []raft.Entry) {
 	r.reserved.Add(int64(bytes))
 }
 
-// settle undoes reserve, once the measured room accounts for the entries.
+// settle undoes reserve, once the measured free space reflects the written entries.
 func (r *room) settle(bytes int64) {
 	if r.shared {
 		r.reserved.Add(-bytes)
 	}
 }
 
-// Room returns how many bytes of entries the store can still take; math.MaxInt64 if it does not
-// say. The caller's own writes that are not reported yet may have used some of it.
+// Room returns how many bytes of entries the store can still accept, or math.MaxInt64 if the store reports no limit.
+// The caller's own unfinished writes may already have used some of that space.
 func (e *Engine) Room() int64 {
 	r := &e.writer.room
-	reserved, measured := r.reserved.Load(), r.measured.Load() // in this order it is never too high
+	reserved, measured := r.reserved.Load(), r.measured.Load() // this order never overestimates
 	if measured == math.MaxInt64 {
 		return measured
 	}
 	return max(measured-reserved, 0)
 }
 
-// measure asks the store for its room.
+// measure asks the store for its free space.
 func (w *writer) measure() {
 	store, ok := w.engine.o.Store.(logmanager.BoundedStore)
 	if !ok {
@@ -69,7 +69,7 @@ func (w *writer) setRoom(bytes int64) {
 	}
 }
 
-// compactAhead makes space for a write that has found none.
+// compactAhead executes the queued compactions early, to free space for a write that failed on a full disk.
 func (w *writer) compactAhead() {
 	if store, ok := w.engine.o.Store.(logmanager.BoundedStore); ok {
 		w.mu.Lock()
@@ -78,7 +78,7 @@ func (w *writer) compactAhead() {
 	}
 }
 
-// reclaim lets a shared store take one step to free space. Steps and batches take turns.
+// reclaim lets a shared store take one step to free space. These steps alternate with batches of writes.
 func (w *writer) reclaim() error {
 	if w.shared == nil || w.engine.stopped() {
 		return nil

@@ -11,72 +11,71 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is what an engine runs. Its Turn must not block. Left may: it gets a goroutine of its own,
-// after the member's last write was queued.
+// Member is a member of a Raft group, as the engine sees it. Its Turn method must not block. Its Left method may: it is
+// called in a goroutine of its own, after the member's last write was queued.
 type Member interface {
 	shard.Member
-	// Fetched answers [Slot.Fetch], from any goroutine.
+	// Fetched delivers the result of [Slot.Fetch]. It may be called from any goroutine.
 	Fetched(f core.Fetch, entries []raft.Entry, err error)
-	// AwaitsWritten reports, to any goroutine, whether a write that has become durable is worth a
-	// turn. If not, [Slot.Written] reports it in the next one.
+	// AwaitsWritten reports whether the member must be woken when a write becomes durable. If not, the member learns of
+	// the write from [Slot.Written] in its next turn. It may be called from any goroutine.
 	AwaitsWritten() bool
-	// Fail says, from any goroutine, that the member must end.
+	// Fail makes the member stop with an error. It may be called from any goroutine.
 	Fail(err error)
 }
 
-// Slot is the place of a member in an engine. Any goroutine may call Wake. The other methods are
-// for the member's turn.
+// Slot is a member's handle to the engine. Any goroutine may call Wake and Serve. The other methods may be called only
+// during the member's turn.
 type Slot struct {
 	member  Member
 	group   raft.GroupID
 	loop    *loop
-	seat    *shard.Seat[seated]
-	woken   atomic.Bool   // and its turn has not begun
-	written atomic.Uint64 // see Written
+	seat    *shard.Seat[shardMember]
+	woken   atomic.Bool   // the member was woken, and its turn has not begun yet
+	written atomic.Uint64 // the value that Written returns next
 }
 
-// Add gives a slot to the member of a group. It gets no turn before it is woken.
+// Add registers the member of a group with the engine. The member gets no turn before it is woken.
 func (e *Engine) Add(group raft.GroupID, m Member) *Slot {
 	s := &Slot{member: m, group: group, loop: e.loops[e.added.Add(1)%uint32(len(e.loops))]}
-	s.seat = s.loop.shard.Add(seated{s})
+	s.seat = s.loop.shard.Add(shardMember{s})
 	return s
 }
 
-// Wake gets the member a turn that begins after this call.
+// Wake schedules a turn of the member that begins after this call.
 func (s *Slot) Wake() {
 	if !s.woken.Load() && !s.woken.Swap(true) {
 		s.loop.enqueue(s)
 	}
 }
 
-// Serve calls input, which wakes the member. If the shard was idle, the turn then runs in this
-// goroutine: waking another one, and with it a thread, takes longer than a small turn does. The
-// caller must hold no lock that a turn needs.
+// Serve calls input, which must wake the member. If the shard was idle, the turn then runs in the calling goroutine,
+// because waking another goroutine and its thread takes longer than a small turn. The caller must hold no lock that a
+// turn needs.
 func (s *Slot) Serve(input func()) {
-	if s.loop.borrow() {
+	if s.loop.acquireIfIdle() {
 		defer s.loop.turnAndRelease()
 	}
 	input()
 }
 
-// Write appends to the log. The member is woken when that is durable, if it awaits that.
+// Write queues a write to the log. When the write is durable, the member is woken if its AwaitsWritten returns true.
 func (s *Slot) Write(w logmanager.Write) {
 	s.loop.engine.writer.room.reserve(w.Entries)
 	s.seat.Write(w)
 }
 
-// Written returns the number of the last write that has become durable since the last call; 0: none
-// has.
+// Written returns the sequence number of the latest durable write, or 0 if no write has become durable since the last
+// call.
 func (s *Slot) Written() uint64 { return s.written.Swap(0) }
 
 // Send sends messages at the end of the shard's turn.
 func (s *Slot) Send(msgs []raft.Message, peers shard.Addresses) { s.seat.Send(msgs, peers) }
 
-// Fetch reads old entries of the log.
+// Fetch starts reading entries from the log. The result is passed to the member's Fetched method.
 func (s *Slot) Fetch(f core.Fetch) { s.loop.engine.reader.add(fetch{s, f}) }
 
-// Footprint empties the list of the memory that is loaded ahead of the member's next turn, and
-// returns it for the member to fill.
+// Footprint resets the list of memory to prefetch before the member's next turn, and returns it for the member to fill.
 func (s *Slot) Footprint() *prefetch.List {
 	l := &s.seat.Footprint
 	l.Reset()
@@ -84,17 +83,17 @@ func (s *Slot) Footprint() *prefetch.List {
 	return l
 }
 
-// seated is a slot as its shard sees it.
-type seated struct{ *Slot }
+// shardMember adapts a Slot to the shard.Member interface.
+type shardMember struct{ *Slot }
 
 // Turn implements shard.Member.
-func (s seated) Turn(out *core.Output) (time.Duration, error) {
+func (s shardMember) Turn(out *core.Output) (time.Duration, error) {
 	s.woken.Store(false)
 	return s.member.Turn(out)
 }
 
 // Left implements shard.Member.
-func (s seated) Left(err error) {
+func (s shardMember) Left(err error) {
 	s.loop.queueWrites()
 	go s.member.Left(err)
 }

@@ -13,47 +13,48 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SharedStore is a store for many groups. It spares the others when one writes what it must not,
-// and has work to do before it can free space.
+// SharedStore is a log store for many groups. It rejects an invalid write of one group without failing the others, and
+// it frees space in the background.
 type SharedStore interface {
 	shard.Admitter
-	// Reclaim is [logmanager.Shared.Reclaim].
+	// Reclaim takes one step to free space. See [logmanager.Shared.Reclaim].
 	Reclaim() (shed []raft.GroupID, more bool, err error)
-	// Purge is [logmanager.Shared.Purge].
+	// Purge starts erasing the entries of removed groups. See [logmanager.Shared.Purge].
 	Purge() bool
 }
 
 // writer is the queue of writes to the log, and the goroutine that makes them durable.
 type writer struct {
 	engine *Engine
-	shared SharedStore // nil: the store is none
+	shared SharedStore // nil unless the store is a SharedStore
 	wake   signal
 	ended  chan struct{}
 	room   room
 
 	mu       sync.Mutex
-	queued   shard.Batch[seated]
-	jobs     []func()      // each has a caller that waits
-	queuedAt time.Duration // of the first write in queued
-	batchAt  atomic.Int64  // when the first write in batch was queued; Never: it is empty
+	queued   shard.Batch[shardMember]
+	jobs     []func()      // queued by AfterWrites, whose callers wait for them
+	queuedAt time.Duration // when the first write in queued was added
+	batchAt  atomic.Int64  // when the first write in batch was queued, or Never if batch is empty
 
 	syncs, writes atomic.Uint64
 
-	// These belong to the goroutine.
-	batch shard.Batch[seated]
+	// The remaining fields belong to the writer's goroutine.
+	batch shard.Batch[shardMember]
 	probe *time.Timer
 
 	purgeAt time.Duration // when the store is next asked to purge
 }
 
 const (
-	// probePause is how often the writer asks a store for its room while there is little, and repeats
-	// a write while there is none.
+	// probePause is how often the writer polls the store's free space while it is low, and how often it retries a write
+	// that failed for lack of space or open files.
 	probePause = 250 * time.Millisecond
-	// checkPause is how long a member acknowledges entries at most after its log was removed.
+	// checkPause is how often the writer checks that the log still exists. It bounds how long a member keeps
+	// acknowledging entries after its log files were deleted.
 	checkPause = time.Second
-	// The store is asked every purgeCheck to purge the bytes of removed groups. That may copy the
-	// whole log, so purgePause lies between two purges. The manual states it.
+	// Every purgeCheck, the writer asks the store to erase the data of removed groups. That may copy the whole log, so
+	// two purges are at least purgePause apart. The manual documents these times.
 	purgeCheck = time.Minute
 	purgePause = 14 * time.Minute
 )
@@ -71,7 +72,7 @@ func (w *writer) start(e *Engine) {
 }
 
 // add queues the writes of a shard. It does not wait for the disk.
-func (w *writer) add(s *shard.Shard[seated]) {
+func (w *writer) add(s *shard.Shard[shardMember]) {
 	w.mu.Lock()
 	if len(w.queued.Writes) == 0 {
 		w.queuedAt = w.engine.now()
@@ -81,7 +82,7 @@ func (w *writer) add(s *shard.Shard[seated]) {
 	w.wake.send()
 }
 
-// oldest returns when the oldest write was queued that is not durable, or [shard.Never].
+// oldest returns when the oldest unfinished write was queued, or [shard.Never] if there is none.
 func (w *writer) oldest() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,13 +112,13 @@ func (e *Engine) AfterWrites(f func() error) error {
 	}
 }
 
-// run writes in order. The next batch is what was queued while the last one was being written: that
-// is all there is to group commit.
+// run writes batches in order. Each batch consists of the writes that were queued while the previous batch was being
+// written; that is the whole group commit mechanism.
 //
-// After an error all members fail. Nothing is retried, because nobody knows what a failed sync has
-// left on disk. The exception is [logmanager.ErrAgain]: the store stopped at a defined place.
+// After an error all members fail. Nothing is retried, because a failed sync leaves the disk in an unknown state. The
+// exception is [logmanager.ErrAgain], with which the store has stopped at a known position.
 func (w *writer) run() {
-	w.probe = time.NewTimer(probePause) // by then the store has looked at its disk
+	w.probe = time.NewTimer(probePause) // by then the store has measured its free space
 	defer w.probe.Stop()
 	check := time.NewTicker(checkPause)
 	defer check.Stop()
@@ -144,7 +145,7 @@ func (w *writer) run() {
 	}
 }
 
-// flush does all that is queued.
+// flush writes the queued batch, and then runs the queued jobs.
 func (w *writer) flush() error {
 	w.mu.Lock()
 	if w.batch.Take(&w.queued); len(w.batch.Writes) > 0 {
@@ -166,10 +167,10 @@ func (w *writer) flush() error {
 	return nil
 }
 
-// commit makes a batch durable, and tells its members.
-func (w *writer) commit(b *shard.Batch[seated]) error {
+// commit makes a batch durable, and notifies its members.
+func (w *writer) commit(b *shard.Batch[shardMember]) error {
 	if w.shared != nil {
-		b.Admit(w.shared, func(s seated, err error) {
+		b.Admit(w.shared, func(s shardMember, err error) {
 			s.member.Fail(fmt.Errorf("write to the log: %w", err))
 		})
 	}
@@ -187,7 +188,8 @@ func (w *writer) commit(b *shard.Batch[seated]) error {
 		if !s.member.AwaitsWritten() {
 			continue
 		}
-		if w.shared == nil && i == len(b.Members)-1 { // else other groups wait for the writer
+		// Run the member's turn in this goroutine only if no other write or group has to wait for that.
+		if w.shared == nil && i == len(b.Members)-1 {
 			s.Serve(s.Wake)
 		} else {
 			s.Wake()
@@ -196,7 +198,7 @@ func (w *writer) commit(b *shard.Batch[seated]) error {
 	return nil
 }
 
-// write has the store carry out the writes. While the store lacks space or open files, it retries.
+// write passes the writes to the store. It retries while the store lacks disk space or file descriptors.
 func (w *writer) write(writes []logmanager.Write) error {
 	o := &w.engine.o
 	err := o.Store.Write(writes)
@@ -212,7 +214,7 @@ func (w *writer) write(writes []logmanager.Write) error {
 		}
 		select {
 		case <-w.engine.stopping:
-			return raft.ErrStopped // nobody sees it: the members have ended already
+			return raft.ErrStopped // no caller sees this error, because the members have already stopped
 		case <-time.After(probePause):
 		}
 		w.compactAhead()
@@ -226,7 +228,7 @@ func (w *writer) write(writes []logmanager.Write) error {
 	return err
 }
 
-// purge begins to erase the bytes of removed groups, if that is due.
+// purge starts erasing the data of removed groups, if that is due.
 func (w *writer) purge() {
 	now := w.engine.now()
 	if w.shared == nil || now < w.purgeAt {

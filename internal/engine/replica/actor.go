@@ -8,16 +8,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file is for a state machine that has work of its own, see bridge.Member.
+// This file supports state machines that do background work of their own. See bridge.Member.
 
-// goroutines are those of [Replica.Go].
+// goroutines tracks the goroutines that [Replica.Go] has started.
 type goroutines struct {
 	mu      sync.Mutex
 	closed  bool
 	running sync.WaitGroup
 }
 
-// wait returns when all have ended, and lets no other start.
+// wait prevents new goroutines from starting, and waits for the running ones.
 func (g *goroutines) wait() {
 	g.mu.Lock()
 	g.closed = true
@@ -25,7 +25,7 @@ func (g *goroutines) wait() {
 	g.running.Wait()
 }
 
-// Go calls f in a goroutine for which Stop waits, unless the member has ended.
+// Go calls f in a new goroutine, which Stop waits for. Go does nothing if the member has already shut down.
 func (r *Replica) Go(f func()) {
 	g := &r.goroutines
 	g.mu.Lock()
@@ -35,10 +35,10 @@ func (r *Replica) Go(f func()) {
 	}
 }
 
-// Life returns a context that ends with the member.
+// Life returns a context that is canceled when the member stops or fails.
 func (r *Replica) Life() context.Context { return r.life }
 
-// EntryTime returns about the time that an entry would get if this member appended it now.
+// EntryTime estimates the timestamp that an entry would get if this member appended it now.
 func (r *Replica) EntryTime() time.Time {
 	seen := r.currentView().Seen
 	now := time.Now().Add(seen.TimeAhead - seen.Skew).UTC()

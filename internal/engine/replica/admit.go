@@ -6,12 +6,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxPendingCommands is how many commands may be accepted and not completed. It is enough for
-// 300,000 in a second that take 100 ms each. With more, an overloaded member would only answer
-// later: what is pending when the overload ends delays everybody who comes then.
+// maxPendingCommands limits the commands that are accepted but not completed. It allows 300,000 commands per second at
+// a latency of 100 ms. A higher limit would only make an overloaded member answer later, because the commands that are
+// pending when the overload ends delay all new callers.
 const maxPendingCommands = 1 << 15
 
-// admit counts a command as pending, or returns why there is no room for it.
+// admit counts a command as pending, or returns an error if the command exceeds a limit.
 func (r *Replica) admit(bytes int) error {
 	if bytes > r.opts.MaxCommandBytes {
 		return fmt.Errorf("%w: the command has %d bytes, Options.MaxCommandBytes is %d",
@@ -26,13 +26,13 @@ func (r *Replica) admit(bytes int) error {
 	return nil
 }
 
-// fits reports whether that much may be pending.
+// fits reports whether this many pending commands and bytes are within the member's limits.
 func (r *Replica) fits(commands, bytes int64) bool {
 	return commands <= maxPendingCommands && bytes <= r.opts.MaxPendingBytes
 }
 
-// notAdmitted returns the error for a command that was refused before it was queued. All that find
-// no room share one, because an overloaded member refuses far more commands than it applies.
+// notAdmitted returns the error for a command that was rejected before it was queued. The error for ErrBusy is cached,
+// because an overloaded member rejects far more commands than it applies.
 func (r *Replica) notAdmitted(cause error) error {
 	if cause != raft.ErrBusy {
 		return r.Wrap("apply", raft.NotAppended, cause)
@@ -46,13 +46,13 @@ func (r *Replica) notAdmitted(cause error) error {
 	return busy.err
 }
 
-// busyError is the error of commands that find no room while that leader is known.
+// busyError is the cached error for ErrBusy. It is valid while leader is the known leader.
 type busyError struct {
 	leader *raft.Peer
 	err    error
 }
 
-// release undoes admit for a command of that size; 0: it was not admitted.
+// release undoes admit for a command of the given size. A size of 0 means that the command was not admitted.
 func (r *Replica) release(size int64) {
 	if size > 0 {
 		r.host.pending.Release(size)
@@ -63,5 +63,5 @@ func (r *Replica) release(size int64) {
 func (r *Replica) uncount(size int64) {
 	r.pendingCommands.Add(-1)
 	r.pendingBytes.Add(-size)
-	r.line.notify()
+	r.submitQueue.notify()
 }

@@ -10,7 +10,7 @@ const whyAwaitsAll = "this election needs all of them, because members without d
 	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
 	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
 
-// reportEmptyStart logs why a member without a log does not found the group of Options.Peers.
+// reportEmptyStart logs why a member without a log does not bootstrap the group of Options.Peers.
 func (r *Replica) reportEmptyStart() {
 	o := &r.opts
 	switch joins := len(o.First.Voters) > 0 && !o.isFirst(); {
@@ -26,7 +26,7 @@ func (r *Replica) reportEmptyStart() {
 	}
 }
 
-// reportUnlistedPeers warns if Options.Peers was edited in the hope of adding members.
+// reportUnlistedPeers warns if Options.Peers seems to have been edited to add members, which has no effect.
 func (r *Replica) reportUnlistedPeers(stored raft.Configuration) {
 	given := r.opts.First
 	unknown := func(p raft.Peer) bool { _, member := stored.Peer(p.ID); return !member }

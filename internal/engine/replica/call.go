@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// call is one caller that waits for one answer. The goroutine that completes the call and the
-// caller whose ctx ends race for state; the loser leaves the object to the winner. So no answer is
-// lost, and only a caller that got its answer may use the object again.
+// call is a caller that waits for one result. The goroutine that completes the call races with the caller, whose
+// context may end, to change state; the winner owns the object. So no result is lost, and only a caller that has
+// received its result may reuse the object.
 type call struct {
 	ready chan struct{} // capacity 1
 	state atomic.Uint32
@@ -23,8 +23,7 @@ const (
 
 func newCall() call { return call{ready: make(chan struct{}, 1)} }
 
-// wait returns nil once the call is completed, or ctx's error. After an error nobody will look at
-// the answer.
+// wait returns nil once the call is completed, or ctx's error. After an error the result is discarded.
 func (c *call) wait(ctx context.Context) error {
 	canceled := ctx.Done()
 	if canceled == nil {
@@ -43,7 +42,7 @@ func (c *call) wait(ctx context.Context) error {
 	return nil
 }
 
-// complete wakes the caller, who owns the object from here on. The answer must be stored before.
+// complete wakes the caller, which then owns the object. Store the result before calling complete.
 func (c *call) complete() {
 	if c.state.CompareAndSwap(callWaiting, callCompleted) {
 		c.ready <- struct{}{}

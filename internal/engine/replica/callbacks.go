@@ -6,33 +6,32 @@ import (
 	"github.com/jraft-go/jraft/internal/engine"
 )
 
-// callbacks calls the functions given to Submit whose commands were refused. Its goroutine exists
-// only while there is something to call. An overloaded member refuses far more than it applies, so
-// a refusal must cost little.
+// callbacks calls the Submit callbacks of rejected commands, in a goroutine that runs only while the queue is not
+// empty. An overloaded member rejects far more commands than it applies, so a rejection must be cheap.
 type callbacks struct {
 	mu      sync.Mutex
 	queue   []refusal
-	spare   sync.Pool // of *[]refusal, emptied queues
+	spare   sync.Pool // holds empty queues, as *[]refusal
 	running bool
-	idle    chan struct{} // made by drained; closed when the goroutine ends
+	idle    chan struct{} // created by drained, and closed when the goroutine ends
 }
 
-// refusal is the function of a refused command, with its error.
+// refusal is the callback of a rejected command, with the error to pass to it.
 type refusal struct {
 	done Callback
 	err  error
-	size int64 // see waiter.size
+	size int64 // the bytes to release, as in waiter.size
 }
 
-// maxUnadmitted bounds the queue for commands that were not admitted. Admitted commands count as
-// pending until their function is called, and are bounded by that.
+// maxUnadmitted bounds the queue for commands that were not admitted. Admitted commands need no such limit, because
+// they count as pending until their callback is called.
 const maxUnadmitted = 1 << 16
 
 func (c *callbacks) add(r *Replica, f refusal) {
 	c.mu.Lock()
 	if f.size == 0 && len(c.queue) >= maxUnadmitted {
 		c.mu.Unlock()
-		r.callBack(f.done, Result{}, f.err, f.size) // from within Submit
+		r.callBack(f.done, Result{}, f.err, f.size) // the queue is full, so call back in Submit's goroutine
 		return
 	}
 	if c.queue == nil {
@@ -56,8 +55,7 @@ func (c *callbacks) run(r *Replica) {
 		if ended {
 			return
 		}
-		// A function has called runtime.Goexit, as t.FailNow does. The others must be called
-		// nevertheless.
+		// A callback has called runtime.Goexit, as t.FailNow does. The remaining callbacks must still be called.
 		r.End(engine.ErrGoexit)
 		c.mu.Lock()
 		c.queue = append(queue[next:], c.queue...)
@@ -88,8 +86,7 @@ func (c *callbacks) run(r *Replica) {
 	}
 }
 
-// drained returns a channel that is closed once all functions that are queued have returned. Only
-// one goroutine may call it.
+// drained returns a channel that is closed once all queued callbacks have returned. Only one goroutine may call it.
 func (c *callbacks) drained() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,8 +99,8 @@ func (c *callbacks) drained() <-chan struct{} {
 	return idle
 }
 
-// callBack calls the function that was given to Submit, for a command of that waiter.size. If it
-// panics the member fails.
+// callBack releases the command's size pending bytes, and calls its Submit callback. If the callback panics, the member
+// fails.
 func (r *Replica) callBack(done Callback, result Result, err error, size int64) {
 	defer r.catch("function given to Submit")
 	r.release(size)

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// DeleteGroup does the work of node.Node.DeleteGroup, for a replica in a Host of many groups.
+// DeleteGroup implements node.Node.DeleteGroup, for a replica in a Host of many groups.
 func (r *Replica) DeleteGroup(ctx context.Context) error {
 	const op = "delete group"
 	h, id := r.host, r.opts.Group
@@ -22,14 +22,14 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 	}
 	c := r.view.Load().Configuration
 	d := notice.Deletion{Group: id, Life: r.GroupLife(), Seq: h.Board().Next()}
-	news := notice.Board{Deletions: []notice.Deletion{d}}
-	// The others come first, so that nothing is deleted if all of them refuse.
-	missed, refusals := r.announce(ctx, &c, news)
+	records := notice.Board{Deletions: []notice.Deletion{d}}
+	// Notify the other members first, so that nothing is deleted if all of them refuse.
+	missed, refusals := r.announce(ctx, &c, records)
 	begun := len(missed) < len(c.Members())-1 || r.Deleted()
 	if !begun && anyMajority(&c, missed) {
 		return r.Wrap(op, raft.Unknown, fmt.Errorf("no other member has confirmed it: %w", refusals))
 	}
-	err := h.record(news)
+	err := h.record(records)
 	if err != nil && !begun {
 		return r.Wrap(op, raft.Unknown, err)
 	}
@@ -48,15 +48,15 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 // Deleted reports whether this member's Host knows that its group is deleted.
 func (r *Replica) Deleted() bool { return r.host.Board().Deleted(r.opts.Group, r.GroupLife()) }
 
-// checkDeletion returns why this member can't delete its group. The read proves that its life is
-// committed, and that it knows who the members are.
+// checkDeletion returns an error if this member can't delete its group. Its linearizable read proves that the group's
+// life ID is committed, and that this member's configuration is current.
 func (r *Replica) checkDeletion(ctx context.Context) error {
 	if r.Deleted() {
 		return nil
 	}
 	_, err := r.Read(ctx, ReadOptions{})
 	switch c := &r.view.Load().Configuration; {
-	case r.Deleted(): // meanwhile, which may have ended the read
+	case r.Deleted(): // deleted during the read, which may be why the read failed
 		return nil
 	case err != nil:
 		return err
@@ -68,9 +68,10 @@ func (r *Replica) checkDeletion(ctx context.Context) error {
 	return nil
 }
 
-// announce tells the other members of the deletion, and returns who has not stored it, and why.
+// announce sends the deletion record to the other members. It returns the members that did not store it, and their
+// errors.
 func (r *Replica) announce(
-	ctx context.Context, c *raft.Configuration, news notice.Board,
+	ctx context.Context, c *raft.Configuration, records notice.Board,
 ) (missed []raft.PeerID, why error) {
 	members := c.Members()
 	errs := make([]error, len(members))
@@ -80,7 +81,7 @@ func (r *Replica) announce(
 			continue
 		}
 		calls.Go(func() {
-			stored, err := r.host.exchange(ctx, p, tellNotices, news)
+			stored, err := r.host.exchange(ctx, p, tellNotices, records)
 			if err == nil && !stored.Deleted(r.opts.Group, r.GroupLife()) {
 				err = errors.New("it does not run the group, or does not let this member delete it")
 			}
@@ -98,7 +99,7 @@ func (r *Replica) announce(
 	return missed, errors.Join(errs...)
 }
 
-// anyMajority reports whether some members are a majority of the voters, or of the outgoing ones.
+// anyMajority reports whether ids include a majority of the voters, or of the outgoing voters of a joint configuration.
 func anyMajority(c *raft.Configuration, ids []raft.PeerID) bool {
 	return slices.ContainsFunc([][]raft.Peer{c.Voters, c.Outgoing}, func(voters []raft.Peer) bool {
 		others := slices.DeleteFunc(slices.Clone(voters),
@@ -107,7 +108,7 @@ func anyMajority(c *raft.Configuration, ids []raft.PeerID) bool {
 	})
 }
 
-// discard deletes the replica of a group, if the board says that its life is deleted.
+// discard stops and erases the local replica of a group, if a stored deletion record matches the group's life ID.
 func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 	for {
 		if life := h.Life(id); !h.stores(id) || life != 0 && !h.Board().Deleted(id, life) {
@@ -141,7 +142,8 @@ func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 
 const claimPause = 10 * time.Millisecond
 
-// free tells the application that a claimed group is gone, or leaves that to the janitor.
+// free tells the application that a group was deleted. If the application has not set its callback yet, the cleanup
+// goroutine does that later. The caller must have claimed the group.
 func (h *Host) free(id raft.GroupID) {
 	h.mu.Lock()
 	free := h.notices.free
@@ -158,8 +160,8 @@ func (h *Host) free(id raft.GroupID) {
 	}
 }
 
-// dropDeleted returns the messages that are not from a deleted group. The core tells lives apart,
-// but a new member has none yet, and would follow a replica that has missed the deletion.
+// dropDeleted filters out the messages from a deleted group of the same name. The core compares life IDs too, but a new
+// member has none yet, and would follow a replica that has missed the deletion.
 func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 	b := r.host.notices.stored.Load()
 	if b == nil || !b.Names(r.opts.Group) {
@@ -170,7 +172,8 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 		if m.Envelope.Life != 0 {
 			return deleted(m.Envelope.Life)
 		}
-		// Entries may come without the life, but those that a new member could take begin with it.
+		// The envelope may lack the life ID. But entries that a new member could accept begin with a configuration,
+		// which contains the ID.
 		entries, ok := m.Body.(*message.AppendEntries)
 		return ok && slices.ContainsFunc(entries.Entries, func(e raft.Entry) bool {
 			if e.Kind != raft.EntryConfiguration {
@@ -186,5 +189,5 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 	return slices.DeleteFunc(slices.Clone(msgs), stale)
 }
 
-// Deleted reports whether the group that the Host stores under a name is deleted.
+// Deleted reports whether the Host has a deletion record for the group that it stores under the name g.
 func (h *Host) Deleted(g raft.GroupID) bool { return h.Board().Deleted(g, h.Life(g)) }

@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// effects passes what the member wants done to the goroutine that does it.
+// effects implements member.Host. It passes each of the member's requests to the goroutine that performs it.
 type effects struct{ *loop }
 
 // Write implements member.Host.
@@ -31,7 +31,7 @@ func (e effects) Fetch(f core.Fetch) { e.slot.Fetch(f) }
 // Apply implements member.Host.
 func (e effects) Apply(now time.Duration, w *apply.Work) {
 	if w.Restore != nil {
-		e.notable = true
+		e.statusUrgent = true
 		meta := w.Restore.Reader.Meta()
 		e.replica.log.Info("raft: restoring the state from a snapshot", "last", meta.Last.String(),
 			"bytes", meta.Bytes)
@@ -39,7 +39,8 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	e.noteConfigurations(w.Entries)
 	e.replica.metrics.noteCommitted(now, w)
 	e.memory.noteApplied()
-	if w.Restore != nil { // the state machine may ask for the status before this turn has ended
+	// Update the index now, because the state machine may ask for the status before this turn has ended.
+	if w.Restore != nil {
 		e.replica.enqueued.Store(uint64(w.Restore.Reader.Meta().Last.Index))
 	} else if n := len(w.Entries); n > 0 {
 		e.replica.enqueued.Store(uint64(w.Entries[n-1].Index))
@@ -60,7 +61,7 @@ func (e effects) Restored(r snapshot.Reader) {
 	e.replica.closeSnapshot(r)
 }
 
-// Discard implements member.Host. Closing a snapshot may remove its files.
+// Discard implements member.Host. It uses a goroutine, because closing a snapshot may delete its files.
 func (e effects) Discard(r snapshot.Reader) {
 	e.replica.discarding.Go(func() {
 		defer e.replica.catch("store of snapshots")
@@ -91,14 +92,14 @@ func (e effects) SetTenure(t member.Tenure) {
 	e.replica.tenure.set(e.replica, t.Term, t.End, errTenureEnded)
 }
 
-// connectVoters asks the transport of a voter to stay connected to the other voters.
+// connectVoters asks the transport to stay connected to the other voters, if this member is a voter.
 func (l *loop) connectVoters() {
 	o, c := &l.replica.opts, &l.replica.view.Load().Configuration
 	t, ok := o.Transport.(transport.Connector)
 	if !ok {
 		return
 	}
-	others := make([]raft.Peer, 0, 8) // on the stack: mostly, nothing has changed
+	others := make([]raft.Peer, 0, 8) // on the stack, because usually nothing has changed
 	for _, voters := range [...][]raft.Peer{c.Voters, c.Outgoing} {
 		for _, p := range voters {
 			if p.ID != o.ID && c.IsVoter(o.ID) {
@@ -112,9 +113,10 @@ func (l *loop) connectVoters() {
 	}
 }
 
-// noteConfigurations keeps the status prompt where others act on it: in who the members are.
+// noteConfigurations marks the status as urgent if the entries change the configuration, because other goroutines use
+// the published configuration to make decisions.
 func (l *loop) noteConfigurations(entries []raft.Entry) {
 	for i := range entries {
-		l.notable = l.notable || entries[i].Kind == raft.EntryConfiguration
+		l.statusUrgent = l.statusUrgent || entries[i].Kind == raft.EntryConfiguration
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Event is what node.Event documents.
+// Event is the internal form of node.Event, which documents it.
 type Event struct {
 	Kind    EventKind
 	Peer    raft.PeerID
@@ -22,7 +22,7 @@ type Event struct {
 // EventKind says what has happened.
 type EventKind uint8
 
-// The kinds, which node.EventKind documents.
+// The kinds of events. See node.EventKind.
 const (
 	EventInitial EventKind = iota
 	EventLeadership
@@ -39,14 +39,14 @@ const (
 	EventFailed
 )
 
-// maxUnreadEvents is how many events wait for a slow reader before it loses the oldest.
+// maxUnreadEvents limits the events that are queued for a slow reader. Beyond that, the oldest event is dropped.
 const maxUnreadEvents = 64
 
-// Events does the work of node.Node.Events, which documents it.
+// Events implements node.Node.Events.
 func (r *Replica) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		reader := &eventReader{wake: make(chan struct{}, 1)}
-		r.currentView() // not under the lock of the events, which a turn takes
+		r.currentView() // refresh the view before taking events.mu, which a turn also takes
 		r.events.add(reader, func() Status { return r.statusAt(r.View()) })
 		defer r.events.remove(reader)
 		for ctx.Err() == nil {
@@ -64,19 +64,19 @@ func (r *Replica) Events(ctx context.Context) iter.Seq[Event] {
 	}
 }
 
-// events passes what happens to all readers. Nobody holds the lock for long.
+// events broadcasts events to all readers. Its lock is never held for long.
 type events struct {
 	mu      sync.Mutex
 	readers []*eventReader
-	members raft.Configuration // the newest that is known to be committed
-	last    *Event             // nil until the member has ended
+	members raft.Configuration // the newest configuration that is known to be committed
+	last    *Event             // the final event, or nil while the member runs
 }
 
-// eventReader is one loop over [Replica.Events]. The lock of events protects queue and dropped.
+// eventReader is the state of one range loop over [Replica.Events]. events.mu protects queue and dropped.
 type eventReader struct {
 	wake    chan struct{} // capacity 1
-	queue   []*Event      // shared by all readers
-	dropped int           // immediately before queue[0]
+	queue   []*Event      // the events themselves are shared by all readers
+	dropped int           // the number of events that were dropped just before queue[0]
 }
 
 func (r *eventReader) push(e *Event) {
@@ -87,7 +87,7 @@ func (r *eventReader) push(e *Event) {
 	r.queue = append(r.queue, e)
 	select {
 	case r.wake <- struct{}{}:
-	default: // it has not noticed the one before
+	default: // a wake-up is already pending
 	}
 }
 
@@ -123,17 +123,18 @@ func (v *events) next(r *eventReader) (Event, bool) {
 	return e, true
 }
 
-// setStatus makes s the status, and reports what has changed. Only the loop calls it.
+// setStatus publishes the view s, and emits an event for each change. Only the loop calls it.
 func (r *Replica) setStatus(s *View) {
 	v := &r.events
-	v.mu.Lock() // so that a new reader sees each change once: in its first event, or in a later one
+	// The lock ensures that a new reader sees each change once: in its initial event, or in a later event.
+	v.mu.Lock()
 	defer v.mu.Unlock()
 	before := r.view.Load()
 	r.view.Store(s)
 	r.host.markDirty()
 	r.leader.set(s.Leader)
 	newMembers := s.Configuration.Index <= s.Committed && !s.Configuration.Joint() &&
-		!s.Configuration.SameMembers(&v.members) // each new leader repeats the configuration
+		!s.Configuration.SameMembers(&v.members) // each new leader appends the same configuration again
 	if newMembers {
 		v.members = s.Configuration
 	}
@@ -144,7 +145,7 @@ func (r *Replica) setStatus(s *View) {
 		return
 	}
 	if s.Removed && !before.Removed {
-		r.leader.wake() // callers that wait for a leader must no longer do so
+		r.leader.wake() // callers that wait for a leader must give up now
 	}
 	for _, e := range changes(before, s, newMembers, r.ElectionTimeout()) {
 		if e.Kind != EventSnapshot {
@@ -167,7 +168,7 @@ func (r *Replica) setStatus(s *View) {
 	}
 }
 
-// endEvents gives all readers their last event.
+// endEvents sends the final event to all readers.
 func (r *Replica) endEvents() {
 	v := &r.events
 	v.mu.Lock()
@@ -181,8 +182,8 @@ func (r *Replica) endEvents() {
 	}
 }
 
-// changes returns the events between two statuses, without their status. A peer is lost when it was
-// not heard for the time patience.
+// changes returns the events that describe the difference between two views, without their Status field. A peer counts
+// as lost when it has been silent for longer than patience.
 func changes(
 	before, after *View, newMembers bool, patience time.Duration,
 ) (out []Event) {
@@ -199,7 +200,7 @@ func changes(
 	for i := range after.Peers {
 		p := &after.Peers[i]
 		if _, member := after.Configuration.Peer(p.ID); !member {
-			continue // it joins or leaves
+			continue // the peer is being added or was removed
 		}
 		lost := p.LastHeard > patience
 		if lost != before.lost(p.ID, patience) {

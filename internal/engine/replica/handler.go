@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// handler returns what the transport calls. A member of a Host learns of streams from package
-// liveness.
+// handler returns the transport handler for this member. A member of a shared Host gets its stream events from package
+// liveness instead of from the transport.
 func (r *Replica) handler() transport.Handler {
 	if r.links == nil {
 		return handler{r}
@@ -17,8 +17,8 @@ func (r *Replica) handler() transport.Handler {
 	return hostedHandler{r}
 }
 
-// hostedHandler is a [handler] without the optional methods. It is a single pointer, so that a
-// message reaches the replica without another cache miss.
+// hostedHandler is a [handler] without the optional methods for stream events. It is a single pointer, so that a
+// message reaches the replica without an extra cache miss.
 type hostedHandler handler
 
 // Receive implements transport.Handler.
@@ -29,8 +29,8 @@ func (h hostedHandler) Serve(ctx context.Context, r *transport.Request) ([]byte,
 	return handler(h).Serve(ctx, r)
 }
 
-// handler is what the transport calls. It is a type of its own to keep these methods out of
-// Replica's exported ones.
+// handler implements the interfaces that the transport calls. It is a separate type so that Replica does not export
+// these methods.
 type handler struct{ replica *Replica }
 
 // Receive implements transport.Handler.
@@ -40,7 +40,7 @@ func (h handler) Receive(msgs []raft.Message) {
 	}
 }
 
-// ReceiveAndAct is Receive for the transports of this module, see mesh.Actor.
+// ReceiveAndAct is like Receive, but may run the member's turn in the calling goroutine. See mesh.Actor.
 func (h handler) ReceiveAndAct(msgs []raft.Message) {
 	h.replica.inbox.serve(func() { h.Receive(msgs) })
 }
@@ -54,7 +54,8 @@ func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(
 	if err := h.replica.opts.Owner.Authorize(r.From, ActionReadSnapshot); err != nil {
 		return nil, nil, err
 	}
-	if err := h.replica.Sound(); err != nil { // the install began before the finding
+	// Check on every request, because the state may be found to have diverged after the peer began its install.
+	if err := h.replica.Sound(); err != nil {
 		return nil, nil, err
 	}
 	reply, err := h.replica.snapshotter.Serve(ctx, r.Body)

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// HasData reports whether the member stores more than foundings and elections leave: a command or
-// a whole backup, committed or not, or a snapshot. It needs no leader.
+// HasData reports whether the member stores anything beyond the entries of bootstrap and elections: a command or a
+// complete backup, whether committed or not, or a snapshot. It needs no leader.
 func (r *Replica) HasData() (bool, error) {
 	s := r.Status()
 	begun := raft.Index(1)
@@ -18,7 +18,7 @@ func (r *Replica) HasData() (bool, error) {
 	}
 	for next := begun; next <= s.Durable; {
 		entries, err := r.readStored(next, s.Durable)
-		if err != nil || len(entries) == 0 { // a founder's first entry may not be written yet
+		if err != nil || len(entries) == 0 { // an initial voter may not have written its first entry yet
 			return false, err
 		}
 		for i := range entries {

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Health returns the replica's verdict, see node.Health.
+// Health evaluates the replica's health. See node.Health.
 func (r *Replica) Health() health.Verdict {
 	s := r.Status()
 	f, v := r.facts(s.View), s.View
@@ -21,7 +21,7 @@ func (r *Replica) Health() health.Verdict {
 	return health.Judge(f)
 }
 
-// facts returns what a view contributes to a verdict.
+// facts returns the inputs to the health check that come from the view v.
 func (r *Replica) facts(v *View) *health.Facts {
 	f := &health.Facts{
 		ID: r.opts.ID, ElectionTimeout: v.electionTimeout, Status: v.Status, Seen: v.Seen,
@@ -39,7 +39,7 @@ func (r *Replica) facts(v *View) *health.Facts {
 	return f
 }
 
-// ListenerError returns why a transport accepts no more connections, if it tells.
+// ListenerError returns why a transport has stopped accepting connections, if the transport reports that.
 func ListenerError(t transport.Transport) error {
 	if l, ok := t.(interface{ ListenerError() error }); ok {
 		return l.ListenerError()
@@ -47,13 +47,13 @@ func ListenerError(t transport.Transport) error {
 	return nil
 }
 
-// A leader looks for wrong clocks every clockCheckInterval. When it has logged some, it pauses.
+// The loop checks for wrong clocks every clockCheckInterval. After logging a warning, it waits for clockLogPause.
 const (
 	clockCheckInterval = time.Second
 	clockLogPause      = time.Hour
 )
 
-// checkClocks logs wrong clocks, and a time of entries that is ahead.
+// checkClocks logs a warning if a member's clock is wrong, or if the timestamps of entries are in the future.
 func (l *loop) checkClocks(now time.Duration) {
 	if now < l.clockCheckAt {
 		return

@@ -22,42 +22,42 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Host is what the replicas of a process share, and the list of its groups. Its methods may be
+// Host holds the resources that the replicas of a process share, and the list of their groups. Its methods may be
 // called concurrently.
 type Host struct {
 	opts      HostOptions
 	mode      hostMode
 	log       *slog.Logger
-	epoch     time.Time // what the time of all members counts from
+	epoch     time.Time // the members' monotonic times are durations since epoch
 	engine    *engine.Engine
 	syncs     histogram
 	snapshots *snapshotter.Shared
 	memory    sharedMemory
 
-	// The Host of a sole replica has none of these.
+	// The private Host of a standalone replica leaves this group of fields unset.
 	files            vfs.FS
 	store            *logmanager.Shared
 	appliers         *apply.Workers
 	lines            *logs.Queue
 	liveness         *livenessLoop
-	pending, inboxes *engine.Budget // bytes of commands, and of messages
+	pending, inboxes *engine.Budget // the budgets for pending commands, and for received messages
 
 	comparisons comparisons
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
-	dirty       atomic.Bool // the janitor has to look at every replica, see markDirty
+	dirty       atomic.Bool // the cleanup goroutine must scan all replicas, see markDirty
 	shedding    shedding
-	closeLog    func() error  // nil: the log is the user's
-	publishAt   atomic.Int64  // a time, see bookPublication
-	changes     atomic.Uint64 // see notice.Keeper.Changes
+	closeLog    func() error  // nil if the user owns the log store
+	publishAt   atomic.Int64  // the next free time for a status update, see reservePublication
+	changes     atomic.Uint64 // counts changes of replicas, see notice.Keeper.Changes
 
 	mu      sync.RWMutex
-	groups  map[raft.GroupID]*hosted // all that are stored, or about to be
-	claims  sync.WaitGroup           // calls of Start and Remove in progress
-	refusal error                    // why there will be no more of them; nil: the Host runs
+	groups  map[raft.GroupID]*hosted // all groups that are stored, or about to be stored
+	claims  sync.WaitGroup           // the calls of Start and Remove that are in progress
+	refusal error                    // the error for new calls of Start and Remove, or nil while the Host runs
 	fault   error
-	ended   metrics // of the members that have ended
+	ended   metrics // the accumulated metrics of the members that have stopped
 
 	endOnce sync.Once
 	done    chan struct{} // closed when all members have completed their pending calls
@@ -70,7 +70,7 @@ const (
 	hostInboxBytes = 256 << 20
 )
 
-// OpenHost opens the directory of a Host of many groups, and starts none of them.
+// OpenHost opens the data directory of a Host of many groups. It does not start any group.
 func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Host, error) {
 	lines := logs.NewQueue(o.Logger)
 	o.Logger = lines.Logger()
@@ -78,7 +78,7 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.mode = shared{h}
 	h.files, h.lines, h.log = files, lines, o.Logger.With("peer", string(o.ID))
 	h.pending = engine.NewBudget(o.MaxPendingBytes)
-	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes)) // any command must fit
+	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes)) // the largest command must fit
 	h.appliers = apply.NewWorkers()
 	h.memory.cache = engine.NewBudget(hostCacheBytes)
 	store, err := h.dataDir().OpenHostLog(sizes)
@@ -96,15 +96,15 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 		return nil, errors.Join(err, store.Close())
 	}
 	h.store, h.closeLog = store, store.Close
-	synced := h.dataDir().SyncGroups() == nil // otherwise the group with the problem reports it
+	synced := h.dataDir().SyncGroups() == nil // after an error, the affected group reports it when it starts
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
 	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())
-	// Half of the processors are left to the transport and the state machines. Thousands of replicas
-	// can't be woken whenever the room changes: they look in their next turn.
+	// Leave half of the processors to the transport and the state machines. Changes of the log's free space are ignored
+	// here: thousands of replicas can't be woken each time, so they read the value in their next turn.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders, func() {})
 	go h.liveness.run()
 	h.startJanitor()
@@ -116,7 +116,7 @@ func newHost(o HostOptions) *Host {
 	return &Host{
 		opts: o, groups: map[raft.GroupID]*hosted{},
 		snapshots: snapshotter.NewShared(o.SnapshotBytesPerSecond),
-		epoch:     time.Now().Add(-1), // to the core, the time 0 means "not yet"
+		epoch:     time.Now().Add(-1), // keeps times positive, because the core uses 0 for "not yet"
 		done:      make(chan struct{}), closed: make(chan struct{}),
 	}
 }
@@ -144,7 +144,7 @@ func (h *Host) run(store logmanager.Store, shards, readers int, roomChanged func
 // Logger returns the logger for replicas, whose lines go through the Host's queue.
 func (h *Host) Logger() *slog.Logger { return h.opts.Logger }
 
-// Engine returns what gives the turns and writes the log.
+// Engine returns the engine that runs the members and writes the log.
 func (h *Host) Engine() *engine.Engine { return h.engine }
 
 // Log returns the shared log.
@@ -159,13 +159,13 @@ func (h *Host) CacheBudget() *engine.Budget { return h.memory.cache }
 // Closed returns a channel that is closed when all goroutines have ended, after [Host.End].
 func (h *Host) Closed() <-chan struct{} { return h.closed }
 
-// Stop does the work of node.Host.Stop, which documents it.
+// Stop implements node.Host.Stop.
 func (h *Host) Stop(ctx context.Context) error {
 	h.refuse(nil)
 	var leaders sync.WaitGroup
 	for _, r := range h.members() {
 		if r.view.Load().Role != core.Leader {
-			r.End(nil) // before it is elected
+			r.End(nil) // stop it now, so that it can't be elected during the transfers
 			continue
 		}
 		leaders.Go(func() {
@@ -183,17 +183,17 @@ func (h *Host) Stop(ctx context.Context) error {
 	}
 }
 
-// Done does the work of node.Host.Done, which documents it.
+// Done implements node.Host.Done.
 func (h *Host) Done() <-chan struct{} { return h.done }
 
-// Err does the work of node.Host.Err, which documents it.
+// Err implements node.Host.Err.
 func (h *Host) Err() error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.fault
 }
 
-// refuse lets no further member start.
+// refuse makes the Host reject new members from now on.
 func (h *Host) refuse(fault error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -202,7 +202,8 @@ func (h *Host) refuse(fault error) {
 	}
 }
 
-// End makes the Host end. With a fault it has failed. Only the first call counts.
+// End starts shutting down the Host and all its members. A non-nil fault marks the Host as failed. Only the first call
+// has an effect.
 func (h *Host) End(fault error) {
 	h.endOnce.Do(func() {
 		h.refuse(fault)
@@ -213,7 +214,7 @@ func (h *Host) End(fault error) {
 	})
 }
 
-// shutdown waits for the members, and releases what they have shared.
+// shutdown waits for the members to stop, and then releases the shared resources.
 func (h *Host) shutdown() {
 	members := h.members()
 	for _, r := range members {
@@ -245,13 +246,13 @@ func (h *Host) reportEnd() {
 	}
 }
 
-// publicationPause is the time between the routine updates of any two members' statuses. An update
+// publicationPause is the minimum time between two routine status updates, across all members of a Host. An update
 // costs more than a command, so many busy groups must not each make one every publishInterval.
 const publicationPause = time.Millisecond
 
-// bookPublication returns when a member may update its status: within half an election timeout.
-func (h *Host) bookPublication(now time.Duration) time.Duration {
+// reservePublication reserves a time for a member's next status update, at most half an election timeout from now.
+func (h *Host) reservePublication(now time.Duration) time.Duration {
 	at := min(max(time.Duration(h.publishAt.Load()), now), now+h.opts.ElectionTimeout/2)
-	h.publishAt.Store(int64(at + publicationPause)) // two shards may get the same time
+	h.publishAt.Store(int64(at + publicationPause)) // not atomic: two shards may get the same time, which is harmless
 	return at
 }

@@ -7,26 +7,27 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// A state must be pinned at the very entry that begins a comparison, so a digest can't wait in a
-// queue without holding up commands. Instead, a member needs a permit to ask for a comparison.
+// Members check their consistency by comparing digests of their states. Each must capture its state exactly at the
+// entry that starts the comparison, so a digest can't wait in a queue without blocking commands. Instead, the load is
+// limited at the source: a member needs a permit from its Host to start a comparison.
 const (
-	// maxComparisons is how many comparisons the members of a Host may have asked for at a time.
+	// maxComparisons limits the state comparisons that the members of a Host may have started at the same time.
 	maxComparisons = 4
-	// comparisonPatience is how long one of them keeps its permit, so that digests that hang don't
-	// hold up other groups.
+	// comparisonPatience is how long a member may keep its permit, so that a digest that hangs does not block other
+	// groups.
 	comparisonPatience = time.Minute
-	// maxHostDigests bounds the pinned states of a Host, since other Hosts ask, too. A member that
-	// finds no place is left out of that comparison.
+	// maxHostDigests limits the states that a Host has captured for digests, because other Hosts start comparisons too.
+	// A member that would exceed the limit does not take part in that comparison.
 	maxHostDigests = 16
 )
 
-// comparisons is the budget of a Host for comparing states.
+// comparisons limits the concurrent state comparisons of a Host.
 type comparisons struct {
-	permits chan struct{} // one element for each that is taken
+	permits chan struct{} // a semaphore, with one element for each permit in use
 	pinned  atomic.Int32
 }
 
-// pin takes a place for a state, and reports whether there was one.
+// pin counts one more captured state. It returns false if that would exceed maxHostDigests.
 func (c *comparisons) pin() bool {
 	if c.pinned.Add(1) <= maxHostDigests {
 		return true
@@ -37,14 +38,14 @@ func (c *comparisons) pin() bool {
 
 func (c *comparisons) unpin() { c.pinned.Add(-1) }
 
-// permitRequest is a member's request for a permit to compare states, or the permit itself.
+// permitRequest tracks a member's permit to start a state comparison, from the request until the release.
 type permitRequest struct {
 	withdrawn chan struct{}
 	ended     atomic.Bool
 }
 
-// paceComparisons asks for a permit when this member wants a comparison, and gives it back when the
-// comparison is over.
+// paceComparisons requests a permit when this member wants to start a state comparison, and releases the permit when
+// the comparison is over.
 func (l *loop) paceComparisons() {
 	if l.replica.host.comparisons.permits == nil {
 		return
@@ -61,7 +62,8 @@ func (l *loop) paceComparisons() {
 	}
 }
 
-// takePermit lets the member ask for a comparison while it has one of the Host's permits.
+// takePermit waits for one of the Host's comparison permits, and grants it to the member until the request is withdrawn
+// or comparisonPatience has passed.
 func (r *Replica) takePermit(t *permitRequest) {
 	permits := r.host.comparisons.permits
 	select {

@@ -18,17 +18,17 @@ var (
 	ErrGroupInUse    = errors.New("the group is in use")
 )
 
-// hosted is what a Host has of one group. Host.mu guards it.
+// hosted is the Host's record of one group. Host.mu guards it.
 type hosted struct {
-	replica  *Replica // that runs or has failed; nil: none
-	stored   bool     // in the log, or on its way there
-	synced   bool     // see datadir.Dir.Synced
-	claimed  bool     // by a call of Start or Remove
-	takenOut bool     // the last member had Status.Removed when it ended
-	life     uint64   // of the last member's group; 0: unknown
+	replica          *Replica // the running or failed member, or nil
+	stored           bool     // the group is in the shared log, or its first write is queued
+	synced           bool     // its snapshot directory needs no sync, see datadir.Dir.Synced
+	claimed          bool     // a call of Start or Remove has exclusive access, see Host.claim
+	removedFromGroup bool     // the previous member had been removed from the group when it stopped
+	life             uint64   // the group's life ID when the previous member stopped, or 0 if unknown
 }
 
-// Start runs a replica that [Host.NewReplica] has made. node.Host.Start documents the errors.
+// Start starts a replica that [Host.NewReplica] has created. node.Host.Start documents the errors.
 func (h *Host) Start(r *Replica) error {
 	o := &r.opts
 	before, err := h.claim(o.Group)
@@ -54,7 +54,8 @@ func (h *Host) Start(r *Replica) error {
 	return nil
 }
 
-// claim keeps other calls of Start and Remove away from a group, and returns what there is of it.
+// claim gives the caller exclusive access to a group until unclaim, and returns a copy of the group's record. Other
+// calls of Start and Remove for the group fail in the meantime.
 func (h *Host) claim(id raft.GroupID) (hosted, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -85,8 +86,8 @@ func (h *Host) unclaim(id raft.GroupID) {
 	h.claims.Done()
 }
 
-// checkVacant returns why a claimed group can't get a new member. The former one gets a moment to
-// finish, so that Start may follow Node.Done at once.
+// checkVacant returns an error if a claimed group can't get a new member. It waits briefly for the previous member to
+// finish shutting down, so that Start may be called immediately after Node.Done.
 func (h *Host) checkVacant(g hosted) error {
 	h.mu.RLock()
 	groups := len(h.groups)
@@ -105,16 +106,16 @@ func (h *Host) checkVacant(g hosted) error {
 	select {
 	case <-g.replica.closed:
 		return nil
-	case <-time.After(finishPatience):
+	case <-time.After(shutdownTimeout):
 		return fmt.Errorf("%w: its former member still waits for the state machine or the disk",
 			ErrGroupInUse)
 	}
 }
 
-const finishPatience = 5 * time.Second
+const shutdownTimeout = 5 * time.Second
 
-// adopt makes r the member of its group, unless the Host has ended. It calls run under the lock, so
-// that whoever finds the member finds it running.
+// adopt registers r as the member of its group, unless the Host is stopping. It calls run under the lock, so that no
+// other goroutine can find the member before it is running.
 func (h *Host) adopt(r *Replica, run func()) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,13 +128,12 @@ func (h *Host) adopt(r *Replica, run func()) error {
 	return nil
 }
 
-// release is the last thing that a member does. One that has failed stays listed, so that it is
-// seen.
+// release is the last step of a member's shutdown. A failed member stays registered, so that its failure is visible.
 func (h *Host) release(r *Replica) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	g := h.groups[r.opts.Group]
-	g.takenOut, g.life = r.view.Load().Removed, r.GroupLife()
+	g.removedFromGroup, g.life = r.view.Load().Removed, r.GroupLife()
 	if r.fault == nil {
 		g.replica = nil
 	}
@@ -142,7 +142,7 @@ func (h *Host) release(r *Replica) {
 	close(r.closed)
 }
 
-// Group does the work of node.Host.Group, which documents it.
+// Group implements node.Host.Group.
 func (h *Host) Group(g raft.GroupID) (*Replica, bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -152,7 +152,7 @@ func (h *Host) Group(g raft.GroupID) (*Replica, bool) {
 	return nil, false
 }
 
-// Groups does the work of node.Host.Groups, which documents it.
+// Groups implements node.Host.Groups.
 func (h *Host) Groups() iter.Seq[*Replica] {
 	return func(yield func(*Replica) bool) {
 		all := h.members()
@@ -173,7 +173,7 @@ func (h *Host) members() []*Replica {
 	return all
 }
 
-// Stored does the work of node.Host.Stored, which documents it.
+// Stored implements node.Host.Stored.
 func (h *Host) Stored() iter.Seq[raft.GroupID] {
 	return func(yield func(raft.GroupID) bool) {
 		h.mu.RLock()
@@ -196,7 +196,7 @@ func (h *Host) Runs() bool {
 	return h.refusal == nil
 }
 
-// Every returns the groups in the order of their ids, with nil for one that was not started.
+// Every yields all stored groups, sorted by id. The replica is nil for a group that was not started.
 func (h *Host) Every() iter.Seq2[raft.GroupID, *Replica] {
 	return func(yield func(raft.GroupID, *Replica) bool) {
 		for g := range h.Stored() {

@@ -13,28 +13,31 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// A replica that has missed the deletion of its group finds the other voters silent. So the janitor
-// of its Host asks their Hosts about it. A group that works causes no question, and one question
-// covers many groups. Only a voter of the group is believed.
+// The janitor is a Host's cleanup goroutine, which erases the replicas of deleted groups. A replica that has missed the
+// deletion of its group finds the other voters silent, so the janitor asks their Hosts whether the group was deleted. A
+// working group causes no requests, and one request covers many groups. Only answers from voters of the group are
+// trusted.
 
 const (
-	janitorRounds = 2   // election timeouts between two rounds
-	maxAsked      = 256 // deletions in one request: they fit into transport.MaxRequestBytes
+	// janitorRounds is the interval between two cleanup rounds, in election timeouts.
+	janitorRounds = 2
+	// maxAsked limits the deletion records in one request, so that it fits into transport.MaxRequestBytes.
+	maxAsked = 256
 )
 
-// A request to liveness.Group is one of these bytes, and a board with deletions. The reply
-// is a board with those of them that the receiver has stored by then.
+// A request to liveness.Group consists of one of these bytes and an encoded notice.Board of deletion records. The reply
+// contains the subset of those records that the receiver has stored.
 const (
 	askNotices  = '?'
 	tellNotices = '!'
 )
 
-// startJanitor deletes what a crash has left of deleted groups, and then looks after the others.
+// startJanitor finishes the deletions that a crash has interrupted, and then starts the cleanup goroutine.
 func (h *Host) startJanitor() {
 	ctx, cancel := context.WithCancel(context.Background())
 	for id := range h.Stored() {
 		if h.Board().Names(id) {
-			h.tidyUp(ctx, id)
+			h.tryDiscard(ctx, id)
 		}
 	}
 	h.janitor.Go(func() {
@@ -47,15 +50,15 @@ func (h *Host) startJanitor() {
 			case <-ctx.Done():
 				return
 			case <-time.After(janitorRounds * h.opts.ElectionTimeout):
-				h.makeRound(ctx)
+				h.runCleanupRound(ctx)
 			}
 		}
 	})
 }
 
-// tidyUp deletes the replica of a deleted group like discard, for callers that try again later.
-func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
-	ctx, cancel := context.WithTimeout(ctx, finishPatience)
+// tryDiscard calls discard with a timeout, and only logs a failure. The caller must try again later.
+func (h *Host) tryDiscard(ctx context.Context, id raft.GroupID) {
+	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	if err := h.discard(ctx, id); err != nil && h.Runs() {
 		h.log.Warn("raft: can't delete the replica of a deleted group yet", "group", string(id),
@@ -63,20 +66,20 @@ func (h *Host) tidyUp(ctx context.Context, id raft.GroupID) {
 	}
 }
 
-// markDirty makes the janitor look at every replica in its next round. Call it when a member's view
-// or life has changed, the set of members, or the board of notices. Otherwise the janitor leaves
-// the replicas alone, so idle groups cost nothing.
+// markDirty makes the cleanup goroutine scan all replicas in its next round. Call it after a change to a member's view
+// or life ID, to the set of members, or to the deletion records. Otherwise the scan is skipped, so idle groups cost
+// nothing.
 func (h *Host) markDirty() {
-	if !h.dirty.Load() { // all shards share the flag, so it is written only if it changes
+	if !h.dirty.Load() { // all shards share the flag, so avoid needless writes
 		h.dirty.Store(true)
 	}
 }
 
-// Dirty reports whether the janitor will look at all members in its next round.
+// Dirty reports whether the cleanup goroutine will scan all members in its next round.
 func (h *Host) Dirty() bool { return h.dirty.Load() }
 
-func (h *Host) makeRound(ctx context.Context) {
-	defer h.freeLate()
+func (h *Host) runCleanupRound(ctx context.Context) {
+	defer h.reportEarlyDeletions()
 	if !h.dirty.Swap(false) {
 		return
 	}
@@ -84,12 +87,12 @@ func (h *Host) makeRound(ctx context.Context) {
 	for _, r := range h.members() {
 		switch life := r.GroupLife(); {
 		case r.Deleted():
-			h.markDirty()                 // until it is gone
-			if !h.claimed(r.opts.Group) { // or its state machine holds up an earlier attempt
-				h.tidyUp(ctx, r.opts.Group)
+			h.markDirty()                 // check again until the replica is gone
+			if !h.claimed(r.opts.Group) { // a claim may be an earlier attempt that waits for the state machine
+				h.tryDiscard(ctx, r.opts.Group)
 			}
 		case life != 0:
-			for _, p := range r.missedVoters() {
+			for _, p := range r.silentVoters() {
 				p.Priority = 0
 				questions[p] = append(questions[p], notice.Deletion{Group: r.opts.Group, Life: life})
 			}
@@ -97,11 +100,11 @@ func (h *Host) makeRound(ctx context.Context) {
 	}
 	var calls sync.WaitGroup
 	for p, all := range questions {
-		h.markDirty() // until they answer, or are heard again
+		h.markDirty() // ask again until the voters answer, or are no longer silent
 		calls.Go(func() {
 			for some := range slices.Chunk(all, maxAsked) {
 				answer, err := h.exchange(ctx, p, askNotices, notice.Board{Deletions: some})
-				if err != nil || h.believe(ctx, p.ID, answer) != nil {
+				if err != nil || h.applyReportedDeletions(ctx, p.ID, answer) != nil {
 					return
 				}
 			}
@@ -116,8 +119,8 @@ func (h *Host) claimed(id raft.GroupID) bool {
 	return h.groups[id] != nil && h.groups[id].claimed
 }
 
-// freeLate reports the deletions from before the application had made its admin handler.
-func (h *Host) freeLate() {
+// reportEarlyDeletions tells the application about the groups that were deleted before it had set its callback.
+func (h *Host) reportEarlyDeletions() {
 	var ids []raft.GroupID
 	h.mu.Lock()
 	if h.notices.free != nil {
@@ -137,9 +140,9 @@ func (h *Host) freeLate() {
 	}
 }
 
-// missedVoters returns the voters that this member needs, and does not hear. It costs little for a
-// member that works.
-func (r *Replica) missedVoters() (missed []raft.Peer) {
+// silentVoters returns the voters that this member expects to hear from, but does not. It is cheap for a healthy
+// member.
+func (r *Replica) silentVoters() (missed []raft.Peer) {
 	s := r.view.Load()
 	c := &s.Configuration
 	if s.Leader.ID == "" || r.over.Load() {
@@ -158,24 +161,26 @@ func (r *Replica) missedVoters() (missed []raft.Peer) {
 	return missed
 }
 
-// believe accepts a peer's report that groups are deleted, for those in which it is a voter.
-func (h *Host) believe(ctx context.Context, from raft.PeerID, claims notice.Board) error {
-	var news notice.Board
+// applyReportedDeletions stores and executes the deletion records that a peer has sent. It accepts only those for
+// groups in which the peer is an authorized voter.
+func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, claims notice.Board) error {
+	var records notice.Board
 	for _, d := range claims.Deletions {
 		r, ok := h.Group(d.Group)
 		if ok && r.GroupLife() == d.Life && r.view.Load().Configuration.IsVoter(from) &&
 			r.opts.Owner.Authorize(from, ActionDeleteGroup) == nil {
-			news.Deletions = append(news.Deletions, d)
+			records.Deletions = append(records.Deletions, d)
 		}
 	}
-	if news.Empty() {
+	if records.Empty() {
 		return nil
 	}
-	seq := h.Board().Next() // not the peer's, which could push all other notices off the board
-	for i := range news.Deletions {
-		news.Deletions[i].Seq = seq
+	// Use a local sequence number. A huge one from the peer could make all other records be evicted as too old.
+	seq := h.Board().Next()
+	for i := range records.Deletions {
+		records.Deletions[i].Seq = seq
 	}
-	return h.post(ctx, news)
+	return h.post(ctx, records)
 }
 
 // exchange sends a request about deletions to the Host of a peer.
@@ -197,7 +202,7 @@ func (h *Host) exchange(
 	return notice.Decode(reply)
 }
 
-// Serve implements transport.Server: it answers the exchange of another Host.
+// Serve implements transport.Server. It answers the requests about deletions that Host.exchange sends.
 func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind != transport.AdminRequest || len(r.Body) == 0 ||
 		r.Body[0] != askNotices && r.Body[0] != tellNotices {
@@ -205,7 +210,7 @@ func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte,
 	}
 	named, err := notice.Decode(r.Body[1:])
 	if err == nil && r.Body[0] == tellNotices {
-		err = b.host.believe(ctx, r.From, named)
+		err = b.host.applyReportedDeletions(ctx, r.From, named)
 	}
 	if err != nil {
 		return nil, nil, err

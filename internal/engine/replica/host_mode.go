@@ -10,46 +10,47 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hostMode is all that differs between a Host of many groups and that of one replica. It is chosen
-// when the Host is made.
+// hostMode contains all differences between a Host of many groups and the private Host of a standalone replica. It is
+// chosen when the Host is created.
 type hostMode interface {
 	settings() *modeSettings
-	// links returns a replica's view of the liveness table; nil: the Host exchanges no heartbeats.
+	// links returns a replica's view of the liveness table, or nil if the Host exchanges no heartbeats.
 	links(g raft.GroupID) *liveness.Links
-	// beginLog takes the first write of a log. It returns what the log holds after it, and the write
-	// if that is left to the replica's first turn.
+	// beginLog handles the first write of a new log. It returns the log's state after that write. It also returns the
+	// write itself if that is deferred to the replica's first turn.
 	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 		logmanager.Stored, *logmanager.Write, error)
-	// attach starts what a replica needs for its turns, and returns its running applier.
+	// attach starts the goroutines that a replica needs, and returns its running applier.
 	attach(r *Replica, a *apply.Applier, report func()) *apply.Runner
-	// trimCache ends each turn.
+	// trimCache is called at the end of each turn, to enforce the shared limit on cached entries.
 	trimCache(l *loop)
-	// detach is told that a replica has ended, and completed its calls.
+	// detach is called when a replica has stopped and completed its pending calls.
 	detach(r *Replica)
-	// done returns a channel that is closed when nothing works for the replica any longer.
+	// done returns a channel that is closed when all of the replica's goroutines have ended.
 	done(r *Replica) <-chan struct{}
-	// stopHeartbeats and close are the first and the last step of the Host's end, after its replicas.
+	// stopHeartbeats and close are the first and the last step of the Host's shutdown, after its replicas have stopped.
 	stopHeartbeats()
 	close()
 }
 
 // modeSettings are the constants of a hostMode.
 type modeSettings struct {
-	sharedLog bool // other groups write to the log, and need its room
-	// onDemand: a stable replica (see [core.Summary]) leaves it to readers to build its view (see
-	// view_demand.go), and gets no turn for news that changes only that view (see [member.Awaits]).
+	// sharedLog is set if several groups write to the log, and compete for its space.
+	sharedLog bool
+	// onDemand is set if a stable replica (see [core.Summary]) builds its view only when a reader asks for it (see
+	// view_demand.go), and is not woken for progress that changes only that view (see [member.Awaits]).
 	onDemand bool
-	// shrinkAfter is for how long a replica that does not sleep keeps its buffers when it applies
-	// nothing.
+	// shrinkAfter is how long a replica keeps its buffers while it applies nothing, unless it quiesces earlier.
 	shrinkAfter time.Duration
-	// expectsJoiners: replicas are moved here all the time, so one without data is no cause to warn.
+	// expectsJoiners is set if replicas are routinely moved to this Host, so that an empty replica needs no warning.
 	expectsJoiners bool
-	emptying       string // tells an operator how to delete a replica's data
+	// emptying is the text that tells an operator how to delete a replica's data.
+	emptying string
 }
 
 func (r *Replica) onDemand() bool { return r.host.mode.settings().onDemand }
 
-// sole is the hostMode of a replica that has a Host to itself. The Host starts and ends with it.
+// sole is the hostMode of a standalone replica, whose private Host starts and stops with it.
 type sole struct{ *Host }
 
 var soleSettings = modeSettings{
@@ -79,7 +80,7 @@ func (sole) beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 
 func (s sole) attach(r *Replica, a *apply.Applier, report func()) *apply.Runner {
 	s.run(r.store, 1, 1, r.inbox.poke)
-	return apply.Start(a, report, r.End) // the state machine is guaranteed one goroutine
+	return apply.Start(a, report, r.End) // a standalone state machine always runs in the same goroutine
 }
 
 // shared is the hostMode of a Host of many groups.
@@ -97,7 +98,7 @@ func (shared) detach(*Replica)                        {}
 func (shared) done(r *Replica) <-chan struct{}        { return r.closed }
 func (s shared) stopHeartbeats()                      { s.liveness.stop() }
 
-// beginLog lets many groups share the sync.
+// beginLog defers the write to the replica's first turn, so that many groups share one sync.
 func (shared) beginLog(_ *Replica, s logmanager.Stored, w *logmanager.Write) (
 	logmanager.Stored, *logmanager.Write, error,
 ) {

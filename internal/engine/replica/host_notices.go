@@ -12,18 +12,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// notices are the deletions of groups and the drains of processes that a Host knows of. A board is
-// a set of such notices.
+// notices holds the deletion records of groups and the drain records of processes that a Host knows of. A notice.Board
+// is a set of such records.
 type notices struct {
 	saving sync.Mutex
-	stored atomic.Pointer[notice.Board] // nil in the Host of a sole replica
+	stored atomic.Pointer[notice.Board] // nil in the private Host of a standalone replica
 
-	// Host.mu guards these.
-	free    func(raft.GroupID) error // see notice.Keeper.OnDeletion
-	unfreed []raft.GroupID           // deleted before free was set
+	// Host.mu guards free and unfreed.
+	free    func(raft.GroupID) error // the application's callback, see notice.Keeper.OnDeletion
+	unfreed []raft.GroupID           // the groups that were deleted before free was set
 }
 
-// Board returns the notices that are stored.
+// Board returns the deletion and drain records that the Host has stored.
 func (h *Host) Board() notice.Board {
 	if b := h.notices.stored.Load(); b != nil {
 		return *b
@@ -38,12 +38,12 @@ func (h *Host) loadNotices() error {
 	return err
 }
 
-// record merges notices into the board, and returns when they are durable.
-func (h *Host) record(news notice.Board) error {
+// record merges deletion and drain records into the stored set, and returns when they are durable.
+func (h *Host) record(records notice.Board) error {
 	h.mu.Lock()
 	refusal := h.refusal
 	if refusal == nil {
-		h.claims.Add(1) // the directory stays locked meanwhile
+		h.claims.Add(1) // delays the shutdown, so that the data directory stays locked
 		defer h.claims.Done()
 	}
 	h.mu.Unlock()
@@ -53,7 +53,7 @@ func (h *Host) record(news notice.Board) error {
 	h.notices.saving.Lock()
 	defer h.notices.saving.Unlock()
 	before := h.Board()
-	after := before.Merge(news)
+	after := before.Merge(records)
 	if after.Without(before).Empty() {
 		return nil
 	}
@@ -69,22 +69,22 @@ func (h *Host) record(news notice.Board) error {
 	return nil
 }
 
-// post stores notices, and deletes the replicas of the groups that they delete. What takes long, or
-// fails, is left to the janitor: the stored notice already keeps the replica from serving.
-func (h *Host) post(ctx context.Context, news notice.Board) error {
-	if err := h.record(news); err != nil {
+// post stores deletion and drain records, and erases the replicas of the deleted groups. Slow or failed erasures are
+// left to the cleanup goroutine, because the stored record already keeps the replica from serving.
+func (h *Host) post(ctx context.Context, records notice.Board) error {
+	if err := h.record(records); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, noticePatience*h.opts.ElectionTimeout)
 	defer cancel()
-	for _, d := range news.Deletions {
+	for _, d := range records.Deletions {
 		_ = h.discard(ctx, d.Group)
 	}
 	return nil
 }
 
-// noticePatience is for how many election timeouts a Host waits for its own deletions, before it
-// answers whoever has brought the notice.
+// noticePatience is how many election timeouts a Host waits for its replicas to be erased before it answers the sender
+// of a deletion record.
 const noticePatience = 2
 
 var errRetired = errors.New("this process is retired, and takes no new groups; use another one, " +
@@ -93,7 +93,7 @@ var errRetired = errors.New("this process is retired, and takes no new groups; u
 // keeper is the part of a Host that only package admin uses.
 type keeper struct{ *Host }
 
-// Keeper returns what lets package admin store drains and deletions.
+// Keeper returns the interface through which package admin stores drain and deletion records.
 func (h *Host) Keeper() notice.Keeper { return keeper{h} }
 
 // Post implements notice.Keeper.
@@ -131,7 +131,8 @@ func (k keeper) Expect(g raft.GroupID, life uint64) {
 	}
 }
 
-// Succeeds implements notice.Keeper. A replica without a life does if it was made after the notice.
+// Succeeds implements notice.Keeper. A replica that has no life ID yet counts as a successor if it was created after
+// the deletion record was stored.
 func (k keeper) Succeeds(g raft.GroupID, deleted uint64) bool {
 	if life := k.Life(g); life != 0 {
 		return life != deleted && k.Board().Deleted(g, deleted)

@@ -8,13 +8,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// shedding is shared by the log's writer, which asks groups, and the shards, where they finish.
+// shedding adds a lock to shard.Shedding. The log writer requests compactions, and the shards report their completion.
 type shedding struct {
 	mu sync.Mutex
 	shard.Shedding
 }
 
-// shed asks a few of the groups whose entries keep the log from freeing space to drop them.
+// shed asks a few of the given groups to compact their logs, because their entries keep the shared log from freeing
+// space.
 func (h *Host) shed(groups []raft.GroupID) {
 	h.shedding.mu.Lock()
 	defer h.shedding.mu.Unlock()

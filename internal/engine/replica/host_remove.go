@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Remove does the work of node.Host.Remove, which documents it.
+// Remove implements node.Host.Remove.
 func (h *Host) Remove(ctx context.Context, id raft.GroupID) error {
 	if err := errors.Join(id.Validate(), ctx.Err()); err != nil {
 		return err
@@ -27,7 +27,7 @@ func (h *Host) Remove(ctx context.Context, id raft.GroupID) error {
 	})
 }
 
-// withClaim claims a group for a function, which goes on in the background if ctx ends.
+// withClaim calls f with exclusive access to a group. If ctx ends first, f continues in the background.
 func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) error) error {
 	g, err := h.claim(id)
 	if err != nil {
@@ -47,16 +47,16 @@ func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) er
 	}
 }
 
-// erase deletes a claimed group that has no running member. The tombstone comes first: a log whose
-// snapshots are gone would be a damaged member, while leftover snapshots are only garbage.
+// erase deletes the data of a claimed group that has no running member. It writes the tombstone before it deletes the
+// snapshots: a log without its snapshots would be a damaged member, whereas leftover snapshots are only garbage.
 func (h *Host) erase(id raft.GroupID) error {
 	h.mu.RLock()
 	g := *h.groups[id]
 	h.mu.RUnlock()
 	if g.stored {
 		var note []byte
-		if g.takenOut || h.loggedAsTakenOut(id) {
-			note = binary.LittleEndian.AppendUint64([]byte{noteTakenOut}, h.storedLife(id))
+		if g.removedFromGroup || h.loggedAsRemoved(id) {
+			note = binary.LittleEndian.AppendUint64([]byte{noteRemovedFromGroup}, h.storedLife(id))
 		}
 		if err := h.writeTombstone(id, note); err != nil {
 			return err
@@ -69,14 +69,14 @@ func (h *Host) erase(id raft.GroupID) error {
 	return h.dataDir().RemoveGroup(id)
 }
 
-// noteTakenOut is a flag in the first byte of a tombstone's note: the group has continued without
-// this member. The group's life may follow.
-const noteTakenOut = 1
+// noteRemovedFromGroup is a flag in the first byte of a tombstone's note. It means that the group has continued without
+// this member. The group's life ID may follow that byte.
+const noteRemovedFromGroup = 1
 
-// movedAway reports whether a tombstone is that of a group that lives on elsewhere, and returns its
-// life; 0: unknown.
+// movedAway reports whether a tombstone's note belongs to a group that still exists on other Hosts. It also returns the
+// group's life ID, or 0 if that is unknown.
 func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool) {
-	if len(note) == 0 || note[0]&noteTakenOut == 0 {
+	if len(note) == 0 || note[0]&noteRemovedFromGroup == 0 {
 		return 0, false
 	}
 	if len(note) > 8 {
@@ -86,12 +86,13 @@ func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool)
 	return life, !b.Deleted(id, life) && (life != 0 || !b.Names(id))
 }
 
-// GroupLife returns the life of the group that this member belongs to; 0: none yet.
+// GroupLife returns the life ID of this member's group, or 0 if it has none yet. The life ID distinguishes a group from
+// others that were bootstrapped under the same name.
 func (r *Replica) GroupLife() uint64 {
 	return cmp.Or(r.view.Load().Configuration.Life, r.expectedLife.Load())
 }
 
-// Life returns the life of a stored group, if its member or its log says it; else 0.
+// Life returns the life ID of a stored group, from its member or its log. It returns 0 if neither has the ID.
 func (h *Host) Life(id raft.GroupID) uint64 {
 	var g hosted
 	h.mu.RLock()
@@ -105,7 +106,7 @@ func (h *Host) Life(id raft.GroupID) uint64 {
 	if g.life != 0 {
 		return g.life
 	}
-	s, _ := h.store.Load(id) // what is left of a damaged log will do
+	s, _ := h.store.Load(id) // the readable part of a damaged log is enough
 	if len(s.Configurations) == 0 {
 		return 0
 	}
@@ -114,7 +115,7 @@ func (h *Host) Life(id raft.GroupID) uint64 {
 	return c.Life
 }
 
-// storedLife returns the life of a claimed group; 0: it has none, or it can't be read.
+// storedLife is like Life for a claimed group, but also searches the group's snapshots.
 func (h *Host) storedLife(id raft.GroupID) uint64 {
 	life := h.Life(id)
 	if _, started := h.Group(id); life != 0 || started {
@@ -129,8 +130,8 @@ func (h *Host) stores(id raft.GroupID) bool {
 	return h.groups[id] != nil && h.groups[id].stored
 }
 
-// loggedAsTakenOut reports whether the last configuration in a group's log lacks this member.
-func (h *Host) loggedAsTakenOut(id raft.GroupID) bool {
+// loggedAsRemoved reports whether the last configuration in a group's log lacks this member.
+func (h *Host) loggedAsRemoved(id raft.GroupID) bool {
 	s, err := h.store.Load(id)
 	if err != nil || len(s.Configurations) == 0 {
 		return false
@@ -141,8 +142,8 @@ func (h *Host) loggedAsTakenOut(id raft.GroupID) bool {
 	return err == nil && !member
 }
 
-// writeTombstone does not give up for lack of space: a tombstone that is in the store's buffer
-// takes effect with the next write, so no member may start on that log again.
+// writeTombstone marks a group as removed in the log. It retries while the disk is full, because a tombstone in the
+// store's buffer takes effect with the next write, so no member may start on that log again.
 func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 	for {
 		err := h.engine.AfterWrites(func() error { return h.store.Remove(id, note) })
@@ -159,7 +160,8 @@ func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 
 const tombstonePause = 250 * time.Millisecond
 
-// checkTombstone prepares the start of a group that may have been removed.
+// checkTombstone prepares to start a group that was removed from this Host earlier. It refuses to bootstrap a group
+// that still exists elsewhere.
 func (h *Host) checkTombstone(o *Options) error {
 	note, removed := h.store.Tombstone(o.Group)
 	if !removed {
@@ -170,10 +172,10 @@ func (h *Host) checkTombstone(o *Options) error {
 			"here. To join it, or a new group of that name, start without BootstrapIfEmpty. If no process "+
 			"has a group of that name any more, raftctl delete-group ends this refusal", raft.ErrRemoved)
 	}
-	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old one's snapshots
+	return h.dataDir().RemoveGroup(o.Group) // the new member must not find the old member's snapshots
 }
 
-// sweep deletes the files that a crash has left of removed groups.
+// sweep deletes the files of removed groups that a crash has left behind.
 func (h *Host) sweep() {
 	for _, id := range h.store.Removed() {
 		if err := h.dataDir().RemoveGroup(id); err != nil {

@@ -10,51 +10,56 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group's version never falls, and an operator upgrades processes, not groups. If the groups that
-// happen to lie on upgraded processes rose at once, none of those could go back, although half of
-// the cluster still runs the earlier program. So while one group of a Host waits for the upgrade of
-// another process, the Host keeps its other groups from passing that one.
+// A group's version never decreases, and an operator upgrades processes, not groups. Suppose that each group raised its
+// version as soon as all of its own processes were upgraded. Then none of those processes could be rolled back,
+// although half of the cluster still runs the earlier program. So while one group of a Host waits for the upgrade of
+// another process, the Host keeps its other groups from exceeding that group's version.
 //
-// Groups with different values of Options.Version have different state machines, and don't hold
-// each other back. Nor does a broken group, whose metadata may never say that a process was
-// upgraded: it is enough that another group says so.
+// Groups with different values of Options.Version have different state machines, and don't hold each other back. Nor
+// does a broken group, whose metadata may never show that a process was upgraded: it is enough that another group shows
+// it.
 
-// startPatience is for how many election timeouts a Host expects the next of its stored groups to
-// be started. Until then it can't know whether one of them waits.
+// startPatience is how many election timeouts a Host waits for the next of its stored groups to be started. Until a
+// group has started, the Host can't know whether that group waits for an upgrade.
 const startPatience = 10
 
-// upgrades is what a Host knows of an upgrade of its cluster.
+// upgrades tracks the progress of a rolling upgrade, as the groups of one Host see it.
 type upgrades struct {
-	limits atomic.Pointer[versionLimits] // nil: there are none
+	limits atomic.Pointer[versionLimits] // nil in the private Host of a standalone replica
 
-	mu        sync.Mutex
-	gaps      map[versionGap]int // in how many groups
-	upgraded  map[program]bool   // outlasts the groups that have said so, which rise and have no gap
+	mu sync.Mutex
+	// gaps counts the groups that report each gap.
+	gaps map[versionGap]int
+	// upgraded lists the processes that are known to be upgraded. An entry outlives the gaps that reported it, which
+	// disappear when their groups raise their versions.
+	upgraded  map[program]bool
 	unstarted map[raft.GroupID]bool
-	giveUp    *time.Timer // on those
+	// giveUp stops waiting for the groups in unstarted.
+	giveUp *time.Timer
 }
 
-// versionGap is what a group says about another process, while the group's version is below the one
-// that its member here runs.
+// versionGap records whether another process of a group has been upgraded. A group has gaps while its version is lower
+// than the version that its local member runs.
 type versionGap struct {
 	program
-	upgraded bool   // the process runs the program; otherwise the group waits for that
-	has      uint32 // the group's version, if it waits
+	upgraded bool   // the process runs the new version; otherwise the group waits for it
+	has      uint32 // the group's current version, if the group waits
 }
 
-// program is a version on another process.
+// program identifies another process, and the version that it must run for the upgrade to finish.
 type program struct {
 	peer raft.PeerID
 	runs uint32
 }
 
-// versionLimits is the part of upgrades that members read in their turns.
+// versionLimits is an immutable summary of upgrades, which members read in their turns.
 type versionLimits struct {
 	starting bool
-	lowest   map[uint32]uint32 // versionGap.has, by versionGap.runs
+	// lowest maps each value of Options.Version to the lowest version of any group that waits to be upgraded to it.
+	lowest map[uint32]uint32
 }
 
-// expectGroups records the groups that are stored.
+// expectGroups records the stored groups, which must start before the Host's groups may raise their versions.
 func (h *Host) expectGroups(stored []raft.GroupID) {
 	u := &h.upgrades
 	u.gaps, u.unstarted = map[versionGap]int{}, map[raft.GroupID]bool{}
@@ -70,7 +75,7 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 	})
 }
 
-// withheldVersions returns by how much this member keeps its group below Options.Version.
+// withheldVersions returns how far below Options.Version this member must keep its group's version.
 func (l *loop) withheldVersions() uint32 {
 	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() {
 		return o.Version
@@ -92,9 +97,9 @@ func (l *loop) withheldVersions() uint32 {
 	return 0
 }
 
-// gapsIn returns the gaps of this member's group. A member that was removed would wait for ever,
-// because it hears of no upgrade. So would one that finds no leader although its peer's process
-// runs: the peer has failed there.
+// gapsIn returns the version gaps of this member's group. A removed member reports none: it hears of no upgrade, so it
+// would wait forever. For the same reason, a member that has long been without a leader ignores a peer whose process is
+// running, because the peer must have failed there.
 func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	r := l.replica
 	o, conf := &r.opts, &s.Configuration
@@ -103,7 +108,8 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
 	for _, p := range conf.Members() {
-		// Otherwise only a leader introduces two Hosts. In a group with a life, all can decode that.
+		// Normally only a leader starts the heartbeats between two Hosts, and this group has none. If the group has a
+		// life ID, all of its members can decode Host heartbeats.
 		if broken && r.links != nil && p.ID != o.ID && conf.Life != 0 {
 			r.links.Greet(p)
 		}
@@ -118,7 +124,7 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	return gaps
 }
 
-// noteGaps tells the Host when the gaps have changed, and once after the start.
+// noteGaps reports the member's version gaps to the Host, the first time and whenever they change.
 func (l *loop) noteGaps(gaps []versionGap) {
 	h, was := l.replica.host, l.gaps
 	if h.upgrades.limits.Load() == nil || l.gapsNoted && slices.Equal(was, gaps) {
@@ -138,14 +144,14 @@ func (l *loop) noteGaps(gaps []versionGap) {
 		}
 		for _, gap := range gaps {
 			if u.gaps[gap]++; !gap.upgraded && !slices.Contains(was, gap) {
-				delete(u.upgraded, gap.program) // it may have been rolled back
+				delete(u.upgraded, gap.program) // the process may have been rolled back
 			}
 		}
 	})
 }
 
-// forgetGaps is for a member that has ended. If its whole Host ends, the others must not rise in
-// their last moments.
+// forgetGaps removes the version gaps of a stopped member. It keeps them if the whole Host is stopping, so that the
+// other groups don't raise their versions just before they stop.
 func (l *loop) forgetGaps() {
 	h := l.replica.host
 	h.mu.RLock()
@@ -156,7 +162,8 @@ func (l *loop) forgetGaps() {
 	}
 }
 
-// changeUpgrades makes a change, and gives a turn to the members whose groups may rise now.
+// changeUpgrades calls change under the lock, recomputes the version limits, and wakes the members whose groups may now
+// raise their versions.
 func (h *Host) changeUpgrades(change func()) {
 	u := &h.upgrades
 	u.mu.Lock()

@@ -11,51 +11,51 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// inbox is how all other goroutines reach the member. They append under a lock that is never held
-// for long, and a turn takes everything at once.
+// inbox queues the input from other goroutines to the member. They append under a lock that is never held for long, and
+// each turn takes everything at once.
 type inbox struct {
-	budget   *engine.Budget // for the messages of all members
-	restored atomic.Int64   // see countedSnapshot
+	budget   *engine.Budget // limits the queued messages of all members of the Host
+	restored atomic.Int64   // the bytes that the state machine has read from installed snapshots
 
 	mu     sync.Mutex
-	slot   *engine.Slot // nil: the member gets no turns yet
-	closed error        // why nothing is accepted any longer
-	work   *work        // nil: there is none
+	slot   *engine.Slot // nil until the member is running
+	closed error        // the error for new input, once the member has stopped
+	work   *work        // nil while the inbox is empty
 }
 
-// work is what a turn takes from the inbox.
+// work is the batch of input that one turn takes from the inbox.
 type work struct {
 	member.Inputs[*waiter]
-	bulkBytes int             // see bulkBytes, of all messages
-	tuner     *tuneCall       // of Inputs.Tune
-	viewers   []chan struct{} // see Replica.viewAfterTurn
+	bulkBytes int             // the sum of bulkBytes over Messages
+	tuner     *tuneCall       // the caller that waits for Inputs.Tune
+	viewers   []chan struct{} // the callers of Replica.viewAfterTurn
 }
 
-// spareWork has emptied work, so that only members with inputs hold buffers.
+// spareWork pools empty work objects, so that only members with input hold buffers.
 var spareWork = sync.Pool{New: func() any { return new(work) }}
 
-// messageBytes is about what a message takes in memory, without its bulkBytes.
+// messageBytes estimates the memory that a message takes, excluding its entries or commands.
 const messageBytes = 256
 
-// charged returns what the messages count in the budget.
+// charged returns the number of bytes that the queued messages are charged in the inbox budget.
 func (w *work) charged() int64 { return int64(w.bulkBytes + messageBytes*len(w.Messages)) }
 
 const (
 	maxInboxMessages = 8192
 	maxInboxStreams  = 1024
-	// maxInboxBulkBytes bounds the sum of bulkBytes. A single larger message is accepted if there is
-	// no other.
+	// maxInboxBulkBytes limits the size of the entries and commands in queued messages. A larger message is accepted if
+	// no other message with entries or commands is queued.
 	maxInboxBulkBytes = 64 << 20
 )
 
-// open lets the inbox wake the member, and does so.
+// open connects the inbox to the engine, and schedules the member's first turn.
 func (in *inbox) open(slot *engine.Slot) {
 	in.mu.Lock()
 	in.slot = slot
 	in.unlockAndWake()
 }
 
-// accept lets add change the work, or returns why nothing is accepted any longer.
+// accept calls add under the lock to queue input, and wakes the member. It returns an error if the inbox is closed.
 func (in *inbox) accept(add func(*work)) error {
 	in.mu.Lock()
 	if err := in.closed; err != nil {
@@ -70,7 +70,7 @@ func (in *inbox) accept(add func(*work)) error {
 	return nil
 }
 
-// serve is [engine.Slot.Serve], for a member that may get no turns yet.
+// serve calls input through [engine.Slot.Serve], or directly if the member is not running yet.
 func (in *inbox) serve(input func()) {
 	in.mu.Lock()
 	slot := in.slot
@@ -82,7 +82,7 @@ func (in *inbox) serve(input func()) {
 	slot.Serve(input)
 }
 
-// note is accept for news that means nothing to a member that has ended.
+// note is like accept, for input that can be dropped silently if the member has stopped.
 func (in *inbox) note(add func(*work)) { _ = in.accept(add) }
 
 func (in *inbox) propose(c *waiter) error {
@@ -102,8 +102,8 @@ func (in *inbox) tune(t *tuneCall) error {
 	return in.accept(func(w *work) { w.Tune, w.tuner = &tuning, t })
 }
 
-// receive accepts as many messages as there is room for, and returns how many it dropped. Raft
-// tolerates lost messages.
+// receive queues the messages that fit within the limits, and returns how many it dropped. Raft tolerates lost
+// messages.
 func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	dropped = len(msgs)
 	in.note(func(w *work) {
@@ -121,8 +121,8 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 	return dropped
 }
 
-// addStreamEvent records an event after the messages that came before it. If there is no room for
-// it, the core goes by its timeouts.
+// addStreamEvent queues a stream event, in order with the messages. If the queue is full, the event is dropped, and the
+// core falls back on its timeouts.
 func (in *inbox) addStreamEvent(input member.StreamInput, peer raft.PeerID) {
 	in.note(func(w *work) {
 		if len(w.Streams) < maxInboxStreams {
@@ -169,7 +169,7 @@ func (in *inbox) InstallEnded(meta raft.SnapshotMeta, reader snapshot.Reader) (t
 	return in.accept(func(w *work) { w.Installed = append(w.Installed, end) }) == nil
 }
 
-// poke gets the member a turn, because something outside the inbox has changed that it reads.
+// poke schedules a turn of the member without queuing input. Call it after changing state that a turn reads.
 func (in *inbox) poke() {
 	in.mu.Lock()
 	in.unlockAndWake()
@@ -183,7 +183,7 @@ func (in *inbox) unlockAndWake() {
 	}
 }
 
-// take returns all the work. The caller gives it to spareWork once it is empty.
+// take removes and returns all queued input. The caller returns the object to spareWork once it is empty.
 func (in *inbox) take() *work {
 	in.mu.Lock()
 	w := in.work

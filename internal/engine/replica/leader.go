@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// knownLeader is the leader that this member knows, with the callers that wait for another one. A
-// zero peer means that no leader is known.
+// knownLeader holds the leader that this member knows, and lets callers wait for a change. A zero peer means that no
+// leader is known.
 type knownLeader struct {
 	peer atomic.Pointer[raft.Peer] // never nil
 
@@ -34,7 +34,7 @@ func (l *knownLeader) set(p raft.Peer) {
 	l.wakeLocked()
 }
 
-// wake makes all callers look again at what they wait for.
+// wake makes all waiting callers recheck their condition.
 func (l *knownLeader) wake() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,15 +49,14 @@ func (l *knownLeader) wakeLocked() {
 
 func (l *knownLeader) load() raft.Peer { return *l.peer.Load() }
 
-// watch returns the leader, and a channel that is closed when another one is known, or none, and by
-// wake.
+// watch returns the leader, and a channel that is closed when the leader changes or wake is called.
 func (l *knownLeader) watch() (raft.Peer, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.load(), l.changed
 }
 
-// WaitLeader does the work of node.Node.WaitLeader, which documents it.
+// WaitLeader implements node.Node.WaitLeader.
 func (r *Replica) WaitLeader(ctx context.Context) (raft.Peer, error) {
 	p, err := r.awaitLeader(ctx, false)
 	if err != nil {
@@ -66,8 +65,8 @@ func (r *Replica) WaitLeader(ctx context.Context) (raft.Peer, error) {
 	return p, nil
 }
 
-// awaitRetry waits until a call that has failed for lack of a leader can be tried again. If this
-// member was removed that is at once, and the next attempt fails with [raft.ErrRemoved].
+// awaitRetry waits until a call that failed for lack of a leader can be retried. If this member was removed, it returns
+// immediately, and the next attempt fails with [raft.ErrRemoved].
 func (r *Replica) awaitRetry(ctx context.Context) error {
 	_, err := r.awaitLeader(ctx, true)
 	return err
@@ -111,8 +110,8 @@ func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Du
 	return nil
 }
 
-// awaitNoLeader returns a zero peer once no leader has been known for the time quiet. If a leader
-// is still known, or again, after the time patience, it returns that leader.
+// awaitNoLeader returns a zero peer once no leader has been known for the duration quiet. If a leader is known after
+// patience has passed, it returns that leader instead.
 func (r *Replica) awaitNoLeader(ctx context.Context, patience, quiet time.Duration) (raft.Peer,
 	error) {
 	end := time.Now().Add(patience)

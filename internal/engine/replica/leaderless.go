@@ -12,26 +12,25 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// leaderless is a time in which a member knows no leader. All voters then ask each other for votes,
-// so a voter that is not heard is down or can't be reached. Only two voters with NeverLeader have
-// nothing to say to each other.
+// leaderless tracks a period in which a member knows no leader. All voters then ask each other for votes, so a silent
+// voter is down or unreachable. The exception is two voters with NeverLeader, which send each other nothing.
 //
-// A copy is published, and not changed afterwards.
+// A View holds an immutable copy.
 type leaderless struct {
 	since  time.Duration
-	heard  map[raft.PeerID]time.Duration // when each member was last heard, if it was
-	logged int                           // how many lines
+	heard  map[raft.PeerID]time.Duration // when the last message from each member arrived
+	logged int                           // the number of warnings that were due so far
 }
 
-// leaderlessLines are the ages at which a time without a leader is logged. After the last one a
-// line follows each time that it has passed again.
+// leaderlessLines are the durations without a leader after which a warning is logged. The last one is also the interval
+// for all further warnings.
 var leaderlessLines = [...]time.Duration{10 * time.Second, time.Minute, 10 * time.Minute}
 
 func newLeaderless(now time.Duration) *leaderless {
 	return &leaderless{since: now, heard: map[raft.PeerID]time.Duration{}}
 }
 
-// next returns when the next line is due.
+// next returns when the next warning is due.
 func (l *leaderless) next() time.Duration {
 	last := len(leaderlessLines) - 1
 	if l.logged <= last {
@@ -40,7 +39,7 @@ func (l *leaderless) next() time.Duration {
 	return l.since + time.Duration(l.logged-last+1)*leaderlessLines[last]
 }
 
-// followLeader begins or ends a time without a leader.
+// followLeader starts or ends the tracking of a period without a leader.
 func (l *loop) followLeader(now time.Duration, leader raft.PeerID) {
 	switch {
 	case leader == "" && l.leaderless == nil:
@@ -68,7 +67,7 @@ func (l *loop) noteHeard(now time.Duration) {
 	}
 }
 
-// reportLeaderless logs why there is no leader, if it has been long.
+// reportLeaderless logs why there is no leader, if a warning is due.
 func (l *loop) reportLeaderless(now time.Duration) {
 	if l.leaderless == nil || now < l.leaderless.next() {
 		return
@@ -76,7 +75,7 @@ func (l *loop) reportLeaderless(now time.Duration) {
 	l.leaderless.logged++
 	s := l.replica.view.Load()
 	if s.Removed || len(s.Configuration.Voters) == 0 {
-		return // it waits to be added
+		return // this member is not in the group, and waits to be added
 	}
 	l.replica.log.Warn("raft: " + l.replica.whyNoLeader(s))
 }
@@ -89,7 +88,7 @@ func (l *loop) leaderlessDeadline() time.Duration {
 	return l.leaderless.next()
 }
 
-// explain adds to an error why there is no leader, unless there is one, or there soon will be.
+// explain appends the reason why there is no leader to err, if the member has been without a leader for long.
 func (r *Replica) explain(err error) error {
 	s := r.view.Load()
 	if !r.longLeaderless(s) {

@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WhileLeading does the work of node.Node.WhileLeading, which documents it.
+// WhileLeading implements node.Node.WhileLeading.
 func (r *Replica) WhileLeading(
 	ctx context.Context, f func(context.Context, raft.Term) error,
 ) error {
@@ -23,12 +23,12 @@ func (r *Replica) WhileLeading(
 		if err != nil {
 			return r.Wrap("lead", raft.NotAppended, err)
 		}
-		// A read notices a suspension before the loop does, and waits out the trial of a backup.
+		// The read detects a suspension of the machine before the loop does, and waits for a trial restore to finish.
 		if _, err := r.Read(ctx, ReadOptions{Mode: Lease}); err != nil {
 			return r.Wrap("lead", raft.NotAppended, errors.Unwrap(err))
 		}
 		w := r.tenure.begin(ctx, term)
-		if w == nil { // lost in the meantime
+		if w == nil { // leadership was lost in the meantime
 			continue
 		}
 		defer r.tenure.finish(w, &r.inbox)
@@ -36,10 +36,10 @@ func (r *Replica) WhileLeading(
 	}
 }
 
-// awaitTenure waits for a [member.Tenure], and returns its term.
+// awaitTenure waits for a period of exclusive leadership ([member.Tenure]), and returns its term.
 func (r *Replica) awaitTenure(ctx context.Context) (raft.Term, error) {
 	for {
-		_, woken := r.leader.watch() // also by a removal
+		_, woken := r.leader.watch() // woken also fires when this member is removed
 		if err := r.CheckMember(); err != nil {
 			return 0, err
 		}
@@ -58,19 +58,20 @@ func (r *Replica) awaitTenure(ctx context.Context) (raft.Term, error) {
 	}
 }
 
-// errTenureEnded is the cause of a context that ends because of the lease.
+// errTenureEnded is the cause with which the context of WhileLeading is canceled when the lease ends.
 var errTenureEnded = fmt.Errorf("%w: another member may lead soon", raft.ErrLeadershipLost)
 
-// tenure is the present [member.Tenure], and the work that is done in it.
+// tenure tracks the current period of exclusive leadership ([member.Tenure]), and the WhileLeading functions that run
+// in it.
 type tenure struct {
-	wanted  atomic.Int32 // calls of WhileLeading
-	working atomic.Int32 // of which f is running
+	wanted  atomic.Int32 // the number of active calls of WhileLeading
+	working atomic.Int32 // the number of those calls whose function is running
 
 	mu      sync.Mutex
-	term    raft.Term     // 0: no tenure
+	term    raft.Term     // 0 outside a period of exclusive leadership
 	end     time.Duration // when the lease runs out
-	expiry  *time.Timer   // calls expire then; nil until there is a tenure
-	changed chan struct{} // closed when term changes; nil until somebody watches
+	expiry  *time.Timer   // calls expire at end; created on first use
+	changed chan struct{} // closed when term changes; created by watch
 	works   []*task
 }
 
@@ -80,10 +81,10 @@ type task struct {
 	cancel context.CancelCauseFunc
 }
 
-// want counts a call of WhileLeading, or its end.
+// want adds delta to the number of active calls of WhileLeading.
 func (t *tenure) want(delta int32, in *inbox) {
 	t.wanted.Add(delta)
-	in.poke() // the loop looks at the number
+	in.poke() // the next turn reads the new count
 }
 
 func (t *tenure) watch() (raft.Term, <-chan struct{}) {
@@ -95,7 +96,7 @@ func (t *tenure) watch() (raft.Term, <-chan struct{}) {
 	return t.term, t.changed
 }
 
-// begin returns the work of a call in that term; nil: the term's tenure has ended.
+// begin registers a WhileLeading function for term. It returns nil if exclusive leadership in that term has ended.
 func (t *tenure) begin(ctx context.Context, term raft.Term) *task {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -118,8 +119,8 @@ func (t *tenure) finish(w *task, in *inbox) {
 	in.poke()
 }
 
-// set begins a tenure that lasts until end unless it is renewed, or ends it: then the contexts have
-// ended when it returns. Only the loop calls it.
+// set begins or extends exclusive leadership in term until end, or ends it if term is 0. When it returns, the contexts
+// of any previous term are canceled. Only the loop calls it.
 func (t *tenure) set(r *Replica, term raft.Term, end time.Duration, cause error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,17 +140,17 @@ func (t *tenure) set(r *Replica, term raft.Term, end time.Duration, cause error)
 	}
 }
 
-// expire ends the tenure when the lease has run out. The loop may be late, for instance because the
-// logger blocks it, and then another member is about to lead.
+// expire ends exclusive leadership when the lease has run out. It runs from a timer because the loop may be delayed,
+// for instance by a blocking logger, while another member is about to become leader.
 func (t *tenure) expire(r *Replica) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.now() >= t.end { // else it was renewed at this moment
+	if r.now() >= t.end { // otherwise the lease was just renewed
 		t.change(0, errTenureEnded)
 	}
 }
 
-// change must be called with the lock held.
+// change sets the term, and cancels the functions of the previous term. It must be called with the lock held.
 func (t *tenure) change(term raft.Term, cause error) {
 	if t.term == term {
 		return

@@ -17,12 +17,11 @@ import (
 type livenessLoop struct {
 	host           *Host
 	table          *liveness.Table
-	changed        chan struct{} // the table's deadline may have changed
+	changed        chan struct{} // signals that the table's deadline may have changed
 	stopping, done chan struct{}
 }
 
-// newLivenessLoop registers the handler of Host heartbeats and stream events. It sends nothing
-// before run.
+// newLivenessLoop registers the handler for Host heartbeats and stream events. Nothing is sent until run is called.
 func (h *Host) newLivenessLoop() (*livenessLoop, error) {
 	o := &h.opts
 	b := &livenessLoop{
@@ -118,14 +117,14 @@ func (b *livenessLoop) StreamReset(from raft.PeerID) {
 // Delivering implements transport.ProgressWatcher.
 func (b *livenessLoop) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
 
-// closeLinks lets the peers notice that this member has ended.
+// closeLinks removes the member from the liveness table, so that its peers notice that it has stopped.
 func (r *Replica) closeLinks() {
 	if r.links != nil {
 		r.links.Close()
 	}
 }
 
-// stalledFor returns for how long work has waited in the member's Host, if that is too long.
+// stalledFor returns the age of the oldest unfinished work in the member's Host, or 0 if the Host is not stalled.
 func (r *Replica) stalledFor() time.Duration {
 	if r.links == nil || !r.links.Self().Stalled {
 		return 0

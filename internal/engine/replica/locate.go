@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Locate does the work of node.Node.Locate, which documents it.
+// Locate implements node.Node.Locate.
 func (r *Replica) Locate(hints []raft.Peer) (moved []raft.Peer) {
 	hints = slices.Clone(hints[:min(len(hints), raft.MaxMembers)])
 	r.inbox.note(func(w *work) { w.Hints = &hints })

@@ -13,43 +13,54 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loop is a member as the engine runs it, with everything that only its turns may touch. A turn
-// shares its goroutine with other groups, so it never waits for a disk, the network or user code.
+// loop is a member's event loop, with the state that only the loop may access. The engine runs it one iteration, or
+// turn, at a time. A turn shares its goroutine with other groups, so it never waits for a disk, the network or user
+// code.
 //
-// What other goroutines may use as well is in Replica.
+// State that other goroutines also use is in Replica.
 type loop struct {
 	replica *Replica
 	slot    *engine.Slot
 	member  *member.Member[*waiter]
-	work    *work         // taken from the inbox, and not yet given to the member; nil between turns
-	turnAt  time.Duration // the time of the last turn
+	// work is the input that the current turn took from the inbox. It is nil between turns.
+	work *work
+	// turnAt is when the last turn began.
+	turnAt time.Duration
 
-	initial       *logmanager.Write // see beginLog; nil: it is durable
-	leaderless    *leaderless       // nil: there is a leader
-	permitRequest *permitRequest    // for a comparison; nil: none
-	memory        memory
-	beganEmpty    bool // the member was started without data
-	diskFull      bool // as last logged
+	// initial is the deferred first write of a new log, or nil once that write is durable. See beginLog.
+	initial *logmanager.Write
+	// leaderless tracks the current period without a leader. It is nil while a leader is known.
+	leaderless *leaderless
+	// permitRequest is the pending or granted permit to start a state comparison, if any.
+	permitRequest  *permitRequest
+	memory         memory
+	beganEmpty     bool // the member was started without data
+	loggedDiskFull bool
 
-	stale        bool          // the status may have changed since it was published
-	notable      bool          // it has changed in more than its indexes, so it is published first
-	clockCheckAt time.Duration // see checkClocks
-	summary      core.Summary  // of the view that was published last
-	published    time.Duration // when that view was published
-	booked       time.Duration // when the next one is published, if that is after published
+	// stale is set if the status may have changed since it was published.
+	stale bool
+	// statusUrgent is set if more than indexes have changed. The update then bypasses the Host-wide rate limit.
+	statusUrgent bool
+	// clockCheckAt is when checkClocks next looks for wrong clocks.
+	clockCheckAt time.Duration
+	// summary describes the last published view, and publishedAt is when it was published.
+	summary     core.Summary
+	publishedAt time.Duration
+	// nextPublishAt is when the next status is due. It is ignored unless it is later than publishedAt.
+	nextPublishAt time.Duration
 
-	// A turn of a stable member uses none of these.
-	connected  []raft.Peer  // what the transport was last asked to stay connected to
-	gaps       []versionGap // as the Host knows them
-	gapsNoted  bool
-	logged     logged
-	hindrances []hindrance
+	// The remaining fields are not accessed in the turns of a stable member.
+	connected       []raft.Peer  // the peers that the transport was last asked to stay connected to
+	gaps            []versionGap // the version gaps that were last reported to the Host
+	gapsNoted       bool
+	logged          logged
+	catchUpBlockers []catchUpBlocker
 }
 
-// publishInterval is how old a published status may be while the member is busy.
+// publishInterval is the minimum time between two routine status updates of a busy member.
 const publishInterval = 10 * time.Millisecond
 
-// now is the time that the core uses: monotonic, since the start of the Host.
+// now returns the time that the core uses: a monotonic duration since the start of the Host.
 func (r *Replica) now() time.Duration { return time.Since(r.epoch) }
 
 // Turn implements engine.Member.
@@ -59,11 +70,12 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return shard.Never, nil
 	}
 	defer r.lock.endTurn()
-	l.member.Awaits.All() // before any news is read
+	l.member.Awaits.All() // must precede reading any input
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
-	written := l.slot.Written() // first: the log may have refused an earlier write, and ended r
+	// Read this before checking for a failure: the log may have rejected an earlier write, and failed the member.
+	written := l.slot.Written()
 	if err := r.ended(); err != nil {
 		return 0, err
 	}
@@ -82,13 +94,13 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.manageMemory(now))
 	spareWork.Put(l.work)
 	l.work = nil
-	if r.onDemand() { // a member that is alone stays in the caches
+	if r.onDemand() { // a standalone member stays in the CPU caches without prefetching
 		l.noteFootprint()
 	}
 	return next, nil
 }
 
-// noteFootprint lists the memory that the next turn will use.
+// noteFootprint lists the memory to prefetch before the next turn.
 func (l *loop) noteFootprint() {
 	r, list := l.replica, l.slot.Footprint()
 	prefetch.Add(list, r)
@@ -105,13 +117,13 @@ func (l *loop) Fetched(f core.Fetch, entries []raft.Entry, err error) {
 // AwaitsWritten implements engine.Member.
 func (l *loop) AwaitsWritten() bool { return !l.replica.onDemand() || l.member.Awaits.Written() }
 
-// awaitsApplied reports whether progress of the applier is worth a turn.
+// awaitsApplied reports whether the member must be woken when the applier makes progress.
 func (l *loop) awaitsApplied() bool { return !l.replica.onDemand() || l.member.Awaits.Applied() }
 
 // Fail implements engine.Member.
 func (l *loop) Fail(err error) { l.replica.End(err) }
 
-// turn gives the member what was taken from the inbox, and starts what it wants done.
+// turn feeds the input from the inbox to the member, and dispatches its output.
 func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	l.noteHeard(now)
 	saved := l.work.Saved.Last.Index > 0
@@ -120,10 +132,10 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	}
 	l.finishTune()
 	if l.member.Tick(now) || saved || l.replica.links != nil {
-		l.stale = true // a stall, a snapshot or a link shows in the status, even without output
+		l.stale = true // a stall, a snapshot or a link can change the status without any output
 	}
-	l.notable = l.notable || saved
-	l.replica.verifier.compared.Store(uint64(l.member.Compared())) // before the applier gets entries
+	l.statusUrgent = l.statusUrgent || saved
+	l.replica.verifier.compared.Store(uint64(l.member.Compared())) // before the applier gets new entries
 	for l.member.Dispatch(now, out) {
 		l.stale = true
 	}
@@ -132,7 +144,7 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	return nil
 }
 
-// levels reads the inputs that other goroutines keep outside the inbox.
+// levels reads the member's inputs that other goroutines store outside the inbox.
 func (l *loop) levels() member.Levels {
 	r := l.replica
 	verifying := r.verifier.load()
@@ -145,7 +157,7 @@ func (l *loop) levels() member.Levels {
 	}
 }
 
-// hooks returns what keeps the log, the metrics and the status in step with the member.
+// hooks returns the callbacks that update the logger, the metrics and the status as the member changes.
 func (l *loop) hooks() member.Hooks {
 	return member.Hooks{
 		Situation: l.changeRole, AdminStarted: l.adminStarted, AdminDecided: l.adminDecided,
@@ -161,13 +173,13 @@ func (l *loop) hooks() member.Hooks {
 	}
 }
 
-// reportDiskFull logs when the disk fills up, and when it has room again.
+// reportDiskFull logs when the disk fills up, and when it has free space again.
 func (l *loop) reportDiskFull() {
 	full := l.member.DiskFull()
-	if full == l.diskFull {
+	if full == l.loggedDiskFull {
 		return
 	}
-	l.diskFull, l.stale, l.notable = full, true, true
+	l.loggedDiskFull, l.stale, l.statusUrgent = full, true, true
 	if !full {
 		l.replica.log.Info("raft: the disk has room again; this member accepts commands")
 		return
@@ -180,8 +192,7 @@ func (l *loop) reportDiskFull() {
 		"commands until there is space")
 }
 
-// changeRole follows the core to another role, term or leader. Cause is why leadership ended, if it
-// did.
+// changeRole logs and publishes a change of role, term or leader. cause is why leadership ended, if it did.
 func (l *loop) changeRole(now time.Duration, s core.Situation, cause error) {
 	l.replica.metrics.noteSituation(&s)
 	log := l.replica.log

@@ -9,43 +9,45 @@ import (
 )
 
 const (
-	// hostCacheBytes bounds the committed entries that all members of a Host keep in memory, for
-	// followers and state machines that lag. The rest is read from the disk again.
+	// hostCacheBytes limits the committed entries that all members of a Host cache for lagging followers and state
+	// machines. Entries beyond that are read from disk again.
 	hostCacheBytes = 128 << 20
-	// minApplyBytes is what a state machine is given at a time when that is used up.
+	// minApplyBytes is the size of an apply batch while the Host's cache budget is exhausted.
 	minApplyBytes = 64 << 10
-	// cacheUnit is what the budget is charged in, so that most turns need not touch it.
+	// cacheUnit is the granularity at which the cache budget is charged, so that most turns need not update it.
 	cacheUnit = 4 << 10
 )
 
 // sharedMemory is the memory that the members of a Host have in common.
 type sharedMemory struct {
-	cache     *engine.Budget // nil: the replica is alone
-	waiters   sync.Pool      // of *waiter
-	readCalls sync.Pool      // of *readCall
+	cache     *engine.Budget // nil for a standalone replica
+	waiters   sync.Pool      // holds *waiter
+	readCalls sync.Pool      // holds *readCall
 }
 
-// memory is what a loop knows of the memory that its member holds.
+// memory tracks a member's share of the cache budget, and when to free its buffers.
 type memory struct {
-	charged  int64         // to sharedMemory.cache
-	applied  bool          // the applier has had work since it was shrunk
-	shrinkAt time.Duration // 0: there was no turn since the member was shrunk
+	charged  int64         // the bytes that are charged to sharedMemory.cache
+	applied  bool          // the applier has had work since its buffers were last freed
+	shrinkAt time.Duration // when to free the buffers, or 0 if that is not scheduled
 }
 
-// noteApplied postpones the shrinking.
+// noteApplied records that the applier has work, which postpones freeing the buffers.
 func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
 
-// manageMemory ends a turn. It returns when the member needs another one, to free its buffers.
+// manageMemory runs at the end of a turn, and frees the buffers of an idle member. It returns when the member needs
+// another turn to do that.
 func (l *loop) manageMemory(now time.Duration) time.Duration {
 	m, mode := &l.memory, l.replica.host.mode
 	defer mode.trimCache(l)
-	if m.shrinkAt == 0 { // even an idle turn leaves lists behind, see core.Core.Take
+	if m.shrinkAt == 0 { // even an idle turn allocates buffers, see core.Core.Take
 		m.shrinkAt = now + mode.settings().shrinkAfter
 	}
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
 	}
-	if l.stale { // shrink in the turn that publishes, or each would keep calling for the other
+	// Wait for the turn that publishes the status. Otherwise shrinking and publishing would keep scheduling each other.
+	if l.stale {
 		return shard.Never
 	}
 	l.member.Shrink()
@@ -56,8 +58,8 @@ func (l *loop) manageMemory(now time.Duration) time.Duration {
 	return shard.Never
 }
 
-// affordCache charges the Host's budget for the entries that the member keeps, and reports whether
-// it could. An entry that was received keeps its whole frame alive, with those of other groups.
+// affordCache charges the Host's budget for the member's cached entries, and reports whether they fit. A received entry
+// keeps its whole network frame in memory, including the entries of other groups.
 func (l *loop) affordCache(bytes int) bool {
 	budget, m := l.replica.host.memory.cache, &l.memory
 	size := int64(bytes) / cacheUnit * cacheUnit
@@ -71,5 +73,5 @@ func (l *loop) affordCache(bytes int) bool {
 	return true
 }
 
-// releaseCache returns the share of a member that has ended.
+// releaseCache returns a stopped member's share of the cache budget.
 func (l *loop) releaseCache() { l.replica.host.memory.cache.Release(l.memory.charged) }

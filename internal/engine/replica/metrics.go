@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Metrics is what node.Metrics documents.
+// Metrics is the internal form of node.Metrics, which documents it.
 type Metrics struct {
 	Sync, Commit, Apply, Read, Snapshot Histogram
 
@@ -21,20 +21,20 @@ type Metrics struct {
 	SinceSnapshot, LogRoom                 int64
 }
 
-// Histogram says how long things took.
+// Histogram is a distribution of durations.
 type Histogram struct {
 	Count   uint64
 	Sum     time.Duration
 	Buckets [len(bucketBounds)]Bucket
 }
 
-// Bucket counts everything that took at most Max.
+// Bucket counts all durations of at most Max. The buckets of a Histogram are cumulative.
 type Bucket struct {
 	Max   time.Duration
 	Count uint64
 }
 
-// Metrics does the work of node.Node.Metrics, which documents it.
+// Metrics implements node.Node.Metrics.
 func (r *Replica) Metrics() Metrics {
 	out := r.metrics.load(r.host)
 	out.SinceSnapshot = r.snapshotter.Uncovered()
@@ -59,7 +59,7 @@ func (m *metrics) load(h *Host) Metrics {
 	return out
 }
 
-// metrics is what [Replica.Metrics] reads. Each field is written by one goroutine, except failed.
+// metrics holds the counters that [Replica.Metrics] reads. Each field except failed is written by only one goroutine.
 type metrics struct {
 	commit, apply, read, snapshot histogram
 
@@ -70,8 +70,8 @@ type metrics struct {
 	failed        [len(failureCauses)]atomic.Uint64
 }
 
-// bucketBounds are the limits of the buckets. They reach from the sync of a fast disk to the
-// snapshot of a large state.
+// bucketBounds are the upper bounds of the histogram buckets. They range from the sync of a fast disk to the snapshot
+// of a large state.
 var bucketBounds = [...]time.Duration{
 	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -84,10 +84,10 @@ var bucketBounds = [...]time.Duration{
 // histogram counts durations without a lock.
 type histogram struct {
 	sum    atomic.Int64                         // nanoseconds
-	counts [len(bucketBounds) + 1]atomic.Uint64 // not cumulative; the last one is for longer times
+	counts [len(bucketBounds) + 1]atomic.Uint64 // not cumulative; the last is the overflow bucket
 }
 
-// add counts things that took the same time.
+// add records the duration took the given number of times.
 func (h *histogram) add(took time.Duration, times int) {
 	i := 0
 	for i < len(bucketBounds) && took > bucketBounds[i] {
@@ -108,8 +108,8 @@ func (h *histogram) load() Histogram {
 	return out
 }
 
-// noteCommitted counts the commands of callers whose entries are committed. Commands that were
-// taken up together are mostly committed together, and counted at once.
+// noteCommitted records the commit latency of the local commands in w. Commands that were proposed in the same turn
+// have the same latency, so consecutive ones are recorded together.
 func (m *metrics) noteCommitted(now time.Duration, w *apply.Work) {
 	since, times := time.Duration(0), 0
 	note := func(one apply.Waiter) {
@@ -135,7 +135,7 @@ func (m *metrics) noteCommitted(now time.Duration, w *apply.Work) {
 	}
 }
 
-// noteSituation counts elections and leaders.
+// noteSituation counts elections and leader changes.
 func (m *metrics) noteSituation(s *core.Situation) {
 	if s.Role == core.Candidate {
 		m.elections.Add(1)
@@ -146,13 +146,13 @@ func (m *metrics) noteSituation(s *core.Situation) {
 	}
 }
 
-// failureCauses are the keys of node.Metrics.FailedCommands. An error belongs to the first that it
-// wraps one of, so a timeout while there was no leader counts as the latter.
+// failureCauses are the keys of node.Metrics.FailedCommands. An error is counted under the first cause that matches, so
+// a timeout while there was no leader counts as "no-leader".
 var failureCauses = [...]struct {
 	name string
 	errs []error
 }{
-	{"busy", []error{raft.ErrBusy}}, // first: an overloaded member refuses more than it applies
+	{"busy", []error{raft.ErrBusy}}, // checked first, because it is the most frequent under overload
 	{"disk-full", []error{raft.ErrDiskFull}},
 	{"too-large", []error{raft.ErrTooLarge}},
 	{"not-leader", []error{raft.ErrNotLeader}},
@@ -177,7 +177,7 @@ func (m *metrics) noteFailed(err error) {
 	m.failed[len(m.failed)-1].Add(1)
 }
 
-// Counted returns what it is given, and counts the error if there is one.
+// Counted counts err, if it is not nil, as a failed command. It returns its arguments unchanged.
 func (r *Replica) Counted(result Result, err error) (Result, error) {
 	if err != nil {
 		r.metrics.noteFailed(err)
@@ -185,7 +185,7 @@ func (r *Replica) Counted(result Result, err error) (Result, error) {
 	return result, err
 }
 
-// Metrics does the work of node.Host.Metrics, which documents it.
+// Metrics implements node.Host.Metrics.
 func (h *Host) Metrics() Metrics {
 	var sum metrics
 	h.mu.RLock()
@@ -196,7 +196,7 @@ func (h *Host) Metrics() Metrics {
 			continue
 		}
 		select {
-		case <-g.replica.closed: // it is in h.ended
+		case <-g.replica.closed: // already counted in h.ended
 		default:
 			sum.include(&g.replica.metrics)
 		}

@@ -3,22 +3,23 @@ package replica
 import "time"
 
 const (
-	// longPause is from when on clients notice that no command is applied.
+	// longPause is the duration from which clients notice that no commands are applied.
 	longPause = 100 * time.Millisecond
-	// ongoingPause is when a pause is logged before its end, so that its cause is in the log before a
-	// leader is replaced for it.
+	// ongoingPause is the duration after which a pause is logged without waiting for its end, so that the cause is
+	// logged before the pause costs a leader its leadership.
 	ongoingPause = time.Second
 
-	pauseCure = "keep large collections in a typed.Map, or else let the method only pin the state, " +
+	pauseHint = "keep large collections in a typed.Map, or else let the method only pin the state, " +
 		"and write it in Save; see docs/STATE_MACHINES.md#large-states"
 )
 
-// watchPause logs a long call of Snapshot or Digest, see [apply.Applier].Pausing.
+// watchPause logs a warning if the state machine's Snapshot or Digest method blocks commands for long. Call end when
+// the method returns. See [apply.Applier].Pausing.
 func (r *Replica) watchPause(method string) (end func()) {
 	begun := time.Now()
 	warn := func(text string) {
 		r.log.Warn(text, "method", method, "pause", time.Since(begun).Round(time.Millisecond),
-			"hint", pauseCure)
+			"hint", pauseHint)
 	}
 	ongoing := time.AfterFunc(ongoingPause, func() {
 		warn("raft: commands are waiting until the state is pinned")

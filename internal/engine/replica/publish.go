@@ -8,13 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// publish updates the status, and the connections that follow from it.
+// publish updates the published status, and the set of peers that the transport stays connected to.
 func (l *loop) publish(now time.Duration) {
 	l.updateStatus(now)
 	l.connectVoters()
 }
 
-// updateStatus sets what Status returns, and logs what an operator should know of the difference.
+// updateStatus publishes a new view, and logs the changes that an operator should know about.
 func (l *loop) updateStatus(now time.Duration) {
 	s := l.newView(now)
 	c := s.Status
@@ -24,14 +24,14 @@ func (l *loop) updateStatus(now time.Duration) {
 	l.report(l.replica.view.Load(), s, c.Refused)
 	l.replica.reportMetadata(l.replica.view.Load(), &s.Configuration)
 	l.reportRollback(c.RolledBack)
-	l.reportHindrances(now, c.Peers)
-	l.replica.settled.store(l.member.Settled()) // never older than the status
+	l.reportCatchUpBlockers(now, c.Peers)
+	l.replica.settled.store(l.member.Settled()) // first, so that this range is never older than the status
 	l.replica.setStatus(s)
 	l.replica.lock.outdated.Store(false)
-	l.published, l.stale, l.notable, l.summary = now, false, false, l.member.Summary()
+	l.publishedAt, l.stale, l.statusUrgent, l.summary = now, false, false, l.member.Summary()
 }
 
-// newView returns what the member knows after a turn at that time.
+// newView returns a copy of the member's state after the turn at the given time.
 func (l *loop) newView(at time.Duration) *View {
 	facts := l.member.Facts()
 	v := &View{
@@ -44,7 +44,8 @@ func (l *loop) newView(at time.Duration) *View {
 	}
 	for i := range v.Peers {
 		p, seen, timeout := &v.Peers[i], &v.Seen.Peers[i], v.electionTimeout
-		if p.LastHeard <= timeout && seen.Entries.Quiet <= 2*timeout { // one passes between pings
+		// Allow twice the timeout for the stream of entries, because its pings are one timeout apart.
+		if p.LastHeard <= timeout && seen.Entries.Quiet <= 2*timeout {
 			continue
 		}
 		if addr, ok := l.member.Address(p.ID); ok {
@@ -57,8 +58,7 @@ func (l *loop) newView(at time.Duration) *View {
 	return v
 }
 
-// peer returns the peer with that id as the configuration has it, at the address where it was last
-// reached.
+// peer returns the configuration's peer with the given id, but with the address at which it was last reached.
 func (l *loop) peer(c *raft.Configuration, id raft.PeerID) raft.Peer {
 	p, ok := c.Peer(id)
 	if !ok {
@@ -70,8 +70,7 @@ func (l *loop) peer(c *raft.Configuration, id raft.PeerID) raft.Peer {
 	return p
 }
 
-// publishEnd updates what Status returns after the member has ended. It does not ask the core,
-// which may be what has failed.
+// publishEnd publishes the final status of a stopped member. It does not call the core, which may have panicked.
 func (l *loop) publishEnd() {
 	v := *l.replica.view.Load()
 	v.Status = new(*v.Status)

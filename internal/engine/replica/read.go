@@ -13,7 +13,7 @@ import (
 // ReadMode is node.ReadMode, with the same values.
 type ReadMode uint8
 
-// The modes.
+// The read modes. See node.ReadMode.
 const (
 	ReadIndex ReadMode = iota
 	Lease
@@ -27,7 +27,7 @@ type ReadOptions struct {
 	MaxStale time.Duration
 }
 
-// Read does the work of node.Node.Read, which documents it.
+// Read implements node.Node.Read.
 func (r *Replica) Read(ctx context.Context, o ReadOptions) (raft.Index, error) {
 	i, err := r.AwaitFresh(ctx, o)
 	if err != nil {
@@ -39,7 +39,7 @@ func (r *Replica) Read(ctx context.Context, o ReadOptions) (raft.Index, error) {
 	return i, nil
 }
 
-// AwaitFresh waits until this member has applied what the read must see.
+// AwaitFresh waits until this member has applied every entry that the read must see.
 func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, error) {
 	if err := cmp.Or(ctx.Err(), r.CheckFull()); err != nil {
 		return 0, r.Wrap("read", raft.NotAppended, err)
@@ -79,8 +79,8 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 	}
 }
 
-// localReadIndex returns the index that must be applied before this member may serve the read
-// without asking anybody; false: it has to ask.
+// localReadIndex returns the index that must be applied before this member may serve the read without contacting other
+// members. local is false if the member must get a read index from the leader.
 func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 	if o.Mode == Stale && o.MaxStale == 0 {
 		return 0, true
@@ -104,7 +104,7 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 	return 0, false
 }
 
-// WaitApplied does the work of node.Node.WaitApplied, which documents it.
+// WaitApplied implements node.Node.WaitApplied.
 func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 	err := r.CheckFull()
 	if err == nil && i > r.applied.Load() {
@@ -122,8 +122,8 @@ func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 // maxPendingReads is how many callers may wait in awaitApplied.
 const maxPendingReads = 1 << 16
 
-// awaitApplied waits until this member has applied an index, and returns that: until or, unless
-// confirm is Stale, the index that the leader names if it is higher.
+// awaitApplied waits until this member has applied the index until, and returns that index. Unless confirm is Stale, it
+// first gets a read index from the leader, and uses that instead if it is higher.
 func (r *Replica) awaitApplied(
 	ctx context.Context, until raft.Index, confirm ReadMode,
 ) (raft.Index, error) {

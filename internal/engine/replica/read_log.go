@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Commands yields the commands between two indexes as they are applied, see node.Node.ReadLog.
+// Commands yields the commands between two indexes as they are applied. See node.Node.ReadLog.
 func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[raft.Entry, error] {
 	return func(yield func(raft.Entry, error) bool) {
 		if err := r.yieldCommands(ctx, max(from, 1), to, yield); err != nil {
@@ -22,7 +22,7 @@ func (r *Replica) Commands(ctx context.Context, from, to raft.Index) iter.Seq2[r
 func (r *Replica) yieldCommands(
 	ctx context.Context, next, last raft.Index, yield func(raft.Entry, error) bool,
 ) error {
-	if err := r.CheckFull(); err != nil { // it does not know which commands took effect
+	if err := r.CheckFull(); err != nil { // a witness does not know which commands took effect
 		return err
 	}
 	for next <= last {
@@ -48,10 +48,11 @@ func (r *Replica) yieldCommands(
 	return nil
 }
 
-// settled is the range of entries that are committed and in the store. Each turn updates it,
-// whereas a status may have to wait for those of other groups.
+// settled is the range of entries that are committed and in the store. Each turn updates it, whereas a status update
+// may be delayed by the Host's rate limit.
 //
-// First is never older than last: a snapshot raises both, past entries that were not committed.
+// A reader never sees a first that is older than last. That matters because installing a snapshot raises both, past
+// entries that were not committed.
 type settled struct{ first, last atomic.Uint64 }
 
 func (s *settled) store(first, last raft.Index) {
@@ -64,8 +65,8 @@ func (s *settled) load() (first, last raft.Index) {
 	return raft.Index(s.first.Load()), last
 }
 
-// awaitStored waits until an entry is applied and in the store, and returns the last such entry.
-// Applied is not enough: until the disk has caught up, the store may have another leader's entry.
+// awaitStored waits until entry i is applied and in the store, and returns the last such index. Being applied is not
+// enough: until the disk has caught up, the store may still have an entry of another leader at that index.
 func (r *Replica) awaitStored(ctx context.Context, i raft.Index) (raft.Index, error) {
 	if _, err := r.awaitApplied(ctx, i, Stale); err != nil {
 		return 0, err
@@ -88,10 +89,11 @@ func (r *Replica) awaitStored(ctx context.Context, i raft.Index) (raft.Index, er
 	}
 }
 
-// readLogBytes is how much of the log a reader has in memory.
+// readLogBytes limits how much of the log one caller of Commands holds in memory.
 const readLogBytes = 1 << 20
 
-// readStored reads at least one entry, unless the store may have been closed.
+// readStored reads at least one entry from the store. It fails if the member has stopped, because the store may then be
+// closed.
 func (r *Replica) readStored(lo, hi raft.Index) ([]raft.Entry, error) {
 	r.storeInUse.RLock()
 	defer r.storeInUse.RUnlock()

@@ -18,27 +18,27 @@ import (
 
 // Replica is a member that runs in real time. Its methods may be called concurrently.
 type Replica struct {
-	// Every turn or command uses the first two groups of fields. Among thousands of replicas each
-	// cache line is a miss, so they stay together.
+	// Every turn or command uses the first two groups of fields. They are adjacent because, with thousands of replicas,
+	// each cache line that is touched is a cache miss.
 	host        *Host
-	links       *liveness.Links // nil: its Host exchanges no heartbeats
-	epoch       time.Time       // what now counts from
-	over        atomic.Bool     // ending is closed; this is cheaper to read
+	links       *liveness.Links // nil if the Host exchanges no heartbeats
+	epoch       time.Time       // the origin of the times that now returns
+	over        atomic.Bool     // set when ending is closed, and cheaper to check
 	lock        memberLock
 	inbox       inbox
 	settled     settled
-	enqueued    atomic.Uint64 // the last index that the applier was given
+	enqueued    atomic.Uint64 // the last index that was passed to the applier
 	view        atomic.Pointer[View]
 	applier     *apply.Runner
 	applied     *member.Applied
-	appliedTime atomic.Uint64 // the latest that the state machine has seen, encoded
+	appliedTime atomic.Uint64 // the latest timestamp that the state machine has seen, encoded
 	snapshotter *snapshotter.Snapshotter
 	verifier    verifier
 	tenure      tenure
 
-	pendingCommands atomic.Int64 // accepted and not completed
-	pendingBytes    atomic.Int64 // of these commands, with their frames
-	line            line
+	pendingCommands atomic.Int64 // the commands that are accepted but not completed
+	pendingBytes    atomic.Int64 // the size of the pending commands, including framing
+	submitQueue     submitQueue
 	leader          knownLeader
 	loop            loop
 
@@ -48,8 +48,8 @@ type Replica struct {
 	storeInUse     sync.RWMutex // keeps the store open for ReadLog
 	ledger         *apply.Ledger
 	snapshots      snapshot.Store
-	closeSnapshots func() error   // nil: Start did not open it
-	discarding     sync.WaitGroup // of snapshots
+	closeSnapshots func() error   // nil if the snapshot store came with the options
+	discarding     sync.WaitGroup // the goroutines that close discarded snapshots
 	tuned          atomic.Pointer[Tuned]
 	tuning         sync.Mutex // held during Tune
 
@@ -57,22 +57,25 @@ type Replica struct {
 	goroutines   goroutines
 	busy         atomic.Pointer[busyError]
 	published    *member.Readable
-	pendingReads atomic.Int64  // callers in awaitApplied
-	leaseMisses  atomic.Uint64 // Lease reads that had to ask
+	pendingReads atomic.Int64  // the number of callers in awaitApplied
+	leaseMisses  atomic.Uint64 // the number of Lease reads that found no valid local lease
 	dropped      atomic.Uint64
 	events       events
 	metrics      metrics
 
-	expectedLife atomic.Uint64 // see notice.Keeper.Expect
-	predecessors []uint64      // the deleted lives of its name, if its Host has made it after those
+	// expectedLife is the group's life ID until the configuration has one. See notice.Keeper.Expect.
+	expectedLife atomic.Uint64
+	// predecessors are the life IDs of the groups of the same name that were already deleted when the Host created this
+	// replica.
+	predecessors []uint64
 
-	firstVersionBy atomic.Int64 // a time, see awaitFirstVersion
+	firstVersionBy atomic.Int64 // the deadline of awaitFirstVersion
 
 	endOnce sync.Once
-	ending  chan struct{}   // closed first: tells the goroutines to end
-	life    context.Context // ends at the same time
+	ending  chan struct{}   // closed when shutdown begins, to stop the goroutines
+	life    context.Context // canceled when ending is closed
 	cancel  context.CancelCauseFunc
-	fault   error         // why the member failed; nil: it was stopped. Set before ending is closed
+	fault   error         // why the member failed, or nil; set before ending is closed
 	done    chan struct{} // closed when every pending call is completed
 	closed  chan struct{} // closed when all goroutines have ended
 }
@@ -80,8 +83,8 @@ type Replica struct {
 // Owner returns Options.Owner.
 func (r *Replica) Owner() Owner { return r.opts.Owner }
 
-// Wrap makes the error that a call returns. It names the leader only if that is another member,
-// whom the caller could ask instead.
+// Wrap builds the error that a call returns. The error names the leader only if that is another member, which the
+// caller could ask instead.
 func (r *Replica) Wrap(op string, o raft.Outcome, cause error) error {
 	leader := r.leader.load()
 	if leader.ID == r.opts.ID {

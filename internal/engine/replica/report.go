@@ -9,20 +9,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// logged is what the loop has already logged of the status, so that each thing is logged once.
+// logged records which conditions the loop has already logged, so that each is logged once.
 type logged struct {
-	mismatched []raft.PeerID
-	superseded bool
-	givenUp    string
-	believed   raft.PeerID
-	relocated  []raft.Peer
-	refused    int                    // messages
-	noVote     map[raft.PeerID]uint64 // with the incarnation that was listed then
-	awaited    []raft.PeerID          // voters that the first election waits for
-	rolledBack bool
+	mismatched      []raft.PeerID
+	superseded      bool
+	givenUp         string
+	acceptedUnknown raft.PeerID
+	relocated       []raft.Peer
+	refused         int                    // how many elements of core.Status.Refused were logged
+	noVote          map[raft.PeerID]uint64 // the voters without a vote, with their recorded incarnation at the time
+	awaited         []raft.PeerID          // the voters that the first election waits for
+	rolledBack      bool
 }
 
-// report logs what is new in the status s. Before is the previous one; nil: there is none.
+// report logs the changes from the view before, which is nil at startup, to the view s.
 func (l *loop) report(before, s *View, refused []core.Refused) {
 	log := l.replica.log
 	for _, r := range refused[l.logged.refused:] {
@@ -39,7 +39,8 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 			"voter could win an election", "error", s.Blocked)
 	}
 	l.reportVotes(s)
-	// Voters start a moment apart, and a rival may end the first round of pre-votes early.
+	// Wait for an election timeout before warning: voters start a moment apart, and a competing candidate may end the
+	// first round of pre-votes early.
 	overdue := s.leaderless != nil && s.at-s.leaderless.since >= s.electionTimeout
 	if overdue && len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
 		l.logged.awaited = s.Awaited
@@ -59,7 +60,7 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 	}
 }
 
-// reportRollback logs that this member lacks what it had acknowledged.
+// reportRollback logs that this member's log lacks entries that it had acknowledged.
 func (l *loop) reportRollback(rolledBack bool) {
 	if rolledBack && !l.logged.rolledBack {
 		l.replica.log.Error("raft: the log lacks entries that this member had acknowledged: " +
@@ -69,7 +70,7 @@ func (l *loop) reportRollback(rolledBack bool) {
 	l.logged.rolledBack = rolledBack
 }
 
-// reportVotes logs which voters have no vote at present, and when they have it back.
+// reportVotes logs when a voter's vote stops counting because it has lost its log, and when it counts again.
 func (l *loop) reportVotes(s *View) {
 	log, hasLeader := l.replica.log, s.Leader.ID != ""
 	for _, id := range s.NoVote {
@@ -105,18 +106,18 @@ func (l *loop) reportVotes(s *View) {
 		}
 	}
 	for id, before := range l.logged.noVote {
-		if !hasLeader || slices.Contains(s.NoVote, id) { // without a leader the list proves nothing
+		if !hasLeader || slices.Contains(s.NoVote, id) { // without a leader, NoVote may be incomplete
 			continue
 		}
 		delete(l.logged.noVote, id)
-		// A change of role empties the list, too. Only a new incarnation proves that the vote is back.
+		// A change of role also empties NoVote. Only a new incarnation proves that the vote counts again.
 		if now := s.Configuration.Incarnation(id); now != 0 && now != before {
 			log.Info("raft: the vote of a voter that had lost its log counts again", "member", id)
 		}
 	}
 }
 
-// reportGivenUp logs that the group was recovered without this member.
+// reportGivenUp logs that a forced recovery (ResetPeers) has excluded this member from the group.
 func (l *loop) reportGivenUp(c *core.Status) {
 	why := health.WhyGivenUp(c)
 	if why != "" && why != l.logged.givenUp {

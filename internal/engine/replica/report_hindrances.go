@@ -8,28 +8,28 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportHindrances logs what keeps peers from catching up: each cause when it is new, and again
-// every hindranceInterval.
-func (l *loop) reportHindrances(now time.Duration, peers []core.PeerStatus) {
-	l.hindrances = slices.DeleteFunc(l.hindrances, func(h hindrance) bool {
-		return now-h.loggedAt >= hindranceInterval
+// reportCatchUpBlockers logs why peers can't catch up. Each cause is logged when it is new, and again every
+// blockerLogInterval.
+func (l *loop) reportCatchUpBlockers(now time.Duration, peers []core.PeerStatus) {
+	l.catchUpBlockers = slices.DeleteFunc(l.catchUpBlockers, func(h catchUpBlocker) bool {
+		return now-h.loggedAt >= blockerLogInterval
 	})
 	for i := range peers {
 		p := &peers[i]
-		same := func(h hindrance) bool { return h.peer == p.ID && h.cause == p.Hindrance }
-		if p.Hindrance == "" || slices.ContainsFunc(l.hindrances, same) {
+		same := func(h catchUpBlocker) bool { return h.peer == p.ID && h.cause == p.Hindrance }
+		if p.Hindrance == "" || slices.ContainsFunc(l.catchUpBlockers, same) {
 			continue
 		}
-		l.hindrances = append(l.hindrances, hindrance{p.ID, p.Hindrance, now})
+		l.catchUpBlockers = append(l.catchUpBlockers, catchUpBlocker{p.ID, p.Hindrance, now})
 		l.replica.log.Warn("raft: a member is slow to catch up", "member", string(p.ID),
 			"cause", string(p.Hindrance))
 	}
 }
 
-const hindranceInterval = 10 * time.Minute
+const blockerLogInterval = 10 * time.Minute
 
-// hindrance is a warning that was logged within the last hindranceInterval.
-type hindrance struct {
+// catchUpBlocker is a reason why a peer can't catch up, which was logged within the last blockerLogInterval.
+type catchUpBlocker struct {
 	peer     raft.PeerID
 	cause    core.Hindrance
 	loggedAt time.Duration

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportIdentity logs what is new about peers of other groups, and about members at other addresses
-// than the listed ones.
+// reportIdentity logs new problems with the identity of peers: peers from another group of the same name, unknown peers
+// that were accepted as voters, and members whose address differs from the configuration.
 func (l *loop) reportIdentity(c *core.Status) {
 	log, logged := l.replica.log, &l.logged
 	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }
@@ -25,8 +25,8 @@ func (l *loop) reportIdentity(c *core.Status) {
 		log.Error("raft: " + whySuperseded)
 	}
 	logged.superseded = c.Superseded
-	if c.AcceptedUnknown != logged.believed {
-		logged.believed = c.AcceptedUnknown
+	if c.AcceptedUnknown != logged.acceptedUnknown {
+		logged.acceptedUnknown = c.AcceptedUnknown
 		log.Warn("raft: this member accepts a peer as a voter on its own word, because the voters that "+
 			"it knows don't answer. That is expected if the members have changed while it was away. If "+
 			"the peer is not a voter, stop it and revoke its certificate; see Options.StrictMembership",
@@ -49,7 +49,7 @@ const whySuperseded = "this member has bootstrapped a group alone, and has stopp
 	"its own directory. If it had lost its volume: stop it, move the directory away, and start it " +
 	"empty with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
-// whyUnknownPeerIsRefused explains why a member refuses a peer that wants to lead.
+// whyUnknownPeerIsRefused explains why this member refuses to vote for a peer that is not in its configuration.
 func (r *Replica) whyUnknownPeerIsRefused() string {
 	const what = "it refuses a peer that none of the voters it knows has confirmed"
 	if !r.opts.StrictMembership {

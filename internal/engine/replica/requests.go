@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// adminCall is an admin request on its way to this member's server.
+// adminCall is an admin request to this member's admin server, with the channel for its reply.
 type adminCall struct {
 	member.AdminRequest
 	reply chan member.AdminReply // capacity 1
@@ -28,7 +28,7 @@ func (c *adminCall) AdminReplied(r member.AdminReply) {
 	}
 }
 
-// serveLocal gives a request to this member's server. There is always a reply.
+// serveLocal passes a request to this member's admin server. The returned call always gets a reply.
 func (r *Replica) serveLocal(req member.AdminRequest) *adminCall {
 	c := &adminCall{AdminRequest: req, reply: make(chan member.AdminReply, 1)}
 	input := member.AdminInput{Request: req, Caller: c}
@@ -38,11 +38,10 @@ func (r *Replica) serveLocal(req member.AdminRequest) *adminCall {
 	return c
 }
 
-// withdraw tells the server that the caller no longer waits. The reply then says what became of the
-// request.
+// withdraw tells the admin server that the caller has stopped waiting. The call still gets a reply with the outcome.
 func (r *Replica) withdraw(c *adminCall, cause error) {
 	w := member.AdminInput{Request: c.AdminRequest, Withdrawn: cause}
-	_ = r.inbox.admin(w) // after an error the member ends, and replies to all
+	_ = r.inbox.admin(w) // an error means that the member is stopping, which replies to all calls
 }
 
 // serveAdmin answers a request from another member.
@@ -71,22 +70,23 @@ func (r *Replica) serveAdmin(
 	}
 }
 
-// adminStarted logs a request that the core was given.
+// adminStarted logs an admin request that was passed to the core.
 func (l *loop) adminStarted(now time.Duration, t member.AdminTask) {
 	if t.Withdrawn != nil {
 		return
 	}
-	by := string(cmp.Or(t.Request.From, l.replica.opts.ID)) // nothing else records who asked
+	by := string(cmp.Or(t.Request.From, l.replica.opts.ID)) // this log line is the only record of who asked
 	if t.Request.Op == member.OpTransfer {
 		l.replica.log.Info("raft: leadership transfer started", "to", string(t.Request.To), "by", by)
 	} else if s := l.member.Status(); s.Changing != nil {
-		l.publish(now) // the status says who may fetch snapshots, and a new voter may ask at once
+		// Publish now: snapshot requests are authorized from the status, and a new voter may send one immediately.
+		l.publish(now)
 		l.replica.log.Info("raft: membership change started", "from", s.Configuration.String(),
 			"to", s.Changing.String(), "by", by)
 	}
 }
 
-// adminDecided logs the requests that the core has finished, and explains their errors.
+// adminDecided logs the outcomes of admin requests, and adds details to their errors.
 func (l *loop) adminDecided(
 	now time.Duration, changes []core.Changed, transfers []core.Transferred,
 ) {
@@ -111,7 +111,7 @@ func (l *loop) adminDecided(
 	}
 }
 
-// withReasons adds to an error why new voters that did not catch up could not be reached.
+// withReasons adds to an ErrCatchUp the transport's errors for the new voters that could not be reached.
 func withReasons(err error, s *View) error {
 	if !errors.Is(err, raft.ErrCatchUp) {
 		return err
@@ -125,8 +125,8 @@ func withReasons(err error, s *View) error {
 	return err
 }
 
-// Ask sends a request to the leader, and to the next one if that is lost, until there is a reply or
-// ctx or this member ends.
+// Ask sends an admin request to the leader, and retries with each new leader, until there is a reply, ctx ends, or this
+// member stops.
 func (r *Replica) Ask(
 	ctx context.Context, op string, req member.AdminRequest,
 ) (member.AdminReply, error) {
@@ -148,7 +148,7 @@ type adminAnswer struct {
 	err     error
 }
 
-// runClient carries out what a [member.AdminClient] decides.
+// runClient executes the steps of a [member.AdminClient] until the request has an outcome.
 func (r *Replica) runClient(ctx context.Context, req member.AdminRequest) member.AdminReply {
 	req.ID = random()
 	var until time.Duration

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ResetPeers replaces the members with the voters of next, see node.Node.ResetPeers.
+// ResetPeers forces the group's configuration to the voters of next. See node.Node.ResetPeers.
 func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
 	s, err := r.viewAfterTurn(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRu
 	return nil
 }
 
-// resetNow returns when the new configuration is durable.
+// resetNow performs the forced recovery, and returns when the new configuration is durable.
 func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome, error) {
 	type answer struct {
 		outcome raft.Outcome
@@ -45,7 +45,9 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 	}
 	done := make(chan answer, 1)
 	reset := member.Reset{Voters: voters, Done: func(o raft.Outcome, err error) {
-		if err == nil { // in a turn; the status must not be older than the result
+		// On success this runs in a turn. Publish, so that the status is not older than the result that the caller
+		// gets.
+		if err == nil {
 			r.loop.publish(r.loop.turnAt)
 		}
 		done <- answer{o, err}
@@ -61,7 +63,7 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 	}
 }
 
-// viewAfterTurn gets the member a turn, and returns a view that is not older.
+// viewAfterTurn schedules a turn of the member, and returns a view from that turn or a later one.
 func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
 	published := make(chan struct{})
 	err := r.inbox.accept(func(w *work) { w.viewers = append(w.viewers, published) })
@@ -71,7 +73,7 @@ func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
 	return r.View(), err
 }
 
-// answerViewers ends the calls of viewAfterTurn.
+// answerViewers publishes the status for the waiting callers of viewAfterTurn, and wakes them.
 func (l *loop) answerViewers(now time.Duration) {
 	if len(l.work.viewers) == 0 {
 		return
@@ -83,9 +85,8 @@ func (l *loop) answerViewers(now time.Duration) {
 	l.work.viewers = nil
 }
 
-// CheckNoLeader returns nil once no leader has been known for two election timeouts. It waits for
-// three if there is one, because a leader that died just before the call is still known for a
-// while.
+// CheckNoLeader returns nil once no leader has been known for two election timeouts. If a leader is known, it waits for
+// three election timeouts before it fails, because a leader that died just before the call is still known for a while.
 func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	t := r.ElectionTimeout()
 	leader, err := r.awaitNoLeader(ctx, 3*t, 2*t)

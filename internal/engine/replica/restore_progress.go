@@ -7,14 +7,14 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// countedSnapshot counts what a state machine reads of an installed snapshot. That tells a long
-// restore from one that hangs.
+// countedSnapshot counts the bytes that a state machine reads from an installed snapshot. The count distinguishes a
+// slow restore from one that hangs.
 type countedSnapshot struct {
 	snapshot.Reader
 	bytes *atomic.Int64
 }
 
-// Unwrap returns the store's own reader, for a state machine that knows its store.
+// Unwrap returns the store's own reader, for a state machine that depends on a specific snapshot store.
 func (c countedSnapshot) Unwrap() snapshot.Reader {
 	if wrapper, ok := c.Reader.(interface{ Unwrap() snapshot.Reader }); ok {
 		return wrapper.Unwrap()

@@ -2,8 +2,8 @@ package replica
 
 import "github.com/jraft-go/jraft/internal/envelope"
 
-// revision returns the newest one of the protocol that the member may speak. The protocols of other
-// libraries have no envelopes.
+// revision returns the newest protocol revision that the member may use. The protocols of other Raft libraries can't
+// carry message envelopes, so they are limited to revision 0.
 func (o *Options) revision() envelope.Revision {
 	if o.foreign() != nil {
 		return envelope.Revision0

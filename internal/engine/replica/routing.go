@@ -2,14 +2,14 @@ package replica
 
 import "github.com/jraft-go/jraft/raft"
 
-// What follows is asked for each call that package cluster routes, so it takes no lock.
+// Package cluster calls the methods in this file for every request that it routes, so they take no lock.
 
-// Settled reports whether the member is a voter that has applied something, and has not diverged.
+// Settled reports whether the member is a voter that has applied at least one entry, and has a valid state.
 func (r *Replica) Settled() bool {
 	v := r.view.Load()
 	return !v.Removed && v.Configuration.IsVoter(r.opts.ID) && r.applied.Load() > 0 &&
 		r.Sound() == nil
 }
 
-// SeemsDown reports whether the Host of a peer sends no heartbeats, or says that it is stalled.
+// SeemsDown reports whether the Host of a peer sends no heartbeats, or reports that it is stalled.
 func (h *Host) SeemsDown(peer raft.PeerID) bool { return h.liveness.table.Down(peer) }

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errWitness is for calls that need the state. Callers that try other members treat it like the
-// refusal of a follower.
+// errWitness is the error of calls that need the state, which a witness does not have. It wraps ErrNotLeader, so that
+// callers try another member.
 var errWitness = fmt.Errorf("%w: this member is a witness, which has no state; call a full member",
 	raft.ErrNotLeader)
 
@@ -22,7 +22,7 @@ func (r *Replica) CheckFull() error {
 	return nil
 }
 
-// Sound returns an error while this member has no state, or one that is known to have diverged.
+// Sound returns an error if this member is a witness, or if its state is known to have diverged from the other members.
 func (r *Replica) Sound() error {
 	if slices.Contains(r.view.Load().Configuration.Verification.Diverged, r.opts.ID) {
 		return raft.ErrDiverged
@@ -30,7 +30,7 @@ func (r *Replica) Sound() error {
 	return r.CheckFull()
 }
 
-// Snapshotter returns what takes and serves the replica's snapshots, and restores backups.
+// Snapshotter returns the component that takes and serves the replica's snapshots, and restores backups.
 func (r *Replica) Snapshotter() *snapshotter.Snapshotter { return r.snapshotter }
 
 // Snapshot takes a snapshot of everything that the replica has applied.
@@ -42,7 +42,7 @@ func (r *Replica) proposeRestore(data []byte, done func(raft.Index, any, error))
 	r.Submit(data, restoreCallback(done), CommandOptions{restore: true}, nil)
 }
 
-// restoreCallback is told the outcome of a part of a backup.
+// restoreCallback receives the outcome of proposing one chunk of a backup.
 type restoreCallback func(raft.Index, any, error)
 
 // Done implements Callback.

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	cacheBytes    = 4 << 20 // of entries kept in memory for followers that lag a little
-	maxApplyBytes = 4 << 20 // of entries that the applier has at a time
+	cacheBytes    = 4 << 20 // the size of the entries that are cached for slightly lagging followers
+	maxApplyBytes = 4 << 20 // the size of the entries that the applier may have at a time
 	maxReadGroups = 4096
 )
 
-// NewSole returns a replica with a Host of its own, for [StartSole].
+// NewSole returns a standalone replica with a private Host. Pass it to [StartSole].
 func NewSole(o Options, t Tuned) *Replica {
 	h := newHost(HostOptions{Transport: o.Transport, SnapshotBytesPerSecond: -1})
 	r := h.NewReplica(o, t)
@@ -32,7 +32,7 @@ func NewSole(o Options, t Tuned) *Replica {
 	return r
 }
 
-// StartSole runs a replica that [NewSole] has made. node.Start documents the errors.
+// StartSole starts a replica that [NewSole] has created. node.Start documents the errors.
 func StartSole(r *Replica) error {
 	err := r.start(r.dataDir())
 	if closeLog := r.host.closeLog; err != nil && closeLog != nil {
@@ -41,12 +41,12 @@ func StartSole(r *Replica) error {
 	return err
 }
 
-// NewReplica returns a replica for [Host.Start]. No other method may be called before that.
+// NewReplica returns a replica to pass to [Host.Start]. None of its methods may be called before that.
 func (h *Host) NewReplica(o Options, t Tuned) *Replica {
 	r := &Replica{
 		host: h, opts: o, epoch: h.epoch, store: o.Store, snapshots: o.Snapshots,
 		log:   o.Logger.With("group", string(o.Group), "peer", string(o.ID)),
-		inbox: inbox{budget: h.inboxes}, line: newLine(),
+		inbox: inbox{budget: h.inboxes}, submitQueue: newSubmitQueue(),
 		ending: make(chan struct{}), done: make(chan struct{}), closed: make(chan struct{}),
 	}
 	r.life, r.cancel = context.WithCancelCause(context.Background())
@@ -88,7 +88,7 @@ func (r *Replica) openStores(dir datadir.Dir) error {
 	return r.openSnapshots(dir)
 }
 
-// openSnapshots opens the store of snapshots, unless it is open or came with the options.
+// openSnapshots opens the snapshot store, unless it is already open or came with the options.
 func (r *Replica) openSnapshots(dir datadir.Dir) error {
 	if r.snapshots != nil {
 		return nil
@@ -101,8 +101,8 @@ func (r *Replica) openSnapshots(dir datadir.Dir) error {
 	return nil
 }
 
-// covered returns the last index of the newest undamaged snapshot. A damaged log asks for it while
-// it is being opened, because it can do without the entries up to there.
+// covered returns the last index of the newest undamaged snapshot. A damaged log calls it while being opened, because
+// damage to the entries up to that index can be ignored.
 func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	if id != r.opts.Group || r.openSnapshots(dir) != nil { // openStores will return the error
 		return 0
@@ -110,8 +110,8 @@ func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	return datadir.Covered(r.snapshots, r.opts.ID)
 }
 
-// closeStores waits for readers of the log, which the Host closes, and closes the snapshots unless
-// they came with the options.
+// closeStores waits for readers of the log, and closes the snapshot store unless it came with the options. The Host
+// closes the log.
 func (r *Replica) closeStores() error {
 	r.storeInUse.Lock()
 	defer r.storeInUse.Unlock()
@@ -121,7 +121,7 @@ func (r *Replica) closeStores() error {
 	return r.closeSnapshots()
 }
 
-// boot restores the state, makes the member, and hands it to the Host.
+// boot restores the state, creates the member, and registers it with the transport and the Host.
 func (r *Replica) boot() error {
 	stored, initial, err := r.loadLog()
 	if err != nil {
@@ -134,7 +134,7 @@ func (r *Replica) boot() error {
 	} else {
 		a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
 	}
-	state, err := member.Recover(a, r.snapshots, &stored, r.passOver)
+	state, err := member.Recover(a, r.snapshots, &stored, r.logSkippedSnapshot)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
@@ -161,7 +161,8 @@ func (r *Replica) boot() error {
 		Propose: r.proposeRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) },
 	}, meta)
-	l.updateStatus(r.now()) // first: requests may arrive at once, and are authorized by it
+	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.
+	l.updateStatus(r.now())
 	if err := r.opts.Transport.Register(r.opts.member(), r.handler()); err != nil {
 		return fmt.Errorf("raft: register with the transport: %w", err)
 	}
@@ -228,14 +229,14 @@ func (r *Replica) coreOptions() core.Options {
 	}
 }
 
-// durable reports whether the state machine keeps its state itself.
+// durable reports whether the state machine stores its own state on disk.
 func (r *Replica) durable() bool {
 	_, ok := r.opts.StateMachine.(fsm.Durable)
 	return ok
 }
 
-// checkStateExists refuses to start a member that lacks state if no other member is known that
-// could have it: no snapshot says who the members are, and the group began with this one alone.
+// checkStateExists refuses to start a member that has lost its state, if no other member is known that could supply it.
+// That is the case if no configuration is stored, and this member is the only initial voter.
 func (r *Replica) checkStateExists(s core.Status) error {
 	peers := r.opts.First.Voters
 	if !s.LacksState || s.Configuration.Index > 0 || len(peers) != 1 || peers[0].ID != r.opts.ID {
@@ -247,7 +248,7 @@ func (r *Replica) checkStateExists(s core.Status) error {
 		"gets the state from them", raft.ErrCorrupt, s.First-1)
 }
 
-// run starts the applier and the snapshotter, and gets the member its first turn.
+// run starts the applier and the snapshotter, and schedules the member's first turn.
 func (r *Replica) run(l *loop, a *apply.Applier) {
 	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
@@ -264,13 +265,13 @@ func (r *Replica) run(l *loop, a *apply.Applier) {
 	r.inbox.open(l.slot)
 }
 
-// passOver reports a snapshot that can't be used.
-func (r *Replica) passOver(meta raft.SnapshotMeta, err error) {
+// logSkippedSnapshot warns about a snapshot that can't be used at startup.
+func (r *Replica) logSkippedSnapshot(meta raft.SnapshotMeta, err error) {
 	r.log.Warn("raft: a snapshot can't be used; the state comes from an older one, the log or "+
 		"another member; check the disk", "last", meta.Last.String(), "error", err)
 }
 
-// random returns a number that nobody can guess.
+// random returns a cryptographically random number.
 func random() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails

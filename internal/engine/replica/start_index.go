@@ -9,11 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group with Options.FirstIndex begins like one that is imported. In place of the backup, each
-// founder takes a snapshot of its empty state machine.
+// A group with Options.FirstIndex starts like a group that was imported from a backup. In place of the backup, each
+// initial voter takes a snapshot of its empty state machine.
 
-// beginAtFirstIndex is [Replica.loadLog] for a founder of such a group that has no log. The
-// snapshot comes first, so after a crash it may be there already.
+// beginAtFirstIndex replaces [Replica.loadLog] for an initial voter with Options.FirstIndex and no log. The snapshot is
+// written before the log, so after a crash it may already exist.
 func (r *Replica) beginAtFirstIndex(
 	stored logmanager.Stored,
 ) (logmanager.Stored, *logmanager.Write, error) {

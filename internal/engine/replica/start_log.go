@@ -8,9 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loadLog returns what the log holds. An empty log is begun first, see [logmanager.InitialWrite].
-// In a shared log that is left to the member's first turn, so that many groups share the sync: then
-// loadLog returns the write, and what the log will hold after it.
+// loadLog returns the stored state of the log, after initializing an empty log (see [logmanager.InitialWrite]). In a
+// shared log the initial write is deferred to the member's first turn, so that many groups share one sync. loadLog then
+// returns that write, and the state that the log will have after it.
 func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	stored, err := r.store.Load(r.opts.Group)
 	if err != nil {
@@ -22,8 +22,8 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	}
 	newest, snapshotted := r.snapshots.Newest()
 	if snapshotted && unused {
-		// Continuing from the snapshot would forget whom this member voted for, and what it acknowledged
-		// since.
+		// The log is lost. Continuing from the snapshot would forget this member's vote, and the entries that it has
+		// acknowledged since the snapshot.
 		return stored, nil, r.lostLog(newest.Last)
 	}
 	var first raft.Configuration
@@ -52,20 +52,20 @@ func (r *Replica) lostLog(snapshot raft.LogID) error {
 		"date, and until then its vote does not count", raft.ErrLostLog, snapshot, remedy)
 }
 
-// afterInitial returns what a log holds after its initial write.
+// afterInitial returns the state that a log will have after its initial write.
 func afterInitial(s logmanager.Stored, w *logmanager.Write) logmanager.Stored {
 	if w.HardState != nil {
 		s.HardState = *w.HardState
 	}
-	for _, e := range w.Entries { // at most the first configuration
+	for _, e := range w.Entries { // there is at most one entry, the initial configuration
 		s.Last, s.Configurations = e.ID(), []raft.Entry{e}
 		s.Runs = []logmanager.Run{{First: e.Index, Term: e.Term}}
 	}
 	return s
 }
 
-// beginLog takes the place of the member's turns until the initial write is durable. It reports
-// whether that is so now.
+// beginLog runs in place of the member's turn until the log's initial write is durable. It reports whether the write is
+// durable now.
 func (l *loop) beginLog() bool {
 	if l.initial.Seq != 0 {
 		l.slot.Write(*l.initial)
@@ -76,7 +76,7 @@ func (l *loop) beginLog() bool {
 	return l.initial == nil
 }
 
-// newIncarnation returns the number for a new data directory, see [raft.Incarnation].
+// newIncarnation returns the number that identifies a new data directory. See [raft.Incarnation].
 func (o *Options) newIncarnation() uint64 {
 	if o.foreign() != nil {
 		return message.ForeignIncarnation
@@ -84,7 +84,7 @@ func (o *Options) newIncarnation() uint64 {
 	return max(1, random())
 }
 
-// checkIncarnation refuses a directory whose vote would not count in a group with foreign members.
+// checkIncarnation rejects a data directory whose vote would not count in a group with members of another Raft library.
 func (o *Options) checkIncarnation(n uint64) error {
 	if f := o.foreign(); f != nil && n != message.ForeignIncarnation {
 		return fmt.Errorf("raft: %w: %s was begun in a group without members of %s; this member has to "+

@@ -8,49 +8,49 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SubmitWait is [Replica.Submit] for node.Node.SubmitWait.
+// SubmitWait implements node.Node.SubmitWait. Unlike [Replica.Submit], it blocks while too many commands are pending.
 func (r *Replica) SubmitWait(
 	ctx context.Context, cmd []byte, done Callback, o CommandOptions, err error,
 ) {
 	o.waitForRoom = true
 	if err = cmp.Or(err, r.CheckMember(), ctx.Err()); err == nil {
-		err = r.receive(ctx, r.line.head)
+		err = r.receive(ctx, r.submitQueue.head)
 	}
 	if err != nil {
 		r.submit(cmd, done, o, err)
 		return
 	}
-	defer func() { r.line.head <- struct{}{} }()
+	defer func() { r.submitQueue.head <- struct{}{} }()
 	r.submit(cmd, done, o, r.awaitRoom(ctx, o.bytes(cmd)))
 }
 
-// line is the callers of SubmitWait. Only the first one looks for room, so that small commands
-// don't starve a large one.
-type line struct {
-	head  chan struct{} // has one token, which a channel hands to its receivers in order
-	freed chan struct{} // capacity 1: there may be more room
+// submitQueue orders the blocked callers of SubmitWait. Only the first caller tries to get capacity, so that small
+// commands don't starve a large one.
+type submitQueue struct {
+	head  chan struct{} // holds a single token, which the channel hands to its receivers in order
+	freed chan struct{} // signals that pending commands have completed; its capacity is 1
 }
 
-func newLine() line {
-	l := line{head: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+func newSubmitQueue() submitQueue {
+	l := submitQueue{head: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 	l.head <- struct{}{}
 	return l
 }
 
-// notify takes no lock while nobody waits, because the channel stays full.
-func (l *line) notify() {
+// notify wakes the first blocked caller. While nobody waits, the channel stays full, so notify takes no lock.
+func (l *submitQueue) notify() {
 	select {
 	case l.freed <- struct{}{}:
 	default:
 	}
 }
 
-// awaitRoom is admit for the head of the line.
+// awaitRoom is a blocking version of admit, for the first caller in the submitQueue.
 func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	size := int64(raft.FrameHead + bytes)
 	err := r.admit(bytes)
 	for err == raft.ErrBusy {
-		// Look first: an attempt that fails releases what it took, and would wake this loop again.
+		// Check before calling admit: a failed admit releases what it took, which would wake this loop again.
 		held := r.pendingBytes.Load()
 		var again <-chan time.Time
 		switch {
@@ -62,7 +62,7 @@ func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 			continue
 		}
 		select {
-		case <-r.line.freed:
+		case <-r.submitQueue.freed:
 		case <-again:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -73,11 +73,11 @@ func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	return err
 }
 
-// hostRoomPause is how often the head of a line looks for room that other groups have freed. If
-// they told it, each of their commands would wake all lines.
+// hostRoomPause is how often a blocked SubmitWait polls for capacity that other groups of the Host have freed. If they
+// signaled it instead, each of their commands would wake the blocked callers of all groups.
 const hostRoomPause = 10 * time.Millisecond
 
-// receive waits for a channel, unless ctx or the member ends.
+// receive receives from c. It returns an error if ctx ends or the member stops first.
 func (r *Replica) receive(ctx context.Context, c <-chan struct{}) error {
 	select {
 	case <-c:

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Tuning is node.Tuning.
+// Tuning is the internal form of node.Tuning, which documents it.
 type Tuning struct {
 	ElectionTimeout   time.Duration
 	HeartbeatInterval time.Duration
@@ -17,18 +17,18 @@ type Tuning struct {
 	Snapshot          snapshot.Policy
 }
 
-// Tuned is a tuning with its defaults, and as it was given.
+// Tuned holds a Tuning with its defaults filled in, and the original that the user passed.
 type Tuned struct {
 	Tuning
 	Given Tuning
 }
 
-// Tuned returns the tuning that is in force.
+// Tuned returns the tuning that is in effect.
 func (r *Replica) Tuned() Tuned { return *r.tuned.Load() }
 
-// Tune returns when a tuning is in force, or why the replica has ended.
+// Tune applies a tuning, and waits until it is in effect. It fails only if the replica has stopped.
 func (r *Replica) Tune(t Tuned) error {
-	r.tuning.Lock() // bounds the inbox
+	r.tuning.Lock() // the inbox holds only one tuning at a time
 	defer r.tuning.Unlock()
 	call := &tuneCall{&t, make(chan struct{})}
 	if err := r.inbox.tune(call); err != nil {
@@ -40,7 +40,7 @@ func (r *Replica) Tune(t Tuned) error {
 // catchUpScales reports whether Snapshot.CatchUpBytes was left to its default.
 func (t *Tuned) catchUpScales() bool { return t.Given.Snapshot.CatchUpBytes == 0 }
 
-// ElectionTimeout returns the one that is in force.
+// ElectionTimeout returns the election timeout that is in effect.
 func (r *Replica) ElectionTimeout() time.Duration { return r.tuned.Load().ElectionTimeout }
 
 func (r *Replica) heartbeatInterval() time.Duration { return r.tuned.Load().HeartbeatInterval }
@@ -51,7 +51,7 @@ type tuneCall struct {
 	done chan struct{}
 }
 
-// finishTune sets the part of a tuning that is not the member's, and ends the call.
+// finishTune applies the parts of a tuning that member.Member does not handle, and wakes the caller of Tune.
 func (l *loop) finishTune() {
 	t, r := l.work.tuner, l.replica
 	if t == nil {

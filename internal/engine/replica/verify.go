@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Verify asks for a comparison at a later index, and waits for the result. A comparison advances
-// with the heartbeats, so it looks at their pace.
+// Verify requests a comparison of the members' states at an index higher than after, and waits for the result. A
+// comparison advances with the heartbeats, so Verify polls at the heartbeat interval.
 func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verification, error) {
 	r.verifier.update(r, func(v *member.Verifying) { v.After = max(v.After, after) })
 	tick := time.NewTicker(r.heartbeatInterval())
@@ -41,19 +41,19 @@ func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verificati
 	}
 }
 
-// maxDigests is how many states may be pinned for digests: one, and one that is being cancelled.
+// maxDigests limits the states that a member has captured for digests: the current one, and one being canceled.
 const maxDigests = 2
 
 // verifier computes the digests of this member's state, each in a goroutine of its own.
 type verifier struct {
-	mu    sync.Mutex // for changing level
+	mu    sync.Mutex // serializes the updates of level
 	level atomic.Pointer[member.Verifying]
 
-	// compared is the index of the last result in the log. A comparison up to there is only being
-	// replayed.
+	// compared is the index of the last comparison whose result is in the log. Comparisons up to that index are only
+	// being replayed, and need no digest.
 	compared atomic.Uint64
 
-	cancel  context.CancelFunc // of the newest digest; only the applier uses it
+	cancel  context.CancelFunc // cancels the newest digest; only the applier uses it
 	pinned  atomic.Int32
 	running sync.WaitGroup
 }
@@ -74,7 +74,7 @@ func (v *verifier) update(r *Replica, change func(*member.Verifying)) {
 	r.inbox.poke()
 }
 
-// beginDigest is called by the applier, see [apply.Applier].Compare.
+// beginDigest starts computing the digest of the state at index at. The applier calls it; see [apply.Applier].Compare.
 func (r *Replica) beginDigest(at raft.Index, pin apply.PinDigest) {
 	v := &r.verifier
 	if v.cancel != nil {
@@ -122,7 +122,7 @@ func (r *Replica) endDigest(d message.Digest, err error) {
 	})
 }
 
-// reportMetadata logs a new version of the group, and a change in whose state differs.
+// reportMetadata logs a new version of the group, and changes to the set of members whose states have diverged.
 func (r *Replica) reportMetadata(before *View, now *raft.Configuration) {
 	var old raft.Configuration
 	if before != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// catchUpOnVersion is for a command that was refused for its version. That is only final if this
-// member was up to date, so it reports whether another attempt is worth making.
+// catchUpOnVersion brings this member up to date after a command was rejected with ErrVersion, because the rejection
+// may be based on an outdated group version. It reports whether to retry the command.
 func (r *Replica) catchUpOnVersion(ctx context.Context, needs uint32) bool {
 	if _, err := r.Read(ctx, ReadOptions{}); err != nil {
 		return false
@@ -15,15 +15,15 @@ func (r *Replica) catchUpOnVersion(ctx context.Context, needs uint32) bool {
 	return true
 }
 
-// awaitFirstVersion gives a new group the few heartbeats that its members need to describe
-// themselves. Members without a version never do, so the time is granted once.
+// awaitFirstVersion waits for a new group to get its first version, which takes a few heartbeats while the members
+// report their own versions. Members without a version never report one, so all calls share a single deadline.
 func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 	r.firstVersionBy.CompareAndSwap(0, int64(r.now()+2*r.ElectionTimeout()))
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(r.firstVersionBy.Load())-r.now())
 	defer cancel()
 	for needs <= r.opts.Version && ctx.Err() == nil {
 		if conf := r.View().Configuration; conf.Version != 0 {
-			_ = r.WaitApplied(ctx, conf.Index) // the next attempt reports what is in the way
+			_ = r.WaitApplied(ctx, conf.Index) // if this fails, the next attempt reports the cause
 			return
 		}
 		select {
@@ -33,15 +33,16 @@ func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 	}
 }
 
-// awaitSchemas is for a command that a member can't apply. That member may just have been upgraded,
-// and be about to say so. It reports whether to try again, which is so for one election timeout. It
-// sets until at the first call.
+// awaitSchemas pauses after a command was rejected because some member can't apply it. That member may just have been
+// upgraded, and be about to announce its new schema. awaitSchemas reports whether to retry, which it allows for one
+// election timeout. The first call stores that deadline in until.
 func (r *Replica) awaitSchemas(ctx context.Context, until *time.Duration) bool {
 	if *until == 0 {
 		*until = r.now() + r.ElectionTimeout()
 	}
 	pause := r.heartbeatInterval()
-	// The caller should get the reason, and not a timeout with an unknown outcome.
+	// Give up before ctx's deadline, so that the caller gets the real reason instead of a timeout with an unknown
+	// outcome.
 	if end, ok := ctx.Deadline(); r.now() >= *until || ok && time.Until(end) < 3*pause {
 		return false
 	}

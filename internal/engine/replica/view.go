@@ -8,23 +8,22 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// View is what a member knew at the end of one of its turns. It is never changed, so any goroutine
-// may read it.
+// View is an immutable copy of a member's state at the end of one of its turns. Any goroutine may read it.
 type View struct {
 	*core.Status
 	Seen   *core.Observations
-	Leader raft.Peer // at the address where it was last reached; zero: none is known
-	Fault  error     // why the replica has failed
+	Leader raft.Peer // has the address where the leader was last reached; zero if unknown
+	Fault  error     // why the replica has failed, or nil
 
-	at              time.Duration // of that turn
+	at              time.Duration // the time of the turn that the view describes
 	electionTimeout time.Duration
-	unreachable     []error     // see Unreachable; nil: all peers answer
+	unreachable     []error     // the errors that Unreachable returns; nil if all peers answer
 	connected       []raft.Peer // the voters to which the transport tries to stay connected
-	leaderless      *leaderless // nil: there is a leader
+	leaderless      *leaderless // nil while a leader is known
 }
 
-// View returns the newest view. The role, the leader, the members and the trouble in it are
-// current. For indexes and times, use [Replica.Status].
+// View returns the newest published view. Its role, leader, members and problems are current. For current indexes and
+// times, use [Replica.Status].
 func (r *Replica) View() *View { return r.view.Load() }
 
 // Unreachable returns why a stream to Peers[i] can't connect, if the transport knows.
@@ -35,7 +34,7 @@ func (v *View) Unreachable(i int) error {
 	return v.unreachable[i]
 }
 
-// ledTerm returns the term that the member leads, or 0. The view may be nil.
+// ledTerm returns the member's term if it is the leader, or else 0. v may be nil.
 func (v *View) ledTerm() raft.Term {
 	if v == nil || v.Role != core.Leader {
 		return 0
@@ -43,7 +42,7 @@ func (v *View) ledTerm() raft.Term {
 	return v.Term
 }
 
-// CatchingUp returns the new voters of a change that is not in the log yet.
+// CatchingUp returns the peers that must catch up before a pending membership change makes them voters.
 func (v *View) CatchingUp() (ids []raft.PeerID) {
 	if v.Changing == nil {
 		return nil
@@ -56,8 +55,7 @@ func (v *View) CatchingUp() (ids []raft.PeerID) {
 	return ids
 }
 
-// Status is a view, with what has changed since outside the member's turns. node.Status documents
-// the fields.
+// Status is a View plus the values that can change between the member's turns. node.Status documents the fields.
 type Status struct {
 	View *View
 
@@ -65,7 +63,7 @@ type Status struct {
 
 	NoLeaderFor   time.Duration
 	LeaderContact time.Time
-	LastHeard     []time.Duration // of View.Peers; nil: as they say
+	LastHeard     []time.Duration // parallel to View.Peers; if nil, the values in View.Peers are current
 
 	PendingBytes       int64
 	PendingReads       int
@@ -79,7 +77,7 @@ type Status struct {
 // Status returns what the replica knows about itself and its group.
 func (r *Replica) Status() Status { return r.statusAt(r.currentView()) }
 
-// statusAt brings a view up to date.
+// statusAt combines a view with the current values of the indexes and counters.
 func (r *Replica) statusAt(v *View) Status {
 	now := r.now()
 	s := Status{
@@ -105,7 +103,8 @@ func (r *Replica) statusAt(v *View) Status {
 	return s
 }
 
-// updateContacts brings the times in a status up to date, which a sleeping member does not.
+// updateContacts fills in the times of last contact from the Host heartbeats, because a quiescent member does not
+// update them itself.
 func (r *Replica) updateContacts(now time.Duration, s *Status) {
 	if r.links == nil {
 		return

@@ -8,63 +8,63 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// A view costs more than a command. So a member among thousands publishes one only when its
-// [core.Summary] changes, or is not stable: that is when there may be an event, or something to
-// log. After any other turn it marks the view as outdated, and the next reader builds a new one.
+// Building a View costs more than applying a command. So a member of a shared Host publishes one only when its
+// [core.Summary] changes or is not stable, because only then may there be an event or something to log. After any other
+// turn it marks the view as outdated, and the next reader builds a new one.
 
-// memberLock lets a reader look at the member between two turns. A reader waits for a turn, which
-// waits for nothing. A turn never waits for a reader: the shard goes on with the other members.
+// memberLock lets a reader inspect the member between two turns. A reader may wait for a turn, which never blocks. A
+// turn never waits for a reader: it is skipped, and the shard continues with the other members.
 type memberLock struct {
-	mu       sync.Mutex
-	putOff   atomic.Bool // a turn has found it locked
-	outdated atomic.Bool // the member has had a turn since its view was built; changed under mu
+	mu          sync.Mutex
+	turnSkipped atomic.Bool // a turn found mu locked, so the reader must wake the member
+	outdated    atomic.Bool // the member has had a turn since its view was built; changed under mu
 }
 
-// beginTurn reports whether the member may have its turn. If not, it is woken again.
+// beginTurn tries to lock the member for a turn. If that fails, the reader that holds the lock wakes the member again.
 func (k *memberLock) beginTurn() bool {
 	if k.mu.TryLock() {
 		return true
 	}
-	k.putOff.Store(true)
-	return k.mu.TryLock() // the reader may have left without seeing that
+	k.turnSkipped.Store(true)
+	return k.mu.TryLock() // the reader may have unlocked before it could see the flag
 }
 
 func (k *memberLock) endTurn() { k.mu.Unlock() }
 
-// readerPatience is the age up to which a reader takes an outdated view. It bounds what a caller
-// costs who asks for a status with each request.
-const readerPatience = time.Millisecond
+// maxViewAge is the age up to which a reader accepts an outdated view. It bounds the cost of a caller that asks for the
+// status with every request.
+const maxViewAge = time.Millisecond
 
-// currentView returns a view that has the member's last turn, or was made a moment ago.
+// currentView returns a view that reflects the member's last turn, or is younger than maxViewAge.
 func (r *Replica) currentView() *View {
-	if r.lock.outdated.Load() && r.now()-r.View().at >= readerPatience {
+	if r.lock.outdated.Load() && r.now()-r.View().at >= maxViewAge {
 		r.renewView()
 	}
 	return r.View()
 }
 
-// renewView builds the view, if it is outdated.
+// renewView rebuilds the view if it is outdated.
 func (r *Replica) renewView() {
 	k, l := &r.lock, &r.loop
 	k.mu.Lock()
 	defer func() {
 		k.mu.Unlock()
-		if k.putOff.Swap(false) {
+		if k.turnSkipped.Swap(false) {
 			r.inbox.poke()
 		}
 	}()
 	defer r.catch("status")
 	if k.outdated.Load() {
-		defer k.outdated.Store(false) // last, or another reader would take the old view
-		if l.work == nil {            // else a turn has failed halfway
+		defer k.outdated.Store(false) // clear the flag last, or another reader would accept the old view
+		if l.work == nil {            // otherwise a turn has failed halfway, and the member's state is unreliable
 			r.view.Store(l.newView(l.turnAt))
 			r.host.markDirty()
 		}
 	}
 }
 
-// refreshStatus ends a turn. It leaves the view to its readers, or publishes one, or returns when
-// it will.
+// refreshStatus runs at the end of a turn. It marks the view as outdated, publishes a new view, or schedules that. It
+// returns the scheduled time, or shard.Never.
 func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	r := l.replica
 	l.checkClocks(now)
@@ -73,13 +73,15 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	}
 	if r.onDemand() {
 		outdated := r.lock.outdated.Load()
-		if !l.notable && l.summary.Stable && l.member.Summary() == l.summary {
+		if !l.statusUrgent && l.summary.Stable && l.member.Summary() == l.summary {
 			if l.stale = false; !outdated {
 				r.lock.outdated.Store(true)
 			}
 			return shard.Never
 		}
-		if outdated { // the view may be of any age, and a reader must not be the first to see the news
+		// Publish now. The view may be arbitrarily old, and a reader that rebuilt it would swallow the events for this
+		// change.
+		if outdated {
 			l.publish(now)
 			return shard.Never
 		}
@@ -87,16 +89,16 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	return l.publishWhenDue(now)
 }
 
-// publishWhenDue publishes a stale status, or returns when it will.
+// publishWhenDue publishes the status if the rate limit allows it. Otherwise it returns the time to try again.
 func (l *loop) publishWhenDue(now time.Duration) time.Duration {
-	if l.booked <= l.published {
-		l.booked = max(l.replica.host.bookPublication(now), l.published+publishInterval)
+	if l.nextPublishAt <= l.publishedAt {
+		l.nextPublishAt = max(l.replica.host.reservePublication(now), l.publishedAt+publishInterval)
 	}
-	if l.notable {
-		l.booked = l.published + publishInterval
+	if l.statusUrgent {
+		l.nextPublishAt = l.publishedAt + publishInterval
 	}
-	if now < l.booked {
-		return l.booked
+	if now < l.nextPublishAt {
+		return l.nextPublishAt
 	}
 	l.publish(now)
 	return shard.Never

@@ -9,16 +9,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// waiter is a command and the caller who waits for its result. At any time it is in one place only:
-// the inbox, the member, or the applier's queue.
+// waiter is a command and the caller that waits for its result. At any time it is in exactly one place: the inbox, the
+// member, or the applier's queue.
 type waiter struct {
 	call
 	replica *Replica
-	command []byte        // a copy; may be dropped once the core has its own
-	since   time.Duration // when the loop took it up
-	size    int64         // what it counts in Replica.pendingBytes; 0: it was not admitted
+	command []byte        // a copy of the command; may be dropped once the core has made its own
+	since   time.Duration // when the command was proposed to the core
+	size    int64         // the command's share of Replica.pendingBytes, or 0 if it was not admitted
 	options CommandOptions
-	done    Callback // from Submit; nil: a caller of Apply waits on call
+	done    Callback // the callback of Submit, or nil if a caller of Apply waits on call
 
 	result Result
 	err    error
@@ -43,7 +43,7 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 	return w
 }
 
-// recycle takes back a waiter whose answer was used.
+// recycle returns a waiter to the pool, after its result has been consumed.
 func (r *Replica) recycle(w *waiter) {
 	w.dropLarge()
 	w.reset()
@@ -92,8 +92,8 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 // Refused implements member.Command.
 func (w *waiter) Refused(o raft.Outcome, cause error) { w.replica.refuse(w, o, cause) }
 
-// outcome returns what is known about the command. For a command of a session it is not enough that
-// the entry is committed: the session may have expired before.
+// outcome adjusts the outcome of a failed command. For a command of a session, a committed entry does not prove that
+// the command took effect, because the session may have expired first.
 func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
 	if w.options.Session != nil && o == raft.Committed && !errors.Is(cause, apply.ErrNoResult) {
 		return raft.Unknown
@@ -101,8 +101,8 @@ func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
 	return o
 }
 
-// refuse completes w with an error, from any goroutine but the applier's. A function given to
-// Submit is called in a goroutine of its own, because user code must not delay the loop.
+// refuse completes w with an error. It may be called from any goroutine except the applier's. A Submit callback is
+// called in a separate goroutine, because user code must not delay the loop.
 func (r *Replica) refuse(w *waiter, outcome raft.Outcome, cause error) {
 	err := r.Wrap("apply", w.outcome(outcome, cause), cause)
 	if w.done != nil {

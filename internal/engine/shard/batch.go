@@ -5,17 +5,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Batch is the writes for one call of [logmanager.Store].Write. The zero value is empty.
+// Batch collects the writes for one call of [logmanager.Store].Write. The zero value is empty.
 type Batch[M any] struct {
 	Writes  []logmanager.Write
-	Members []M   // Members[i] is to be told when Writes[i] is durable
-	Bytes   int64 // of the entries' frames
+	Members []M   // Members[i] is notified when Writes[i] is durable
+	Bytes   int64 // the total encoded size of the entries
 
-	entries []raft.Entry // what the writes refer to
+	entries []raft.Entry // the backing array of the writes' Entries
 }
 
-// Add appends a write. It copies the slice of entries, because the core changes its own when it
-// truncates the log.
+// Add appends a write. It copies the slice of entries, because the core modifies its own slice when it truncates the
+// log.
 func (b *Batch[M]) Add(m M, w logmanager.Write) {
 	from := len(b.entries)
 	b.entries = append(b.entries, w.Entries...)
@@ -38,14 +38,14 @@ func (b *Batch[M]) Take(from *Batch[M]) {
 	from.Reset()
 }
 
-// Admitter is a store that can tell which writes would break it, for all groups.
+// Admitter is a shared store that can filter out invalid writes, which would otherwise make it fail for all groups.
 type Admitter interface {
 	Admit(batch []logmanager.Write, refuse func(*logmanager.Write, error)) []logmanager.Write
 }
 
-// Admit removes the writes that the store refuses. Their members must end.
+// Admit removes the writes that the store rejects, and calls refused for their members, which must stop.
 func (b *Batch[M]) Admit(s Admitter, refused func(M, error)) {
-	var members map[raft.GroupID]M // made at the first refusal, before any write has moved
+	var members map[raft.GroupID]M // built at the first rejection, before the store has moved any write
 	admitted := s.Admit(b.Writes, func(w *logmanager.Write, err error) {
 		if members == nil {
 			members = map[raft.GroupID]M{}

@@ -2,10 +2,10 @@ package shard
 
 import "time"
 
-// deadlines is a heap of the seats that have a deadline, the earliest first.
+// deadlines is a min-heap of the seats that have a deadline.
 type deadlines[M Member] []timed[M]
 
-// timed repeats a seat's deadline, so that a comparison does not cost a cache miss.
+// timed is an element of the heap. It has a copy of the seat's deadline, so that a comparison causes no cache miss.
 type timed[M Member] struct {
 	deadline time.Duration
 	seat     *Seat[M]

@@ -2,15 +2,15 @@ package shard
 
 import "github.com/jraft-go/jraft/raft"
 
-// Addresses says where the peers of a group are. The core implements it.
+// Addresses looks up the network addresses of a group's peers. The core implements it.
 type Addresses interface {
 	Address(id raft.PeerID) (addr string, known bool)
 }
 
-// outbox sorts the messages of a turn by address, and keeps their order.
+// outbox groups the messages of a turn by destination address, and preserves their order.
 type outbox struct {
 	byAddr map[string]*route
-	used   []*route // those with messages, in the order of their first one
+	used   []*route // the routes that have messages, in the order of their first message
 }
 
 type route struct {
@@ -18,7 +18,7 @@ type route struct {
 	msgs []raft.Message
 }
 
-// maxRoutes is how many addresses keep their buffers from turn to turn.
+// maxRoutes limits the number of addresses whose buffers are kept from one turn to the next.
 const maxRoutes = 1024
 
 func (b *outbox) add(msgs []raft.Message, peers Addresses) {
@@ -49,7 +49,7 @@ func (b *outbox) route(addr string) *route {
 
 func (b *outbox) take(send func(addr string, msgs []raft.Message)) {
 	used := b.used
-	b.used = used[:0] // first: a send that panics is not repeated
+	b.used = used[:0] // reset first, so that a send that panics is not repeated
 	for _, r := range used {
 		send(r.addr, r.msgs)
 		clear(r.msgs)

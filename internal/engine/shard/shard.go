@@ -1,8 +1,8 @@
-// Package shard gives turns to the members of many groups, and gathers what they write and send. So
-// all groups of a turn share one write to the log, and one list of messages for each address.
+// Package shard schedules the members of many groups on one event loop, and batches their output. In one iteration of
+// the loop, called a turn, all groups share one write to the log, and one list of messages for each address.
 //
-// It has no goroutine, clock or I/O. A host wakes the members that have inputs, and does this after
-// a wake and at [Shard.Deadline]:
+// The package has no goroutine, clock or I/O. Its caller wakes the members that have input. After a wake, and at
+// [Shard.Deadline], it calls:
 //
 //	s.Turn(now)
 //	s.TakeWrites(&batch)
@@ -21,26 +21,26 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Never is the deadline of what needs no turn unless it is woken.
+// Never is the deadline of a member or shard that needs no turn until it is woken.
 const Never time.Duration = math.MaxInt64
 
-// maxTurn is how many members a turn serves. It bounds how long the first one's messages wait.
+// maxTurn limits the number of members that run in one turn. It bounds how long the first member's messages wait.
 const maxTurn = 256
 
 // Member is a member of one group, with its inputs.
 type Member interface {
-	// Turn feeds, ticks and dispatches the member, and returns its next deadline. The output is
-	// scratch space that all members share. The member reads the clock itself, after it has taken its
-	// inputs: a lease promise must not count from before the heartbeat was sent.
+	// Turn processes the member's inputs and timeouts, dispatches its output, and returns its next deadline. out is
+	// scratch space that all members share. The member must read the clock itself, after it has taken its inputs,
+	// because a lease promise must not start before the heartbeat was sent.
 	Turn(out *core.Output) (deadline time.Duration, err error)
-	// Left says that the member has lost its seat, because Turn returned err or panicked.
+	// Left is called when the member was removed from the shard, because Turn returned err or panicked.
 	Left(err error)
 }
 
 // Shard is a set of members. The zero value is empty.
 type Shard[M Member] struct {
-	first, last *Seat[M] // the ready queue
-	ready       int      // its length
+	first, last *Seat[M] // the queue of members that are ready to run
+	ready       int      // the length of that queue
 	deadlines   deadlines[M]
 
 	out    core.Output
@@ -48,27 +48,27 @@ type Shard[M Member] struct {
 	outbox outbox
 }
 
-// Seat is the place of a member in a shard.
+// Seat is a member's handle to its shard, and holds its scheduling state.
 type Seat[M Member] struct {
-	shard  *Shard[M] // nil: the member has left
+	shard  *Shard[M] // nil once the member has left
 	member M
 
-	queued bool          // in the ready queue, where a seat is at most once
-	since  time.Duration // when it got there
+	queued bool          // the seat is in the ready queue
+	since  time.Duration // when the seat became ready
 	next   *Seat[M]
 
 	deadline time.Duration
-	position int // in the heap of deadlines, unless the deadline is Never
+	position int // the seat's index in Shard.deadlines, unless deadline is Never
 
-	// Footprint is loaded shortly before the member's turn. The member may change it during its turn.
+	// Footprint lists the memory to prefetch before the member's turn. The member may change it during its turn.
 	Footprint prefetch.List
 }
 
-// Add seats a member, which gets no turn before it is woken. Add does not change the shard, so any
+// Add returns a seat for a new member, which gets no turn before it is woken. Add does not modify the shard, so any
 // goroutine may call it.
 func (s *Shard[M]) Add(m M) *Seat[M] { return &Seat[M]{shard: s, member: m, deadline: Never} }
 
-// Wake queues the member for a turn, unless it is queued or has left. It has had inputs since then.
+// Wake queues the member for a turn, unless it is already queued or has left. since is when its input arrived.
 func (t *Seat[M]) Wake(since time.Duration) {
 	s := t.shard
 	if s == nil || t.queued {
@@ -84,7 +84,7 @@ func (t *Seat[M]) Wake(since time.Duration) {
 	s.ready++
 }
 
-// Leave ends the member's turns. What it has written and sent so far is still taken.
+// Leave removes the member from the shard. Its earlier writes and messages are still delivered.
 func (t *Seat[M]) Leave() {
 	t.setDeadline(Never)
 	t.shard = nil
@@ -93,8 +93,8 @@ func (t *Seat[M]) Leave() {
 // Write adds a write to the batch, during the member's turn.
 func (t *Seat[M]) Write(w logmanager.Write) { t.shard.writes.Add(t.member, w) }
 
-// Send adds messages to the lists of their addresses, during the member's turn. Those to a peer
-// without a known address are dropped.
+// Send queues messages by destination, during the member's turn. Messages to a peer without a known address are
+// dropped.
 func (t *Seat[M]) Send(msgs []raft.Message, peers Addresses) { t.shard.outbox.add(msgs, peers) }
 
 // Deadline returns when the next turn is due. That is in the past while members are ready.
@@ -108,8 +108,8 @@ func (s *Shard[M]) Deadline() time.Duration {
 	return Never
 }
 
-// Turn serves the members that were woken, then those whose deadline has come; each at most once.
-// It returns how many it served, and the longest time that one of them had waited.
+// Turn runs the members that were woken, and then those whose deadline has passed, each at most once. It returns how
+// many members ran, and the longest time that any of them had waited.
 func (s *Shard[M]) Turn(now time.Duration) (served int, waited time.Duration) {
 	for len(s.deadlines) > 0 && s.deadlines[0].deadline <= now {
 		t := s.deadlines[0].seat
@@ -153,19 +153,19 @@ func (s *Shard[M]) serve(m M) (deadline time.Duration, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = apply.Recovered("the loop", r)
-			s.out = core.Output{} // the member may still refer to it
+			s.out = core.Output{} // the failed member may still refer to the old buffers
 		}
 	}()
 	return m.Turn(&s.out)
 }
 
-// HasWrites reports whether [Shard.TakeWrites] would take any.
+// HasWrites reports whether any writes are waiting for [Shard.TakeWrites].
 func (s *Shard[M]) HasWrites() bool { return len(s.writes.Writes) > 0 }
 
 // TakeWrites moves the writes since the last call to the end of b.
 func (s *Shard[M]) TakeWrites(b *Batch[M]) { b.Take(&s.writes) }
 
-// TakeMessages calls send once for each address that has messages. It must not keep the slice.
+// TakeMessages calls send once for each address that has queued messages. send must not retain the slice.
 func (s *Shard[M]) TakeMessages(send func(addr string, msgs []raft.Message)) { s.outbox.take(send) }
 
 func (t *Seat[M]) setDeadline(at time.Duration) {

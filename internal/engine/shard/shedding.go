@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// maxShedding is how many groups are asked at a time. A disk that is nearly full names thousands.
+	// maxShedding limits how many groups are asked to compact at once. On a nearly full disk, the log lists thousands.
 	maxShedding = 4
-	// shedPatience is how long a group counts among them: its state machine may be stuck.
+	// shedPatience is how long a group counts towards maxShedding at most, because its state machine may be stuck.
 	shedPatience = time.Second
-	// shedRetry is when a group that has not finished is asked again.
+	// shedRetry is the time after which a group that has not finished compacting is asked again.
 	shedRetry = time.Minute
-	// shedPause follows a look through all groups, which is too costly for each write.
+	// shedPause is the minimum time between two scans of all groups, which are too costly to do for each write.
 	shedPause = 100 * time.Millisecond
 )
 
-// Shedding decides which groups are asked to take a snapshot and drop their trailing entries, of
-// those that a shared log names. The zero value has asked none.
+// Shedding limits the rate at which groups are asked to take a snapshot and compact their logs, so that a shared log
+// can free space. The zero value is ready to use.
 type Shedding struct {
 	busy   []raft.GroupID
 	asked  map[raft.GroupID]request
@@ -29,8 +29,7 @@ type Shedding struct {
 
 type request struct{ at, again time.Duration }
 
-// Ask calls ask for the first few groups that were not asked lately. That reports whether the group
-// runs.
+// Ask calls ask for the first few of the groups that were not asked recently. ask reports whether the group is running.
 func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.GroupID) bool) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool {
 		return now >= s.asked[g].at+shedPatience
@@ -53,8 +52,9 @@ func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.G
 	maps.DeleteFunc(s.asked, func(_ raft.GroupID, r request) bool { return now >= r.again })
 }
 
-// Done records that a group has shed what it could. If the log keeps naming it, as it does while a
-// follower needs its entries, it spends at most a fifth of its time on snapshots.
+// Done records that a group has compacted as much as it could. The log may keep listing the group, for example while a
+// follower needs its entries, so the next request is delayed: the group spends at most a fifth of its time on
+// snapshots.
 func (s *Shedding) Done(now time.Duration, group raft.GroupID) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool { return g == group })
 	if r, ok := s.asked[group]; ok {
