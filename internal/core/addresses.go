@@ -40,8 +40,8 @@ func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	}
 }
 
-// answerAt answers a peer that is not trusted, at its known address and at the one that it names.
-// That is not remembered: a member of this group may have the same id.
+// answerAt replies to an untrusted peer, both at its known address and at the address in m. The address in m is not
+// stored, because a real member of this group may have the same ID.
 func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 	named := ""
 	switch b := m.Body.(type) {
@@ -98,8 +98,8 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	return "", false
 }
 
-// rememberAddr remembers where the sender of a message is reached. Unless its log is current, the
-// address that it knows of itself may be out of date.
+// rememberAddr stores the address that a message's sender gave for itself. Unless the sender's log is current, that
+// address may be out of date.
 func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
 	var index raft.Index
 	if current {
@@ -117,15 +117,14 @@ func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 // onLocate answers any peer of the group: this member may not know the present ones.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 	if c.revision() == envelope.Revision0 {
-		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr}) // that is what it reads
+		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr}) // revision 0 would decode a Locate as an AskMembers
 		return
 	}
 	c.sendAt(from, b.Addr, &message.Located{ID: b.ID})
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// Only a leader has a use for a data directory without a vote. It may be a copy at a former
-	// address.
+	// Only a leader needs to find an incarnation without a vote. The reply may come from a copy at a former address.
 	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
@@ -136,7 +135,7 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 	}
 	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
 		!sameDataDir(m.Envelope.Incarnation, p.Incarnation) {
-		return // another process with the member's id, and without its data
+		return // another process has the member's ID, but not its data
 	}
 	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
 }
@@ -160,7 +159,7 @@ func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
-		return c.addresses.Choices(id, given.Addr, inUse, known) // the last answer wins
+		return c.addresses.Choices(id, given.Addr, inUse, known) // the last address to answer wins
 	}
 	return addresses.Routes(choices(id), choices(c.o.ID))
 }
@@ -188,8 +187,8 @@ func (c *Core) lookFor(id raft.PeerID) {
 	}
 }
 
-// noteLeaderAddr takes the address that a leader names when it gets no answers. If they go to
-// another one, a copy of the leader may have answered there, so it is looked for again.
+// noteLeaderAddr stores the address that a leader includes in heartbeats when it gets no replies. If replies
+// currently go elsewhere, a copy of the leader may have answered there, so the search is repeated.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
 	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
@@ -201,13 +200,14 @@ func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 
 // addressCheck tries the new addresses that a membership change gives to voters.
 type addressCheck struct {
-	round   uint64 // the round of heartbeats with which it began; 0: it has not
+	// round is the heartbeat round in which the check began, or 0 before then.
+	round   uint64
 	triedAt time.Duration
-	found   []raft.PeerID // the members that have answered at their new addresses
+	// found lists the members that have answered at their new addresses.
+	found []raft.PeerID
 }
 
-// newAddress returns the address that a change gives a peer, and whether it is reached at another
-// one now.
+// newAddress returns a peer's address after a change, and whether that differs from the address in use.
 func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) {
 	addr, _ = c.Address(id)
 	listed, _ := c.configuration().Peer(id)
@@ -217,8 +217,8 @@ func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) 
 	return addr, false
 }
 
-// moveRoutes returns the routes to a peer's new address: back to this leader's present one, and to
-// its new one.
+// moveRoutes returns two routes to a peer's new address. The first returns to this leader's current address, and the
+// second to its new one.
 func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	there, _ := c.newAddress(ch, id)
 	now, _ := c.Address(c.o.ID)
@@ -226,7 +226,7 @@ func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	return slices.Compact([]addresses.Route{{There: there, Back: now}, {There: there, Back: next}})
 }
 
-// confirmMove records who was found by the routes on which a peer has answered.
+// confirmMove records which new addresses a peer's reply confirms: the peer's own, this leader's, or both.
 func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
 	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
 		return
@@ -240,8 +240,9 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresse
 	}
 }
 
-// confirmOldMove takes the answer of a peer of revision 0 to a Locate. It goes to the address that
-// the peer knows, so it can't prove a new one of this leader: the transport must name that.
+// confirmOldMove handles the reply to a Locate from a peer of protocol revision 0. Such a peer replies to the address
+// that it already knows, so the reply can't confirm a new address for this leader. That is accepted only if it is
+// Options.Addr.
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)
@@ -251,13 +252,13 @@ func (c *Core) confirmOldMove(from raft.PeerID) {
 	}
 }
 
-// awaitAddresses reports whether a quorum answers at the addresses that would count after a change.
-// They count at once, for the old voters too. An error means that it has not for too long.
+// awaitAddresses reports whether a quorum answers at the addresses that a change would introduce. New addresses take
+// effect at once, for the old voters too. It returns an error if no quorum has answered for too long.
 func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.addresses
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	unanswerable := c.revision() == envelope.Revision0 // it can't read where a member was found
+	unanswerable := c.revision() == envelope.Revision0 // revision 0 can't decode Located
 	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}

@@ -20,15 +20,18 @@ import (
 // §4.2.3). If a quorum would elect one of them, it takes over. If not, the old leader continues to
 // lead, and still serves reads. Docs: docs/internals/decisions/0009-a-blocked-leader-makes-way.md.
 
-// unobservedLink is the speed in bytes a second that entries in flight are credited with while
-// nothing reports how they move: a user's transport need not.
+// unobservedLink is the link speed, in bytes per second, that is assumed for entries in flight while the transport
+// reports no progress. A user's transport need not report any.
 const unobservedLink = 1 << 20
 
-// blockage is what a member remembers of a leadership that it lost because it was blocked.
+// blockage records whether this member lost its last leadership because it was blocked.
 type blockage struct {
-	lost     bool       // it was blocked when its last leadership ended
-	commit   raft.Index // the commit index at that time
-	patience backoff    // lengthens the time without progress after which it is blocked
+	// lost is set if this member was blocked when its last leadership ended.
+	lost bool
+	// commit is the commit index when that leadership ended.
+	commit raft.Index
+	// patience lengthens the time without progress after which this member counts as blocked.
+	patience backoff
 }
 
 // Why a leader is blocked.
@@ -39,7 +42,7 @@ var (
 		"the disks of the followers, and whether large packets reach them")
 )
 
-// blockedBy returns why this leader makes no progress; nil: it does, or does not lead.
+// blockedBy returns why this leader makes no progress. It returns nil if it makes progress, or does not lead.
 func (c *Core) blockedBy() error {
 	l := c.leading
 	if l == nil {
@@ -81,8 +84,8 @@ func (c *Core) advances(p *follower, patience time.Duration) bool {
 		!c.leading.seesDelivery && c.now-c.leading.waitingSince < patience+credit
 }
 
-// Delivering reports that a peer has received more of a large message. Bytes that move are
-// progress, however thin the link: another leader would have to send them all over again.
+// Delivering reports that a peer has received more of a large message. That counts as progress however slow the link
+// is, because another leader would have to resend the whole message.
 func (c *Core) Delivering(now time.Duration, to raft.PeerID) {
 	c.advance(now)
 	if p := c.peer(to); p != nil && c.commitAwaits(p) {
@@ -98,9 +101,9 @@ func (c *Core) rememberBlockage(blocked bool) {
 	c.leaderless.wasBlocked = blocked
 }
 
-// adjustPatience is called when this member leads again. If its last leadership ended because it
-// was blocked, and no leader since has committed anything either, it takes twice as long until it
-// is blocked again: members that are all in the same trouble must not depose each other forever.
+// adjustPatience is called when this member becomes the leader. If it was blocked when its last leadership ended, and
+// nothing was committed since, it now waits twice as long before it counts as blocked. Members that all have the same
+// problem must not depose each other forever.
 func (c *Core) adjustPatience() {
 	b := &c.blockage
 	if c.likelyBlocked() {

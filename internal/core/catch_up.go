@@ -16,18 +16,17 @@ import (
 //
 // It changes when a new voter counts as caught up, and when a peer is sent a snapshot:
 //
-//   - Whether a peer has caught up is judged in time, because a far peer that keeps pace is always
-//     a round trip behind, however many entries that is. It runs laps: each ends when the peer has
-//     what was committed at its start. A lap within an election timeout is fast enough (thesis
-//     §4.2.1, where laps are called rounds).
-//   - Work counts as progress although no byte arrives: this leader saves the snapshot that the
-//     peer waits for, or the peer prepares, verifies or publishes its files. Nobody can tell how
-//     long that should take, so it is reported, and not timed out.
+//   - Whether a peer has caught up is judged by time, because a distant peer that keeps up is always a round trip
+//     behind, however many entries that is. Catching up proceeds in rounds, each of which ends when the peer has the
+//     entries that were committed at its start. A round within an election timeout is fast enough (thesis §4.2.1).
+//   - Work on a snapshot counts as progress although no byte arrives: this leader saves the snapshot, or the peer
+//     prepares, verifies or publishes its files. Nobody can tell how long that should take, so it is reported, and
+//     not timed out.
 //   - An entry that no message can carry is bypassed with a snapshot.
 
 const (
-	// maxOutruns is how often the log may be cut under a new voter before it is given up. The second
-	// install may well be faster than the first, because it reuses files.
+	// maxOutruns is how often compaction may overtake a new voter before the membership change fails. The second
+	// install may be faster than the first, because it reuses files.
 	maxOutruns = 2
 	// largeEntryBytes is the size of a chunk of a snapshot. If a smaller entry does not get through, a
 	// snapshot would not either.
@@ -39,35 +38,46 @@ const (
 
 // catchUp is what a leader knows of how a peer catches up, beyond its [replicator.Progress].
 type catchUp struct {
-	// probeBase is added to the numbers of its probes, which begin at 1 with every progress. Otherwise
-	// a late answer from before the peer was added again could pass for a new one.
+	// probeBase is added to the peer's probe numbers, which restart at 1 with every new Progress. Otherwise a late
+	// reply from before the peer was re-added could pass for a new one.
 	probeBase uint32
 
-	lapEnd   raft.Index // the index that ends its present lap
+	// roundEnd is the index that ends the current catch-up round.
+	lapEnd   raft.Index
 	lapBegan time.Duration
-	fast     bool // its last lap took an election timeout at most
+	// fast is set if the last catch-up round took at most an election timeout.
+	fast bool
 
-	gap     raft.Index // how many committed entries it lacked at gapAt
-	gapAt   time.Duration
-	slipped bool // the gap had grown then, although the peer receives entries
+	// gap is how many committed entries the peer lacked at gapAt.
+	gap   raft.Index
+	gapAt time.Duration
+	// slipped is set if the gap had grown by gapAt, although the peer was receiving entries.
+	slipped bool
 
-	workedAt      time.Duration // when work on its snapshot was last seen
-	movedAt       time.Duration // when it last had more of the log or of a snapshot, or began to wait
-	match         raft.Index    // its match index at movedAt
-	installed     int64         // the bytes of a snapshot that it had at movedAt
-	awaitsSave    bool          // it needs a snapshot that this leader has yet to take
-	snapshotBytes int64         // of the last snapshot that it was told to install
-	outruns       int           // how often compaction has overtaken it since it last caught up
+	// workedAt is when either side was last seen working on the peer's snapshot.
+	workedAt time.Duration
+	// movedAt is when the peer last received more of the log or of a snapshot, or began to wait for a snapshot.
+	movedAt time.Duration
+	// match and installed are the peer's match index and received snapshot bytes at movedAt.
+	match     raft.Index
+	installed int64
+	// awaitsSave is set if the peer needs a snapshot that this leader has yet to take.
+	awaitsSave bool
+	// snapshotBytes is the size of the last snapshot that the peer was told to install.
+	snapshotBytes int64
+	// outruns counts how often compaction has overtaken the peer since it last caught up.
+	outruns int
 
 	large largeEntry
 }
 
-// largeEntry is the first large entry that a peer lacks; zero: there is none.
+// largeEntry is the first large entry that a peer lacks. It is zero if there is none.
 type largeEntry struct {
 	index raft.Index
 	bytes int
 	sends int
-	since time.Duration // its first send
+	// since is when the entry was first sent.
+	since time.Duration
 }
 
 // Saving reports whether a snapshot of this member's state is being written.
@@ -76,7 +86,7 @@ func (c *Core) Saving(now time.Duration, saving bool) {
 	c.saving = saving
 }
 
-// trackCatchUp brings the records up to date with what the peers have answered.
+// trackCatchUp updates each peer's catchUp record from its replication progress.
 func (c *Core) trackCatchUp() {
 	commit := c.box.Commit()
 	for _, p := range c.peers() {
@@ -108,12 +118,13 @@ func (c *Core) trackCatchUp() {
 	}
 }
 
-// keepsPace reports whether a peer's last lap was fast, and the present one may still be.
+// keepsPace reports whether a peer's last catch-up round took at most an election timeout, and the current round has
+// not exceeded one.
 func (c *Core) keepsPace(k *catchUp) bool {
 	return k.fast && c.now-k.lapBegan <= c.o.ElectionTimeout
 }
 
-// stuck reports whether a peer has gained nothing for long, and nobody works on its snapshot.
+// stuck reports whether a peer has made no progress for times.catchUp, and nobody is working on its snapshot.
 func (c *Core) stuck(p *follower) bool {
 	return p.Stuck(c.now, c.times.catchUp) && c.now-p.catchUp.workedAt >= c.times.catchUp
 }
@@ -146,14 +157,13 @@ func (c *Core) fitsMessage(bytes int) bool {
 	return c.o.MaxEntryBytes == 0 || bytes <= c.o.MaxEntryBytes
 }
 
-// undeliverable reports whether the entry is too large for this member's transport or, as it seems,
-// for the peer's.
+// undeliverable reports whether an entry is too large for this member's transport, or appears to be for the peer's.
 func (c *Core) undeliverable(e *largeEntry) bool {
 	return !c.fitsMessage(e.bytes) || e.sends >= maxLargeSends && c.now-e.since >= c.times.largeEntry
 }
 
-// bypassLarge gets a peer past an undeliverable entry, if that is its next one. It reports whether
-// no entries are to be sent now.
+// bypassLarge uses a snapshot to get a peer past its next entry, if that entry is undeliverable. It returns true if
+// no entries should be sent now.
 func (c *Core) bypassLarge(p *follower) bool {
 	k := &p.catchUp
 	switch {
@@ -169,8 +179,8 @@ func (c *Core) bypassLarge(p *follower) bool {
 	return !c.fitsMessage(k.large.bytes)
 }
 
-// Hindrance is what keeps a peer from catching up, in words for an operator; empty: nothing known.
-// The text does not change while the cause lasts.
+// Hindrance tells an operator what keeps a peer from catching up. It is empty if no cause is known. The text does not
+// change while the cause lasts.
 type Hindrance string
 
 const (
@@ -190,7 +200,7 @@ const (
 		"installed a snapshot, so it needs another one; raise CatchUpBytes or BytesPerSecond"
 )
 
-// hindrance returns what keeps a peer from catching up although it answers.
+// catchUpBlocker returns what keeps a responding peer from catching up, or "".
 func (c *Core) hindrance(p *follower) Hindrance {
 	k := &p.catchUp
 	idle := c.now-k.movedAt >= c.times.catchUp

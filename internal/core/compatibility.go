@@ -19,23 +19,23 @@ import (
 // It changes no decision of the paper. It turns extensions off where another member would not
 // understand them.
 
-// Earlier releases. Every message says which revision of the protocol
-// its sender understands, and something new is sent or written only when its readers understand it.
-// A peer may go back to an older release at any restart. So only its latest word counts, and only
-// while it keeps talking: a silent peer is addressed in revision 0, which everybody reads.
+// Earlier releases. Every message states the protocol revision that its sender understands, and a new format is sent
+// or written only when its readers understand it. A peer may be downgraded at any restart. So only its latest message
+// counts, and only for a while: a silent peer is addressed in revision 0, which every release reads.
 
 // peerRevision is the newest revision of the protocol that a peer has last said it understands.
 type peerRevision struct {
 	id          raft.PeerID
 	understands envelope.Revision
 	heardAt     time.Duration
-	recovered   raft.Term // the term of the last recovery that it knows of, see predatesRecovery
+	// recovered is the term of the last forced recovery that the peer knows of; see predatesRecovery.
+	recovered raft.Term
 }
 
 // revision returns the newest revision that this member understands.
 func (c *Core) revision() envelope.Revision { return c.o.Revision }
 
-// peerRevision returns what a peer has lately said that it understands; nil: nothing.
+// peerRevision returns the revision that a peer has recently reported, or nil.
 func (c *Core) peerRevision(id raft.PeerID) *peerRevision {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id && !c.expired(*s) {
@@ -60,13 +60,13 @@ func (c *Core) sharedRevision(id raft.PeerID) envelope.Revision {
 	return envelope.Revision0
 }
 
-// understands reports whether a peer may be sent what a revision has added.
+// understands reports whether both this member and a peer understand protocol revision r.
 func (c *Core) understands(id raft.PeerID, r envelope.Revision) bool {
 	return c.sharedRevision(id) >= r
 }
 
-// allUnderstand reports whether this member leads, and may append what a revision has added: every
-// peer that is sent the log understands it.
+// allUnderstand reports whether this member leads, and it and every peer that receives the log understand protocol
+// revision r.
 func (c *Core) allUnderstand(r envelope.Revision) bool {
 	for _, p := range c.peers() {
 		if !c.understands(p.ID, r) {
@@ -76,15 +76,15 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 	return c.role == Leader && c.revision() >= r
 }
 
-// noteRevision remembers what the sender of a message understands.
+// noteRevision records the protocol revision that the sender of m understands.
 func (c *Core) noteRevision(m *raft.Message) {
 	if c.revision() == envelope.Revision0 {
-		m.Envelope = envelope.Envelope{} // it would not have read that
+		m.Envelope = envelope.Envelope{} // revision 0 would not have decoded the envelope
 	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply:
 		if m.Envelope.Revision == envelope.Revision0 {
-			return // these have no flags with which to say it
+			return // in revision 0 these messages have no flag for the sender's revision
 		}
 	}
 	said := peerRevision{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
@@ -98,8 +98,8 @@ func (c *Core) noteRevision(m *raft.Message) {
 	}
 }
 
-// fillsMessage reports whether entries leave no room for an envelope. The limits of commands and
-// batches are older than envelopes, and stay.
+// fillsMessage reports whether entries leave no space for an envelope in their message. The size limits for commands
+// and batches predate envelopes, and can't be lowered.
 func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	bytes := envelope.MaxBytes
 	for i := range entries {
@@ -108,8 +108,8 @@ func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
 }
 
-// addressID returns an id of the configuration that looks like an address, with characters that
-// revision 0 refuses; empty: there is none.
+// addressID returns a member ID in conf that looks like an address, or "". Revision 0 rejects the characters in such
+// an ID.
 func addressID(conf *raft.Configuration) raft.PeerID {
 	for _, p := range conf.Members() {
 		if strings.ContainsAny(string(p.ID), ":[]") {
@@ -136,9 +136,8 @@ func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	return nil
 }
 
-// Foreign members. A group may have members of another Raft library, with a transport that speaks
-// their protocol (transport.Foreign). The protocol lacks messages and fields that members of this
-// library use among themselves. What a member does without them, in such a group:
+// Members of other libraries. A group may include members of another Raft library, through a transport that speaks
+// their protocol (transport.Foreign). That protocol lacks some of our messages and fields, so in such a group:
 //
 //   - A follower refuses commands, which nobody would forward.
 //   - The log has neither sessions nor backups: state machines of the other library would take them
@@ -165,7 +164,7 @@ func errForeignLost(usable, first raft.Index) error {
 		usable, first)
 }
 
-// checkForeign returns why foreign members can't go from one configuration to another.
+// checkForeign returns an error if members of another library could not handle the change between two configurations.
 func (c *Core) checkForeign(from, to *raft.Configuration) error {
 	for _, p := range to.Members() {
 		if c.o.CheckPeer == nil {
@@ -201,11 +200,12 @@ var errPortable = fmt.Errorf("%w: this group keeps its data in the format of ano
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
 
-// foundsPortable reports whether the log has only the first configuration of a portable group. That
-// lists incarnations although there has been no leader.
+// foundsPortable reports whether the group is stored in another library's format, and the log has only its first
+// configuration. That configuration records incarnations although there has been no leader.
 func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
 
-// checkPortable returns why a portable group can't go from one configuration to another.
+// checkPortable returns an error if the group is stored in another library's format, and more than one voter would
+// change.
 func (c *Core) checkPortable(from, to *raft.Configuration) error {
 	if n := addedVoters(from, to) + addedVoters(to, from); n > 1 && c.portable() {
 		return fmt.Errorf("%w: %d voters would change at once, but this group keeps its data in the "+

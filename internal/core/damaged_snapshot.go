@@ -14,10 +14,10 @@ import (
 // Without this the member could not start, and one bad file would cost the group a voter, with its
 // votes and its log.
 //
-// It changes two decisions of the paper: until the member has installed a snapshot it applies
-// nothing, and it does not lead. It could neither answer reads nor offer a snapshot to a follower.
-// But its log may be the longest, and its vote needed. Then it leads until another voter is up to
-// date, takes no commands, and hands over (stand_in.go).
+// It changes two decisions of the paper: until the member has installed a snapshot it applies nothing, and it does
+// not lead. It could neither answer reads nor offer a snapshot to a follower. But its log may be the longest, and its
+// vote needed. Then it leads until another voter is up to date, takes no commands, and hands over
+// (interim_leader.go).
 //
 // It still votes and acknowledges entries, because neither depends on the state machine. Term and
 // vote are in the hard state, which is intact. The entries that it acknowledged are in its log, or
@@ -69,9 +69,9 @@ func (c *Core) askForState() {
 	}
 }
 
-// offerSnapshot answers a follower that has the log but lacks state up to i. If the newest snapshot
-// does not cover that, this member takes another one, and the follower asks again. It takes one
-// only now and then: a peer that lies must not keep it busy with snapshots.
+// offerSnapshot answers a follower that has the log, but lacks the state up to index i. If the newest snapshot does
+// not cover i, this member takes another, and the follower asks again. Such snapshots are rate-limited, so that a
+// faulty peer can't cause them constantly.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	switch i = max(i, c.firstToOffer()); {
 	case c.o.Witness:
@@ -94,12 +94,11 @@ func (c *Core) saveAgain() {
 // configuration, or none. That still tells it which group it is of, and whom to ask. But it must
 // not count votes by it: a majority of former voters may be a minority of the present ones (§6).
 //
-// So it does not campaign until it knows its configuration again: from a later entry, from the
-// leader's snapshot, or from a voter whose log ends within its own. The last is enough for every
-// case in which it has to stand in, because a voter with a still shorter log needs the state that
-// this member lacks.
+// So the member does not campaign until it learns its configuration again: from a later entry, from the leader's
+// snapshot, or from a voter whose last entry is in this member's log. The last source suffices whenever the member
+// must be an interim leader, because a voter with a still shorter log needs the state that this member lacks.
 
-// losesConfiguration reports whether no snapshot says which one was in force at the log's base.
+// losesConfiguration reports whether no snapshot records the configuration at the base of the log.
 func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
 	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
 }
@@ -118,9 +117,9 @@ func (c *Core) askForConfiguration(candidate raft.PeerID) {
 	}
 }
 
-// learnConfiguration takes the lost configuration from a peer whose last entry is in this log, or
-// is its base. Up to there the two logs are the same (§5.3), and this one has no later
-// configuration. It reports whether it did.
+// learnConfiguration restores the lost configuration from a peer whose last entry is in this log, or is its base. The
+// two logs match up to that entry (§5.3), and this log has no later configuration. It reports whether it restored the
+// configuration.
 func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
 	term, ok := c.tail.TermAt(b.Last.Index)
 	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||

@@ -38,16 +38,16 @@ type voteStatus uint8
 
 const (
 	nonVoter  voteStatus = iota
-	counts               // a voter with the incarnation that the configuration lists
-	unlisted             // a voter with another incarnation, or with none listed
-	mustRenew            // its data directory was rolled back, and still has its old incarnation
+	counts               // the voter's incarnation is the one in the configuration
+	unlisted             // the configuration has a different incarnation for the voter, or none
+	mustRenew            // the voter's data directory was rolled back, and still has its old incarnation
 )
 
 // suspended reports whether the peer has lost its log, or a part of it, and is not trusted yet.
 func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
 
-// voteStatus returns whether the vote of a peer, or of this member, counts by the configuration in
-// force here. A voter that has not been heard is taken to have the incarnation that is listed.
+// voteStatus returns whether the vote of a peer, or of this member, counts in the current configuration. A voter that
+// has not replied yet is assumed to have the incarnation that the configuration records.
 func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	conf, p := c.configuration(), c.peer(id)
 	directory := conf.Incarnation(id)
@@ -73,7 +73,7 @@ func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	return unlisted
 }
 
-// votes reports whether this member has a vote by its own configuration. Others go by theirs.
+// votes reports whether this member's vote counts in its own configuration. Other members decide by theirs.
 func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
 
 // A member's own incarnation.
@@ -86,7 +86,7 @@ func (c *Core) self() raft.Incarnation {
 	return raft.Incarnation{ID: c.o.ID, Number: c.incarnation()}
 }
 
-// lostAcknowledged reports whether what this member had acknowledged is not in its log.
+// lostAcknowledged reports whether this member's log lacks an entry that it acknowledged earlier.
 func (c *Core) lostAcknowledged(acked message.Acked) bool {
 	last := acked.Last
 	term, known := c.tail.TermAt(last.Index)
@@ -103,8 +103,8 @@ func (c *Core) renewIncarnation() {
 	c.dropHeldMessages()
 }
 
-// addIncarnation adds this member's incarnation to an answer that says something about its disk. It
-// reports whether the message is such an answer.
+// addIncarnation adds this member's incarnation to a reply that depends on its disk, and reports whether body is such
+// a reply.
 func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	switch b := body.(type) {
 	case *message.RequestVoteReply:
@@ -121,11 +121,11 @@ func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	return true
 }
 
-// incarnationDurable reports whether this member's incarnation is on disk. No answer may name a new
-// one before that: after a crash the old one would count again.
+// incarnationDurable reports whether this member's incarnation is on disk. No reply may carry a new incarnation
+// before then, because after a crash the old one would count again.
 func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
-// The leader's list.
+// The leader's list of incarnations.
 
 // noteReply records that a follower has answered a heartbeat. If its incarnation has changed, the
 // leader forgets what it knew of that follower. It remembers only which incarnation was rolled
@@ -143,9 +143,9 @@ func (c *Core) noteReply(p *follower, incarnation uint64) {
 	p.MarkActive(c.now)
 }
 
-// answering returns the record of a follower that has answered something other than a heartbeat;
-// nil: the answer does not count. It may come late, from an incarnation that the follower had
-// before. Only the newest heartbeat that it has answered tells which one it has.
+// answering returns the record of a follower that has sent a reply other than a heartbeat reply, or nil if the reply
+// must be ignored. A late reply may come from an earlier incarnation. Only the newest heartbeat reply establishes the
+// current one.
 func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	p := c.peer(from)
 	switch {
@@ -160,29 +160,29 @@ func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	return p
 }
 
-// nextIncarnation returns the incarnation that the next configuration lists for a voter; 0: none.
+// nextIncarnation returns the incarnation to record for a voter in the next configuration, or 0 for none.
 func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	conf := c.configuration()
 	listed := conf.Incarnation(id)
 	if id == c.o.ID {
 		switch {
 		case listed != 0 && !sameDataDir(c.incarnation(), listed):
-			return 0 // it leads by the configuration before, see electable
+			return 0 // this member leads under the previous configuration; see electable
 		case !c.incarnationDurable():
 			return listed
 		}
-		return c.incarnation() // a leader has everything
+		return c.incarnation() // a leader has all committed entries
 	}
 	p := c.peer(id)
 	switch {
 	case p == nil || p.Incarnation == 0 || p.Incarnation == listed:
 		return listed
 	case !conf.IsVoter(id):
-		return p.Incarnation // it joins, and has caught up
+		return p.Incarnation // the peer is being added, and has caught up
 	case message.Succeeds(p.Incarnation, listed):
 		return p.Incarnation
 	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
-		return listed // it may be a late message, or two processes with the same id
+		return listed // the new incarnation may come from a late message, or from a second process with this ID
 	case listed == 0 && c.caughtUp(p):
 		return p.Incarnation
 	}
@@ -205,7 +205,8 @@ func (c *Core) relistVoters() bool {
 	return due
 }
 
-// checkRelisted asserts the rule on which the safety of the list rests.
+// checkRelisted asserts that no voter's incarnation changes to another data directory in a single step. Safety
+// depends on that.
 func checkRelisted(before, next *raft.Configuration) {
 	for _, n := range next.Incarnations {
 		was := before.Incarnation(n.ID)
@@ -214,9 +215,9 @@ func checkRelisted(before, next *raft.Configuration) {
 	}
 }
 
-// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no
-// quorum without it. Nobody could list a new one, and the group would be stuck. This is safe:
-// nothing is committed, and nobody is elected, without a voter that remembers.
+// waiveRenewal lets a rolled-back follower start over with its old incarnation if there is no quorum without it.
+// Nobody could commit a new incarnation, so the group would be stuck. This is safe, because every commit and election
+// still needs a voter that has lost nothing.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
 	fixed := c.o.Foreign || c.portable()
@@ -241,8 +242,8 @@ func (c *Core) waiveRenewal(p *follower) {
 // log up to the move, so step 3 needs no configuration that lists neither number. The mark stays
 // until then, for a member that is down, and for a learner until it is a voter.
 
-// noteMoves marks in the next configuration the members that have moved, and have yet to take a
-// successor of their incarnation.
+// noteMoves marks, in the next configuration, the members that have changed address and have not yet derived a new
+// incarnation.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
 	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
@@ -258,14 +259,14 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 	}
 }
 
-// countsNoSuccessors reports whether a member is known to run a release that would take a successor
-// for a replaced disk.
+// countsNoSuccessors reports whether a member is known to run a release that would mistake a moved member's derived
+// incarnation for a replaced disk.
 func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove replaces this member's incarnation by a successor, if that is due. It never gets
-// two steps ahead of a committed configuration, by which it would not count.
+// renewAfterMove derives a new incarnation for this member once its change of address is committed. The incarnation
+// never gets two steps ahead of a committed configuration, in which it would then not count.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
@@ -275,8 +276,8 @@ func (c *Core) renewAfterMove() {
 	}
 }
 
-// sameDataDir reports whether an incarnation is of the same data directory as an earlier one: it is
-// equal, or its successor.
+// sameDataDir reports whether two incarnations belong to the same data directory: now equals earlier, or was derived
+// from it after a change of address.
 func sameDataDir(now, earlier uint64) bool {
 	return now == earlier || message.Succeeds(now, earlier)
 }

@@ -8,9 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The election timer decides when a member asks for pre-votes, and why. No other file sets it: they
-// report what has happened, or call askWithin or pauseCandidacy. figure2_election.go has the
-// overview.
+// The election timer decides when a member requests pre-votes, and why. Only this file sets the timer. Other files
+// report events, or call askWithin or pauseCandidacy. figure2_election.go has the overview.
 //
 // The paper has one reason to campaign, a timeout, and with that alone every failover takes one to
 // two election timeouts. This timer adds three reasons: a suspected leader, a blocked leader, and a
@@ -23,22 +22,28 @@ import (
 type reason uint8
 
 const (
-	noReason        reason = iota // it leads, or is content with its leader
-	noLeader                      // it knows no leader
-	leaderSuspected               // its failure detector suspects the leader
-	leaderBlocked                 // the leader says that it makes no progress, see blocked_leader.go
-	leaderInvites                 // the leader hands over to this member, see paper_transfer.go
+	noReason        reason = iota // the member leads, or has a healthy leader
+	noLeader                      // the member knows no leader
+	leaderSuspected               // the failure detector suspects the leader
+	leaderBlocked                 // the leader reports that it makes no progress; see blocked_leader.go
+	leaderInvites                 // the leader has sent TimeoutNow; see paper_transfer.go
 )
 
-// candidacy is a member's plan to become the leader. A new reason replaces the whole plan.
+// candidacy is the state of the election timer: why this member wants to lead, and when it acts next. A new reason
+// resets all fields.
 type candidacy struct {
 	reason reason
-	since  time.Duration // when the reason arose
-	at     time.Duration // when candidacyDue takes the next step
+	// since is when the reason arose.
+	since time.Duration
+	// at is when candidacyDue runs next.
+	at time.Duration
 
-	asked     bool   // it has asked for pre-votes, and not stopped for a rival since
-	confirmed bool   // the leader has granted its own pre-vote, so its invitation is not an old one
-	released  uint64 // the leader has released the lease promises up to this round
+	// asked is set if this member has requested pre-votes, and has not yielded to another candidate since.
+	asked bool
+	// confirmed is set if the leader has granted its own pre-vote, which proves that its TimeoutNow is not stale.
+	confirmed bool
+	// released is the round up to which the leader has released the lease promises.
+	released uint64
 }
 
 // wantedByLeader reports whether the leader itself wants a successor. The requests for votes must
@@ -47,21 +52,26 @@ func (k *candidacy) wantedByLeader() bool {
 	return k.reason == leaderBlocked || k.reason == leaderInvites
 }
 
-// leaderless is what has happened since this member last got a heartbeat, or led. A time is 0 until
-// its event has happened.
+// leaderless records the events since this member last received a heartbeat or was the leader. A time is 0 until its
+// event happens.
 type leaderless struct {
-	dueAt      time.Duration // when its first election was due
-	refusedAt  time.Duration // when it first refused a candidate although it may not lead itself
-	wasBlocked bool          // its own leadership ended while it was blocked
-	standsBack bool          // it has stepped down for a member that has more to send, see witness.go
-	removed    bool          // a voter said that it was removed
-	recovery   recoveryNews  // see forced_recovery.go
+	// dueAt is when the first election was due.
+	dueAt time.Duration
+	// refusedAt is when this member, which may not lead itself, first refused a candidate with a shorter log.
+	refusedAt time.Duration
+	// wasBlocked is set if this member was blocked when its own leadership ended.
+	wasBlocked bool
+	// steppedAside is set if this member stepped down for a voter that can send what it can't; see witness.go.
+	standsBack bool
+	// removed is set if a voter has reported that this member was removed.
+	removed  bool
+	recovery recoveryNews // see forced_recovery.go
 
 	rivals        // see fast_failover.go
-	grants grants // see stand_in.go
+	grants grants // see interim_leader.go
 }
 
-// When the timer fires.
+// Handling the timer's expiry.
 
 // electionDeadline returns when tickElection must be called next.
 func (c *Core) electionDeadline() time.Duration {
@@ -76,11 +86,11 @@ func (c *Core) tickElection() {
 	switch changed := c.follows() && c.detector.tick(c.now); {
 	case !changed:
 	case c.detector.state == lost:
-		// The wait for higher priorities counts from a moment that is the same for all followers.
+		// Count the wait for higher priorities from a moment that is the same on all followers.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
-	case c.candidacy.reason != leaderBlocked: // else it asks already
-		// The other detectors get one slot to agree, or the first member in line would be refused.
+	case c.candidacy.reason != leaderBlocked: // with a blocked leader, this member already requests pre-votes
+		// Give the other followers one slot to suspect the leader too, or they would refuse the first candidate.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
 	}
 	if c.now >= c.candidacy.at {
@@ -88,7 +98,7 @@ func (c *Core) tickElection() {
 	}
 }
 
-// candidacyDue asks for pre-votes if this member should, and plans the next step.
+// candidacyDue requests pre-votes if this member should, and schedules the next attempt.
 func (c *Core) candidacyDue() {
 	k, ask := &c.candidacy, false
 	switch {
@@ -100,24 +110,23 @@ func (c *Core) candidacyDue() {
 		ask = c.tryBecomePreCandidate()
 	case k.reason == leaderBlocked:
 		f := c.fitness()
-		ask = f == fit || f == readOnly // else it would do no better
+		ask = f == fit || f == readOnly // otherwise this member would lead no better
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
 		f, age := c.fitness(), c.now-k.since // a lower fitness is better
 		ask = f == fit || f < stalled && (age >= c.times.headStart || c.o.Witness)
-		c.plan(k.reason, c.now+max(c.allSlots(), age/2)) // others may begin to suspect it later
+		c.plan(k.reason, c.now+max(c.allSlots(), age/2)) // other voters may suspect the leader later
 	}
 	if ask {
 		c.requestPreVotes()
 	}
 }
 
-// tryBecomePreCandidate makes a member without a leader a pre-candidate if its time has come, and
-// reports whether it is to ask for pre-votes now. In a group's first election it may instead
-// campaign on the pre-votes of the last round.
+// tryBecomePreCandidate makes a member without a leader a pre-candidate if its wait is over, and reports whether it
+// should request pre-votes now. In a bootstrap election it may instead campaign on the last round's pre-votes.
 func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
-		// It may not lead, so it tries to make another member do so: stand_in.go, quiescence.go.
+		// This member may not lead, so it tries to get another member to; see interim_leader.go and quiescence.go.
 		c.askForStandIn()
 		c.promptVoters()
 		c.setRole(Follower, "", nil)
@@ -150,10 +159,9 @@ func (c *Core) tryBecomePreCandidate() bool {
 	return true
 }
 
-// What starts and stops it.
+// Events that start and stop the timer.
 
-// electAfter forgets earlier elections, and plans the first one of a member that was just started,
-// or has just had its peers reset in a forced recovery.
+// electAfter resets the election state and schedules the first election, after a start or a forced recovery.
 func (c *Core) electAfter(wait time.Duration) {
 	c.leaderless = leaderless{}
 	c.plan(noLeader, c.now+wait)
@@ -166,8 +174,7 @@ func (c *Core) restartElectionTimer() {
 	}
 }
 
-// replanFor sets the election timer anew after a change of role or leader. Former is the leader
-// before the change.
+// replanFor resets the election timer after a change of role or leader. former is the previous leader.
 func (c *Core) replanFor(former raft.PeerID) {
 	switch {
 	case c.leader != "":
@@ -180,16 +187,14 @@ func (c *Core) replanFor(former raft.PeerID) {
 	}
 }
 
-// hearLeader restarts the election timer after a message of the leader. Entries says whether that
-// was an AppendEntries.
+// hearLeader restarts the election timer after a message from the leader. entries is true for an AppendEntries.
 //
-// Only a heartbeat makes this member forget past elections. Entries that come now and then don't
-// show that the leader is well: if its heartbeats are lost, this member is not told that the leader
-// is blocked, and may be the only one that can replace it.
+// Only a heartbeat clears c.leaderless. Occasional entries don't prove that the leader is healthy: if its heartbeats
+// are lost, this member does not learn that the leader is blocked, and may be the only one that can replace it.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
-		c.leaderless.removed = false // a leader writes to members only
+		c.leaderless.removed = false // a leader sends entries only to members
 	case c.candidacy.reason == leaderBlocked: // the group still needs a new leader
 		c.leaderless = leaderless{refusedAt: c.leaderless.refusedAt}
 	default:
@@ -215,7 +220,7 @@ func (c *Core) StreamReset(now time.Duration, from raft.PeerID) {
 func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 	c.advance(now)
 	if p := c.peer(from); p != nil {
-		p.seen = nil // it has to show again that it works
+		p.seen = nil // the peer must show again that it makes progress
 	}
 	if c.follows() && from == c.leader {
 		c.detector.disconnect()
@@ -223,13 +228,13 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 	}
 }
 
-// noteLeaderBlocked learns from a heartbeat whether the leader is blocked. A follower that was
-// blocked itself lets all others try first: two such members must not depose each other while a
-// third could serve.
+// noteLeaderBlocked records whether a heartbeat says that the leader is blocked. A follower that was itself blocked
+// as leader lets all others try first, so that two such members don't keep deposing each other while a third could
+// serve.
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	case round < c.support.round: // an old heartbeat in a Host, whose leader may sleep by now
+	case round < c.support.round: // a stale heartbeat; in a Host, the leader may be asleep by now and send no correction
 	case !blocked:
 		c.dropCandidacy()
 	case c.likelyBlocked():
@@ -242,9 +247,9 @@ func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	}
 }
 
-// onTimeoutNow asks for pre-votes because the leader wants this member to take over. The leader
-// knows that its log is complete, but not which members it reaches. So a transfer that can't
-// succeed costs the group only a short pause. The leader repeats its invitation.
+// onTimeoutNow requests pre-votes because the leader wants this member to take over. The leader knows that this
+// member's log is complete, but not which voters it can reach. With a pre-vote, a transfer that can't succeed costs
+// the group only a short pause. The leader repeats TimeoutNow.
 func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	if from != c.leader || c.fitness() >= stalled {
 		return
@@ -256,14 +261,14 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	}
 	k.confirmed, k.released = false, max(k.released, b.Round)
 	if c.needsReplay() && c.now-k.since < c.times.replayNotice {
-		return // the leader may not know yet; the reply to its next heartbeat tells it
+		return // wait until a heartbeat reply has told the leader about the replay
 	}
-	c.requestPreVotes() // at once: no other member was invited
+	c.requestPreVotes() // no delay is needed, because no other member got a TimeoutNow
 }
 
-// Setting it.
+// Setting the timer.
 
-// plan sets the reason of the candidacy, and the time of its next step.
+// plan sets the reason to campaign, and when the timer fires next.
 func (c *Core) plan(why reason, at time.Duration) {
 	if c.candidacy.reason != why {
 		c.candidacy = candidacy{reason: why, since: c.now}
@@ -273,13 +278,13 @@ func (c *Core) plan(why reason, at time.Duration) {
 
 func (c *Core) dropCandidacy() { c.plan(noReason, never) }
 
-// askWithin brings the next step of the candidacy forward.
+// askWithin makes the election timer fire within wait.
 func (c *Core) askWithin(wait time.Duration) {
 	c.candidacy.at = min(c.candidacy.at, c.now+wait)
 }
 
-// pauseCandidacy keeps the current round of pre-votes from being won, and puts off the next one. A
-// pre-candidate stays one: the answers still tell it who is missing, and who objects.
+// pauseCandidacy keeps this member from winning the current round of pre-votes, and postpones the next round. A
+// pre-candidate keeps its role, because the replies still show which voters are missing or object.
 func (c *Core) pauseCandidacy(wait time.Duration) {
 	c.candidacy.asked, c.candidacy.at = false, max(c.candidacy.at, c.now+wait)
 }

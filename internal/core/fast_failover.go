@@ -15,17 +15,16 @@ import (
 // Without it a group has no leader for one to two election timeouts after a crash, and for longer
 // if the vote is split.
 //
-// It changes when a follower asks for pre-votes, and when a voter stops refusing them for its
-// leader's sake. It may hold back one pre-vote from a worse candidate. It never changes who gets a
-// vote.
+// It changes when a follower requests pre-votes, and when a voter stops refusing them because it has a leader. A
+// voter may also withhold one pre-vote from a worse candidate. It never changes who gets a real vote.
 
-// suspicion is what a follower thinks of its leader.
+// suspicion is the failure detector's assessment of the leader.
 type suspicion uint8
 
 const (
-	trusted   suspicion = iota // it is alive: candidates are refused
-	suspected                  // it may be dead: follow it, but ask the other voters
-	lost                       // it has been silent for the election timeout: stop following it
+	trusted   suspicion = iota // the leader is alive, so candidates are refused
+	suspected                  // the leader may be dead: keep following it, but request pre-votes
+	lost                       // the leader was silent for the election timeout: stop following it
 )
 
 // detector is a follower's failure detector. It answers one question: is the leader alive?
@@ -38,26 +37,34 @@ const (
 // No detector can tell a pause from a death. But on a busy machine short pauses come before long
 // ones, and each makes the detector more patient, whether or not it caused a false alarm.
 type detector struct {
-	least    time.Duration // the suspicion timeout
-	election time.Duration // the election timeout
-	lateness peak          // of heartbeats, from any leader: the next one runs on similar machines
+	least    time.Duration
+	election time.Duration
+	// lateness tracks how late heartbeats arrive. It is kept across leaders, which run on similar machines.
+	lateness peak
 
 	leader raft.PeerID
-	pace   message.Pace // what the leader has announced; zero: nothing, so its silence proves nothing
+	// pace is the heartbeat timing that the leader announced. While it is zero, silence raises no suspicion.
+	pace message.Pace
 
-	state     suspicion
-	hostLive  bool          // the leader's Host is live, so silence means nothing: see quiescence.go
-	heardAt   time.Duration // when the leader was last heard
-	suspectAt time.Duration // when silence makes it suspected; never: its silence is explained
-	lostAt    time.Duration // when silence makes it lost
+	state suspicion
+	// hostLive is set while the leader's Host is live, so that silence means nothing; see quiescence.go.
+	hostLive bool
+	// heardAt is when the leader's last message arrived.
+	heardAt time.Duration
+	// suspectAt is when a silent leader becomes suspected. It is never if the silence has a known cause.
+	suspectAt time.Duration
+	// lostAt is when a silent leader counts as lost.
+	lostAt time.Duration
 
-	lastSuspect      raft.PeerID   // the last leader suspected for its silence, until it speaks
-	lastSuspectDueAt time.Duration // when its missing heartbeat was due
+	// lastSuspect is the last leader that was suspected for its silence. Its next message clears the field.
+	lastSuspect raft.PeerID
+	// lastSuspectDueAt is when lastSuspect's missing heartbeat was due.
+	lastSuspectDueAt time.Duration
 }
 
 const (
-	// silentHeartbeats is the least silence that is suspicious. It tolerates one lost heartbeat, and
-	// a late one after that.
+	// silentHeartbeats is the number of heartbeat intervals that must pass before silence is suspicious. It tolerates
+	// one lost heartbeat followed by a late one.
 	silentHeartbeats = 3
 	// roundTripMargin covers the retransmission of a lost packet.
 	roundTripMargin = 3
@@ -95,7 +102,8 @@ func (d *detector) suspend(lostAt time.Duration) {
 // resume undoes suspend.
 func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, lostAt }
 
-// hear records a message of the leader, which is lost if no other follows within timeout.
+// recordLeaderContact records a message from the leader. The leader counts as lost unless another message follows
+// within timeout.
 func (d *detector) hear(now, timeout time.Duration) {
 	if d.suspectAt != never {
 		d.learn(now, d.heardAt+d.pace.Interval)
@@ -104,7 +112,7 @@ func (d *detector) hear(now, timeout time.Duration) {
 	d.trust(now)
 }
 
-// expect records the pace that the heartbeat which was just heard announces for the next ones.
+// setPace stores the heartbeat timing that the leader has announced.
 func (d *detector) expect(pace message.Pace) {
 	bound := func(t time.Duration) time.Duration { return min(max(t, 0), d.election) }
 	d.pace = message.Pace{
@@ -113,8 +121,8 @@ func (d *detector) expect(pace message.Pace) {
 	d.trust(d.heardAt)
 }
 
-// trust ends a suspicion because the leader's process has answered. That alone does not prove that
-// it still leads, so it is lost at the same time as before.
+// clearSuspicion marks the leader as trusted because its process has answered. That alone does not prove that it
+// still leads, so lostAt stays unchanged.
 func (d *detector) trust(now time.Duration) {
 	d.state, d.suspectAt = trusted, never
 	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election && !d.hostLive {
@@ -123,8 +131,8 @@ func (d *detector) trust(now time.Duration) {
 	}
 }
 
-// hearAny records any message of any peer. It reveals a false alarm even if that has cost the
-// sender its leadership.
+// recordPeerContact records a message from any peer. A message from the last suspected leader reveals a false alarm,
+// even if that peer no longer leads.
 func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
 	if from == d.lastSuspect {
 		d.lastSuspect = ""
@@ -132,8 +140,8 @@ func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
 	}
 }
 
-// learn records how late a message is. A silence that no election timer would have sat out was an
-// outage, and teaches nothing. Lateness adds one election timeout at most.
+// recordLateness records how late a message is. It ignores a silence longer than any election timer, which was an
+// outage. Lateness extends the suspicion timeout by one election timeout at most.
 func (d *detector) learn(now, dueAt time.Duration) {
 	if late := now - dueAt; late > 0 && late < 2*d.election {
 		d.lateness.note(now, min(late, d.election/latenessMargin))
@@ -187,13 +195,12 @@ func (p *peak) note(now, sample time.Duration) {
 	}
 }
 
-// The pace of heartbeats. A follower can judge its leader's silence only if it knows what to
-// expect. So each heartbeat says how often the leader sends one, how long the replies of that
-// follower take, and how late heartbeats have been. The leader knows that best: it sees its own
-// timer fire late, and only it is sure to hear from a predecessor that was deposed by a false
-// alarm.
+// Announcing the heartbeat timing. A follower can judge its leader's silence only if it knows what to expect. So each
+// heartbeat carries the heartbeat interval, that follower's round-trip time, and how late recent heartbeats were. The
+// leader knows the lateness best: it sees its own timer fire late, and only the leader is sure to hear from a
+// predecessor that a false alarm deposed.
 
-// pace returns the pace that a heartbeat to a follower announces.
+// pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
 	if !c.understands(p.ID, envelope.Revision1) {
 		return message.Pace{}
@@ -204,33 +211,34 @@ func (c *Core) pace(p *follower) message.Pace {
 	}
 }
 
-// replies is what a follower's replies to heartbeats have shown of its speed.
+// replies holds the measurements from a follower's heartbeat replies.
 type replies struct {
-	roundTrip peak          // queues in both processes count, so it rises with the load
-	lastAt    time.Duration // when it last answered a new round
+	// roundTrip includes the queues in both processes, so it rises with the load.
+	roundTrip peak
+	// lastAt is when the follower last answered a new round.
+	lastAt    time.Duration
 	replaying bool
 }
 
 // measureReply records a peer's reply to a round, whose number is the time when it began.
 func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r := &p.replies
-	if b.Round > p.AnsweredRound { // else the heartbeat was repeated later
+	if b.Round > p.AnsweredRound { // a repeated heartbeat was sent after its round began, so it gives no sample
 		r.lastAt, r.roundTrip.halfLife = c.now, c.times.roundTrip
 		r.roundTrip.note(c.now, min(c.now-time.Duration(b.Round), c.o.ElectionTimeout))
 	}
 	r.replaying = b.Replaying
 }
 
-// The order of candidates. Members that campaign at the same moment split the vote, and the best
-// one should win. So each voter has a time slot for asking, in the order of priority and then of a
-// fixed tie-break.
+// Ordering the candidates. Members that campaign at the same moment split the vote, and the best member should win.
+// So each voter requests pre-votes in its own time slot, ordered by priority and then by a fixed tie-break.
 
-// jitter draws a time below d.
+// jitter returns a random duration below d.
 func (c *Core) jitter(d time.Duration) time.Duration {
 	return time.Duration(c.rand.Int64N(int64(max(d, 1))))
 }
 
-// drawTimeout draws a time between one and two election timeouts (§5.2).
+// drawTimeout returns a random duration between one and two election timeouts (§5.2).
 func (c *Core) drawTimeout() time.Duration {
 	timeout := c.o.ElectionTimeout + c.timerSlack()
 	if c.leaderless.removed || c.leader == "" && (c.hosted.cutOff || c.leftOut()) {
@@ -254,8 +262,8 @@ func (c *Core) firstElectionDelay() time.Duration {
 	return c.jitter(c.times.slot)
 }
 
-// electionDelay returns the time until this member's slot, when all voters get a reason to campaign
-// at the same moment: one slot for each voter that should lead rather than it. It is never 0.
+// electionDelay returns how long this member waits when all voters get a reason to campaign at the same moment: one
+// slot for each better voter. It is never 0.
 func (c *Core) electionDelay() time.Duration {
 	wait := 1 + c.jitter(c.times.slot/4)
 	for _, p := range c.configuration().Voters {
@@ -273,10 +281,9 @@ func (c *Core) allSlots() time.Duration {
 
 func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
-// priorityDelay returns how long a member without a leader leaves elections to better ones: an
-// election timeout for each priority above its own. A member that is not fit comes after all
-// priorities. So does one that has just failed as the leader: its log is the longest, so it would
-// win again.
+// priorityDelay returns how long a member without a leader lets better members campaign first: one election timeout
+// for each priority above its own. A member that is not fit to lead waits for all priorities. So does a member that
+// was just blocked as the leader, because its log is the longest and it would win again.
 func (c *Core) priorityDelay() time.Duration {
 	line := c.ranking()
 	own := line.merit(c.o.ID)
@@ -290,30 +297,32 @@ func (c *Core) priorityDelay() time.Duration {
 	return time.Duration(n) * c.o.ElectionTimeout
 }
 
-// Rivals: two members that ask for pre-votes at the same time. Slots put members in order only
-// while a message takes less than a slot, and all members lose their leader at once. Neither holds
-// when processes start one by one, or thousands of groups wait in the same queues. So requests for
-// pre-votes put members in order, too:
+// Competing candidates, called rivals below, request pre-votes at the same time. Time slots order members only if a
+// message takes less than a slot, and all members lose their leader at once. Neither holds when processes start one
+// by one, or when thousands of groups wait in the same queues. So pre-vote requests order members too:
 //
 //	on seeing a rival, the better member asks at once, and the other waits.
 //
-// A member that waits does not ask because of a third one with the same log. All this is limited,
-// in case the better one can't win. After that, chance decides, as in the paper.
+// A waiting member does not ask early because of a third member with the same log. These rules apply a limited number
+// of times, in case the better member can't win. After that, random timeouts decide, as in the paper.
 
-// rivals is what a member has done about rivals since it last had a leader.
+// rivals records how this member has reacted to competing candidates since it last had a leader.
 type rivals struct {
-	preempted []raft.PeerID // the rivals because of which it has asked early; each counts once
-	gaveWay   int           // how often it has stopped asking for a rival
+	// preempted lists the candidates that made this member request pre-votes early. Each does so only once.
+	preempted []raft.PeerID
+	// gaveWay counts how often this member has paused its own campaign for another candidate.
+	gaveWay int
 
-	splitBefore raft.Term // the next split vote that is retried early is in this term, or later
+	// splitBefore is the first term in which a split vote may be retried early again.
+	splitBefore raft.Term
 	splits      backoff
 }
 
-// maxGiveWays bounds how often a member waits for rivals that then fail.
+// maxGiveWays limits how often a member waits for competing candidates that then fail.
 const maxGiveWays = 3
 
-// meetRival runs after this member has answered another voter's request. It brings its own
-// candidacy forward if it is the better one, and puts it off otherwise.
+// meetRival runs after this member has handled another voter's request. It moves its own campaign forward if it is
+// the better candidate, and postpones it otherwise.
 func (c *Core) meetRival(r *voteRequest, no objections) {
 	switch {
 	case c.role == Candidate && !r.pre:
@@ -327,16 +336,16 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayPreempt reports whether this member may still ask early because of that rival, which it does
-// once. Members of other libraries keep to their own timers.
+// mayPreempt reports whether this member may request pre-votes early because of a competing candidate, which it does
+// once per candidate. It never does in a group with members of another library, which keep to their own timers.
 func (c *Core) mayPreempt(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.preempted, rival) &&
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member is about to campaign itself, and is better than a rival
-// with the same log. One that has given way is not about to: it would split the vote with the
-// member that it let go first. It still hurries for a rival with a shorter log, which can't win.
+// goesFirst reports whether this member is about to campaign, and is better than the sender of r, which has the same
+// log. A member that has already paused for another candidate does not go first, because it would split the vote with
+// that candidate. It still asks early if the sender has a shorter log, and so can't win.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
@@ -345,8 +354,8 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 		c.ranking().precedes(c.o.ID, r.from) && c.fitness() == fit && c.priorityDelay() == 0
 }
 
-// giveWay leaves the election to a rival that has this member's pre-vote. If both are asking, only
-// the worse one stops.
+// giveWay pauses this member's campaign for a candidate that it has granted a pre-vote. If both are requesting
+// pre-votes, only the worse one pauses.
 func (c *Core) giveWay(to raft.PeerID) {
 	l, why := &c.leaderless, c.candidacy.reason
 	if why == noReason || why == leaderInvites || l.gaveWay >= maxGiveWays ||

@@ -18,20 +18,20 @@ import (
 // Announcing the commit index. Followers learn it from the next entries. If none come, it is
 // announced in a message of its own:
 //
-//   - To an idle follower once the leader has applied the entries. By then the callers that waited
-//     for them may have proposed more, which makes the message needless.
-//   - To every follower after announceAfter, also if its acknowledgement is still on its way: for a
-//     member that is far from the majority, that would be a second round trip.
-//   - In a Host, to every follower at once if writes come one by one. Waiting would cost a timer
-//     and two turns, for entries that don't come.
+//   - An idle follower gets the message once the leader has applied the entries. By then the waiting callers may have
+//     proposed more entries, which makes the message unnecessary.
+//   - Every follower gets it after announceAfter, even if its acknowledgement is still in flight. Waiting for that
+//     would cost a distant member a second round trip.
+//   - In a Host, every follower gets it at once if writes are sparse. Waiting for more entries would cost a timer and
+//     two turns for nothing.
 
 // announceAfter is how long a new commit index may wait for entries that carry it.
 const announceAfter = time.Millisecond
 
-// sparseAfter is the pause between two commits from which on writes count as coming one by one.
+// sparseAfter is the minimum pause between two commits at which writes count as sparse.
 const sparseAfter = 20 * announceAfter
 
-// announcement is a commit index that all followers are to know at a time; zero: none.
+// announcement is a commit index that all followers must be sent by a deadline. It is zero if none is pending.
 type announcement struct {
 	commit raft.Index
 	at     time.Duration
@@ -64,7 +64,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// In revision 0, as in other libraries, the index is never beyond what was acknowledged.
+		// In protocol revision 0, as in other libraries, the announced index never exceeds the follower's match
+		// index.
 		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
@@ -74,8 +75,8 @@ func (c *Core) announceCommit() {
 	}
 }
 
-// announceAtOnce tells the commit index to the followers that were sent its entry, and only once: a
-// member of a Host remembers an index that overtakes the entries.
+// announceAtOnce sends the commit index to the followers that were sent its entry. Once is enough, because a member
+// of a Host remembers a commit index that overtakes the entries.
 func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
@@ -87,21 +88,23 @@ func (c *Core) announceAtOnce() {
 	}
 }
 
-// Reads that ask a bare quorum. On a fast network, sending and receiving is most of what a read
-// costs. So a round for reads goes only to the quorum that confirmed the last one, if that was
-// quick. The other voters get it when the quorum is late. To the rest of the protocol that looks
-// like a delayed or lost heartbeat.
+// Confirming reads with a minimal quorum. On a fast network, sending and receiving is most of a read's cost. So a
+// heartbeat round for reads goes only to the quorum that confirmed the previous round, if that round was quick. The
+// other voters get the heartbeat if that quorum is late. To the rest of the protocol this looks like a delayed or
+// lost heartbeat.
 
 const (
 	quickRound = 500 * time.Microsecond
-	skipFor    = 2 * quickRound // what one read loses when a member of that quorum fails
+	skipFor    = 2 * quickRound // the extra latency of one read when a member of that quorum fails
 )
 
 // bareQuorum lists the voters that a round for reads leaves out, because the last one did not need
 // them.
 type bareQuorum struct {
-	needless []raft.PeerID // the last quorum was complete without these; none if it was not quick
-	skipped  []raft.PeerID // these were left out of the oldest round in flight
+	// needless lists the voters that the last round did not need. It is empty if that round was slow.
+	needless []raft.PeerID
+	// skipped lists the voters that were left out of the oldest round in flight.
+	skipped []raft.PeerID
 }
 
 // noteQuorum is called when the answers to a round have just confirmed reads.
@@ -115,8 +118,8 @@ func (c *Core) noteQuorum(round uint64) {
 	}
 }
 
-// skipVoter decides whether the round that is being sent leaves a voter out. One that waits for a
-// read needs the commit index in it.
+// skipVoter reports whether the round being sent leaves out a voter. A voter that waits for a read is never left out,
+// because it needs the heartbeat's commit index.
 func (c *Core) skipVoter(id raft.PeerID) bool {
 	r := &c.reads
 	if len(r.inRound) > 0 || !slices.Contains(r.bareQuorum.needless, id) ||
@@ -148,27 +151,31 @@ func (c *Core) askSkippedVoters() {
 	t.skipped = t.skipped[:0]
 }
 
-// Work that the owner can skip.
+// Work that the caller can skip.
 
-// Shortcuts says which work the owner can save. The zero value saves none, and is always right.
-// Only a steady member says more: that is the state in which a group spends nearly all its life.
+// Shortcuts says which work the caller can skip. The zero value skips nothing, and is always correct. Other values
+// occur only while a member does nothing but replicate, which is nearly always.
 //
-// News that can wait must still be given to the core first in its next turn, whatever causes that.
+// The caller must pass a postponed input to the core at the start of the next turn, whatever causes that turn.
 type Shortcuts struct {
-	Drained      bool // another Take would find nothing, unless the next deadline has come
-	WrittenWaits bool // [Core.Written] would cause no output, and bring no deadline forward
-	AppliedWaits bool // [Core.Applied] would cause no output, and bring no deadline forward
+	// Drained is set if another Take would find nothing before the next deadline.
+	Drained bool
+	// WrittenWaits is set if [Core.Written] can be postponed, because it would cause no output and move no deadline
+	// forward.
+	WrittenWaits bool
+	// AppliedWaits is set if [Core.Applied] can be postponed for the same reason.
+	AppliedWaits bool
 }
 
-// maxWaitingBytes is how much may have been applied without the core's knowledge. Until it knows,
-// those entries count against the memory that the members of a Host share.
+// maxWaitingBytes limits the size of the entries for which [Core.Applied] may be postponed. Until that call, they
+// count against the memory that the members of a Host share.
 const maxWaitingBytes = 4 << 10
 
 // TakeWithShortcuts is [Core.Take]. It also returns shortcuts, which hold until the next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
-	wasSteady := c.steady() // what ends during a Take, such as a transfer, may have held up more
+	wasSteady := c.steady() // a transfer or change that ends during Take may have delayed more work
 	found = c.Take(o)
-	// A round may begin late in a Take, after the review that it calls for had its chance.
+	// A heartbeat round may begin late in Take, after the point where its metadata review would have run.
 	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Shortcuts{}
 	}
@@ -196,8 +203,8 @@ func (c *Core) steady() bool {
 	return l.forwarded.Idle() && c.box.OwnTermCommitted() && !c.busyLeading()
 }
 
-// writtenWaits reports whether a leader's own write commits nothing before a follower has replied.
-// That reply brings a turn.
+// writtenWaits reports whether a leader's own write can commit nothing until a follower replies. That reply will
+// cause a turn anyway.
 func (c *Core) writtenWaits() bool {
 	commit := c.box.Commit()
 	if c.leading == nil || len(c.configuration().Voters) < 2 || len(c.heldMessages) > 0 ||
@@ -223,7 +230,7 @@ func (c *Core) appliedWaits() bool {
 
 // Memory.
 
-// Footprint lists the memory that nearly every turn uses.
+// Footprint lists the memory that nearly every turn uses, for prefetching.
 func (c *Core) Footprint(l *prefetch.List) {
 	conf := c.configuration()
 	prefetch.Add(l, c)
@@ -253,9 +260,8 @@ func (c *Core) Footprint(l *prefetch.List) {
 // entryOverhead is what an entry in the cache takes beside its frame, roughly.
 const entryOverhead = 128
 
-// EvictUnneeded removes the entries from the cache that the state machine has been given, and that
-// all responsive followers have. It returns the memory that the others take, and those that
-// wait for the state machine.
+// EvictUnneeded evicts the cached entries that the state machine has been given and all responsive followers have. It
+// returns the memory used by the remaining entries, and by the entries that wait for the state machine.
 func (c *Core) EvictUnneeded() (bytes int) {
 	to := c.dispatched
 	for _, p := range c.peers() {

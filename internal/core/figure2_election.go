@@ -20,17 +20,16 @@ import (
 //	leaderBlocked    a heartbeat says so              in its slot   it is not stalled or replaying
 //	leaderInvites    TimeoutNow arrives               at once       it is not stalled
 //
-// The last column uses the levels of [Core.fitness]. Without a leader it asks every one to two
-// election timeouts, as in the paper, and at once after its start. Whatever the reason, it waits
-// for the end of a lease that it has promised.
+// The last column uses the levels of [Core.fitness]. A member without a leader asks every one to two election
+// timeouts, as in the paper, and immediately after it starts. For every reason, the member first waits until its
+// lease promise ends.
 //
-// The best member should ask first (priorities.go). So each voter has a time slot, in the order of
-// priority and then of a fixed tie-break, and one that is not fit waits longer. If two ask at once
-// all the same, the worse one stops (fast_failover.go). All of this only delays, so the group gets
-// a leader whichever members are down.
+// The best member should ask first (priorities.go). So each voter has a time slot, ordered by priority and then by a
+// fixed tie-break, and a voter that would lead poorly waits longer. If two still ask at once, the worse one stops
+// (fast_failover.go). These rules only delay, so the group gets a leader whichever members are down.
 //
-// 2. It asks for pre-votes, which change no term and no vote. If it has a leader it keeps
-// following, so a false alarm costs a few messages.
+// 2. The member asks for pre-votes, which change no term and no vote. If it has a leader it keeps following, so a
+// false alarm costs a few messages.
 //
 // 3. With a quorum of pre-votes it campaigns: it raises its term, votes for itself, and asks for
 // votes once that is durable. A voter gives one vote in a term, and answers once that is durable.
@@ -40,10 +39,9 @@ import (
 // has the disk that the configuration lists (disk_identity.go), and a group's first election waits
 // a while for all voters (founding.go).
 //
-// Steps 3 and 4 give safety, and they are those of the paper (§5.2, §5.4.1). Step 2 gives
-// stability: no term rises while a majority hears a leader that wants to stay. In a first election
-// it also keeps a group from being founded twice. Step 1 gives speed, and may be wrong at any time.
-// Its durations are in options.go.
+// Steps 3 and 4 give safety, and they are those of the paper (§5.2, §5.4.1). Step 2 gives stability: no term rises
+// while a majority hears a leader that wants to stay. In a first election it also keeps a group from being
+// bootstrapped twice. Step 1 gives speed, and may be wrong at any time. Its durations are in options.go.
 
 // Why leadership ended.
 var (
@@ -54,18 +52,17 @@ var (
 
 // The candidate.
 
-// electable reports whether this member may campaign and lead. That takes a voter whose own vote
-// counts, which has the state of its state machine, and whose priority is not NeverLeader. A
-// stand-in needs neither of the last two: see stand_in.go.
+// electable reports whether this member may campaign and lead. It must be a voter whose own vote counts, must have
+// the state of its state machine, and must not have priority NeverLeader. An interim leader is exempt from the last
+// two conditions; see interim_leader.go.
 //
-// Until the newest configuration is committed, it is enough to be a voter of the previous one. Such
-// a voter may be needed, because a voter that lacks the newest configuration can't win without it
-// (thesis §4.2.2).
+// Until the newest configuration is committed, a voter of the previous configuration is also electable. Such a voter
+// may be needed, because a voter that lacks the newest configuration can't win without it (thesis §4.2.2).
 func (c *Core) electable() bool {
 	switch standsIn := c.mustStandIn(); {
 	case !c.knowsConfiguration(): // it could not count the votes
 		return false
-	case c.foundedElsewhere(): // it has lost its disk, and has only the start of the log so far
+	case c.foundedElsewhere(): // this member has lost its disk, and has received only the start of the log
 		return false
 	case c.stateless() && !standsIn:
 		return false
@@ -75,13 +72,13 @@ func (c *Core) electable() bool {
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
 }
 
-// previousConfiguration returns the configuration before the newest one, until that is known to be
-// committed. Then it returns the newest one.
+// previousConfiguration returns the configuration before the newest one. Once the newest one is known to be
+// committed, it returns the newest one.
 func (c *Core) previousConfiguration() *raft.Configuration {
 	conf := c.configuration()
 	was := conf
 	for was.Index > c.box.Commit() && was.SameMembers(conf) {
-		was = c.tail.ConfigurationAt(was.Index - 1) // new leaders may have repeated the newest
+		was = c.tail.ConfigurationAt(was.Index - 1) // skip the copies that new leaders appended
 	}
 	return was
 }
@@ -110,9 +107,9 @@ func (c *Core) requestPreVotes() {
 	c.recordVote(c.self(), true)
 }
 
-// campaign stands for election (§5.2). The requests for votes leave, and the member's own vote
-// counts, once the new term and the vote are durable. All writes are one ordered stream, so by then
-// the log that the requests describe is durable, too.
+// campaign stands for election (§5.2). The vote requests are sent, and the member's own vote counts, once the new
+// term and the vote are durable. All writes are one ordered stream, so by then the log that the requests describe is
+// durable, too.
 //
 // If the leader wants a successor, released is the round up to which it has released leases.
 func (c *Core) campaign(transfer bool, released uint64) {
@@ -135,16 +132,15 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	})
 }
 
-// challengeLeader campaigns against the leader that this member still follows, because a quorum has
-// granted its pre-votes. After an invitation it also waits for the leader's own pre-vote, which
-// shows that the invitation is not an old one.
+// challengeLeader campaigns against the leader that this member still follows, after a quorum has granted pre-votes.
+// After a TimeoutNow it also waits for the leader's own pre-vote, which proves that the TimeoutNow is not stale.
 func (c *Core) challengeLeader() {
 	k := c.candidacy
 	unconfirmed := k.reason == leaderInvites && !k.confirmed && c.configuration().IsVoter(c.leader)
 	if unconfirmed || c.leaseForbidsVote(c.term()+1, k.released) {
 		return
 	}
-	if k.reason == leaderBlocked { // leadership must not go straight back
+	if k.reason == leaderBlocked { // don't transfer leadership straight back to the blocked leader
 		c.yielding.to, c.yielding.ledAt = c.leader, c.now
 	}
 	c.setRole(PreCandidate, "", nil)
@@ -178,16 +174,18 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.recordReply(from, b)
 	case !expectsPreVotes || !b.Pre || b.Asked != c.term()+1:
 	case b.Removed && c.follows():
-		// An old answer: this member follows a leader, which would not write to it if it were removed.
+		// The reply is stale. This member follows a leader, which would not contact a removed member.
 	case b.Removed && c.recoveredWithout() == from:
-		c.leaderless.removed = true // the round goes on, to show whether its side has a majority
+		// Continue the round, to find out whether the members that the recovery excluded have a majority.
+		c.leaderless.removed = true
 	case b.Removed:
-		// This member now asks only every times.removedPause, until it hears a leader, which writes to
-		// members only. It still votes when it is asked.
+		// From now on this member requests pre-votes only every times.removedPause, until a leader contacts it. It
+		// still votes when it is asked.
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.restartElectionTimer()
-	case c.isLeaderlessNeverLeader(): // it only asked to see who is there: stand_in.go
+	case c.isLeaderlessNeverLeader():
+		// This member asked only to find out which voters are up; see interim_leader.go.
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.trust(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
@@ -214,7 +212,7 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	if c.stopIfLeftOutOfRecovery(c.backsCandidacy) {
 		return
 	}
-	if !c.electable() || !c.won() { // a snapshot may just have brought a configuration that bars it
+	if !c.electable() || !c.won() { // a snapshot may just have brought a configuration in which this member may not lead
 		return
 	}
 	switch c.role {
@@ -231,9 +229,8 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	}
 }
 
-// won reports whether the votes of the current round suffice. In a group's first election, a round
-// of pre-votes without an answer of every voter does not: endFoundingRound decides when that round
-// is over.
+// won reports whether the current round has enough votes. In a bootstrap election, a round of pre-votes needs every
+// voter; otherwise endFoundingRound decides when the round is over.
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
@@ -242,8 +239,8 @@ func (c *Core) won() bool {
 
 // The voter.
 
-// onRequestVote answers a candidate, or a member that asks for a pre-vote, as figure2_vote.go
-// decides. Whether the vote counts is for the candidate to say: its configuration may be newer.
+// onRequestVote answers a request for a vote or a pre-vote, as figure2_vote.go decides. The candidate decides whether
+// the vote counts, because its configuration may be newer.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
 	c.checkUnknownPeer(m)
@@ -269,8 +266,8 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 }
 
-// voteFacts gathers the facts on which the answer to a request depends. Released is the round up to
-// which the candidate's leader has released its followers from their lease promises.
+// voteFacts gathers the state that decides the answer to r. released is the round up to which the candidate's leader
+// has released its followers from their lease promises.
 func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
 	v := voteFacts{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
@@ -288,7 +285,7 @@ func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
 	return v
 }
 
-// answerVote enters the candidate's term, and answers. A vote leaves once it is durable.
+// answerVote adopts the candidate's term and replies. A granted vote is sent once it is durable.
 func (c *Core) answerVote(r *voteRequest, no objections) {
 	if r.term > c.term() {
 		c.becomeFollower(r.term, "", errHigherTerm)
@@ -310,8 +307,8 @@ func (c *Core) answerVote(r *voteRequest, no objections) {
 	c.sendWhenDurable(r.from, vote)
 }
 
-// answerPreVote says whether this member would vote for the sender. The answer binds nobody. It
-// also tells a removed member of its removal, which that member may not know yet.
+// answerPreVote replies whether this member would vote for the sender. The reply is not binding. It also tells a
+// removed sender of its removal.
 func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	switch {
 	case no.has(notAVoter):
@@ -330,8 +327,8 @@ func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	})
 }
 
-// hearsLeader reports whether a leader is alive and well as far as this member knows: it was heard
-// lately, is not suspected, and is not blocked.
+// hearsLeader reports whether this member knows a healthy leader: one that was heard recently, is not suspected, and
+// is not blocked.
 func (c *Core) hearsLeader() bool {
 	if c.role == Leader {
 		return !c.blocked()

@@ -18,8 +18,8 @@ import (
 
 // The leader appends a command.
 
-// Propose takes commands for the log, in order. Each one is answered once in [Output.Placed],
-// unless this member stops. A follower forwards them to its leader.
+// Propose submits commands for the log, in order. Each proposal is answered once in [Output.Placed], unless this
+// member stops. A follower forwards the commands to its leader.
 func (c *Core) Propose(now time.Duration, ps []Proposal) {
 	c.advance(now)
 	n := 0
@@ -65,14 +65,14 @@ func (c *Core) takeProposals(ps []Proposal) {
 	c.place(&r)
 }
 
-// admit returns why a command can't be taken now; nil: it can. Expect is the only term in which the
-// caller wants it appended; 0: any.
+// admit returns an error if a command can't be accepted now. expect, if nonzero, is the only term in which the
+// command may be appended.
 func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
 	switch bytes := len(data); {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
 	case c.role == Leader && c.stateless():
-		return raft.ErrTransferring // it hands over soon, see stand_in.go
+		return raft.ErrTransferring // an interim leader transfers leadership soon; see interim_leader.go
 	case bytes > c.o.MaxCommandBytes:
 		return raft.ErrTooLarge
 	case expect != 0 && expect != c.term():
@@ -88,8 +88,8 @@ func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
 	return nil
 }
 
-// admitKind returns why data that is more than a command can't be taken; nil: it can. Every member
-// will decode it, now and after each restart, so what can't be decoded must not get into the log.
+// admitKind validates a proposal that is not a plain command. Every member will decode the entry, now and after each
+// restart, so undecodable data must not enter the log.
 func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) error {
 	if c.o.Foreign && kind != 0 && kind != raft.EntryCommand {
 		return errForeign
@@ -123,11 +123,11 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 // entryBatch is a series of admitted commands that become entries of one kind.
 type entryBatch struct {
 	data [][]byte
-	kind raft.EntryKind // 0: commands
+	kind raft.EntryKind // 0 means raft.EntryCommand
 }
 
-// gather adds an admitted command to the batch. If it is of another kind, the batch is appended
-// first.
+// addToBatch adds an admitted command to the batch. If the batch holds another kind of entry, it is appended to the
+// log first.
 func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 	if kind != r.kind {
 		c.place(r)
@@ -137,7 +137,7 @@ func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 	c.pendingBytes += int64(raft.FrameHead + len(data))
 }
 
-// place appends the batch to the log, and empties it.
+// appendBatch appends the batch to the log, and empties it.
 func (c *Core) place(r *entryBatch) {
 	if len(r.data) == 0 {
 		return
@@ -156,8 +156,8 @@ func (c *Core) place(r *entryBatch) {
 	r.data = r.data[:0]
 }
 
-// settlePending releases the pending bytes of commands that are durable and applied, so that new
-// ones can be taken.
+// settlePending releases the pending bytes of commands that are durable and applied, so that new ones can be
+// accepted.
 func (c *Core) settlePending() {
 	l := c.leading
 	if l == nil {
@@ -170,7 +170,7 @@ func (c *Core) settlePending() {
 		done++
 	}
 	l.pending = append(l.pending[:0], l.pending[done:]...)
-	if done > 0 || len(l.pending) == 0 { // batches also wait for a new group's first commit
+	if done > 0 || len(l.pending) == 0 { // forwarded batches also wait for a new group's first commit
 		c.takeWaiting()
 	}
 }
@@ -202,14 +202,14 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 
 // The leader sends entries.
 
-// replicate sends a follower all that it may be sent now (§5.3). It never waits for a timer while
-// there is something to send and the window has room.
+// replicate sends a follower as much as flow control allows (§5.3). It never waits for a timer while there is
+// something to send and the window has room.
 func (c *Core) replicate(p *follower) {
 	c.withdrawOffer(p)
 	for p.MaySend() {
 		last := c.tail.Last().Index
 		if p.Next < c.firstToSend() {
-			if !c.stateless() { // else this leader has no snapshot to offer
+			if !c.stateless() { // a leader without state has no snapshot to offer
 				c.startInstall(p)
 			}
 			return
@@ -222,7 +222,8 @@ func (c *Core) replicate(p *follower) {
 			return
 		}
 		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
-		if p.NoRoom { // it takes no commands, so it is not worth reading entries from the disk
+		// A follower without disk space rejects commands, so don't read entries from the disk for it.
+		if p.NoRoom {
 			entries = beforeCommands(entries)
 			if len(entries) == 0 && p.State != replicator.Probe {
 				return
@@ -249,7 +250,7 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 		return
 	}
 	if p.State == replicator.Probe && c.fillsMessage(entries) {
-		entries = nil // a probe needs its envelope, see withholdsLife
+		entries = nil // a probe needs space for its envelope; see withholdsLife
 	}
 	prev := raft.LogID{Index: p.Next - 1}
 	term, ok := c.tail.TermAt(prev.Index)
@@ -272,15 +273,15 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 	p.Sent(c.now, len(entries), bytes, c.box.Commit())
 }
 
-// Fetched brings the entries that a [Fetch] asked for; none if they can't be read. The situation
-// may have changed since, so what to do with them is decided now.
+// Fetched delivers the entries that a [Fetch] asked for, or none if they can't be read. The state may have changed
+// since the request, so Fetched checks again whether the entries are needed.
 func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry) {
 	c.advance(now)
 	p := c.endFetch(peer)
 	if len(entries) == 0 {
 		return
 	}
-	// If the newest of them is still in the log, so are those before it (Log Matching).
+	// If the newest fetched entry is still in the log, so are the entries before it (Log Matching).
 	newest := entries[len(entries)-1]
 	if term, ok := c.tail.TermAt(newest.Index); !ok || term != newest.Term {
 		return
@@ -292,7 +293,7 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 		}
 	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
 		if p.ProbeEmpty() {
-			c.sendEntries(p, nil) // first, so that the entries need not be read again
+			c.sendEntries(p, nil) // send the probe now, so that the entries need not be read again
 		}
 		if p.MaySend() && entries[0].Index == p.Next {
 			c.sendEntries(p, within(entries, p.BatchBytes()))
@@ -300,7 +301,8 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 	}
 }
 
-// endFetch returns the progress of the peer that the fetch was for; nil: it is not sent the log.
+// endFetch marks a peer's fetch as answered. It returns the peer's record, or nil if the peer does not receive the
+// log.
 func (c *Core) endFetch(peer raft.PeerID) *follower {
 	at := slices.Index(c.fetching, peer)
 	invariant.Check(at >= 0, "entries that arrive from the disk were asked for")
@@ -312,9 +314,9 @@ func (c *Core) endFetch(peer raft.PeerID) *follower {
 	return p
 }
 
-// FetchFailed reports that the entries of a [Fetch] can't be read. It returns whether this member
-// can do without them: it can if a snapshot covers them, which a follower then installs instead.
-// If not, the member has lost what it may have acknowledged, and must stop.
+// FetchFailed reports that the entries of a [Fetch] can't be read. It returns true if a snapshot covers them, so that
+// the follower can install the snapshot instead. Otherwise this member has lost entries that it may have
+// acknowledged, and must stop.
 func (c *Core) FetchFailed(now time.Duration, f Fetch) bool {
 	c.advance(now)
 	p := c.endFetch(f.Peer)
@@ -327,8 +329,8 @@ func (c *Core) FetchFailed(now time.Duration, f Fetch) bool {
 	return true
 }
 
-// within returns the first entries that fit, at least one: the window may have shrunk while they
-// were read.
+// within returns the longest prefix of entries that fits in maxBytes, but at least one entry. The window may have
+// shrunk while the entries were read.
 func within(entries []raft.Entry, maxBytes int) []raft.Entry {
 	bytes := 0
 	for i := range entries {
@@ -340,9 +342,9 @@ func within(entries []raft.Entry, maxBytes int) []raft.Entry {
 	return entries
 }
 
-// A follower stores them.
+// A follower stores entries.
 
-// onAppendEntries takes entries from the leader (§5.3, Figure 2 "AppendEntries RPC").
+// onAppendEntries handles entries from the leader (§5.3, Figure 2 "AppendEntries RPC").
 func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	if !c.wellFormed(b) {
 		return
@@ -354,14 +356,16 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	c.acceptLeader(from, true)
 	c.appendCommit = max(c.appendCommit, b.Commit)
 	if b.Prev.Index < c.tail.First()-1 {
-		// Everything before the log's first entry is committed, so the leader has the same (§5.4).
+		// All compacted entries are committed, so they match the leader's (§5.4).
 		c.send(from, &message.AppendEntriesReply{
 			Match: min(c.box.Commit(), c.durableInTerm()), Prev: b.Prev.Index,
 		})
 		return
 	}
 	if c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0 {
-		return // a rejection would make the leader send them again at once; it learns from a heartbeat
+		// A rejection would make the leader resend the entries at once. The next heartbeat reply tells it that there
+		// is no space.
+		return
 	}
 	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
 		hint := c.tail.NewestWithin(b.Prev.Index-1, b.Prev.Term)
@@ -372,7 +376,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	}
 	accepted, err := c.accept(b.Entries)
 	if err != nil {
-		return // a configuration that can't be decoded: neither appended nor acknowledged
+		return // a configuration entry can't be decoded, so acknowledge nothing
 	}
 	proven := b.Prev.Index + raft.Index(accepted)
 	c.verified = max(c.verified, proven)
@@ -386,8 +390,8 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	}
 }
 
-// wellFormed reports whether a leader of this term can have sent such entries: no gaps, and terms
-// that never fall and are not later than this one.
+// wellFormed reports whether a leader of the current term could have sent b. The indexes must have no gaps, and the
+// terms must never decrease or exceed the current term.
 func (c *Core) wellFormed(b *message.AppendEntries) bool {
 	prev := b.Prev
 	if prev.Index == 0 && prev.Term != 0 {
@@ -403,12 +407,12 @@ func (c *Core) wellFormed(b *message.AppendEntries) bool {
 	return prev.Term <= c.term()
 }
 
-// contradiction is why a member refuses a leader that contradicts it.
+// contradiction is the reason reported for refusing a leader whose log conflicts with committed entries.
 const contradiction = "it claims to lead, but contradicts committed entries"
 
-// contradicts reports whether the entries disagree with what the leader of this term must have:
-// everything that is committed (§5.4), and every entry that it has sent before. Then the sender is
-// not the leader, or its log is damaged. To follow it could lose acknowledged entries.
+// contradicts reports whether b conflicts with entries that this term's leader must have: all committed entries
+// (§5.4), and every entry that it has sent before. If so, the sender is not the leader or its log is damaged, and
+// following it could lose acknowledged entries.
 func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
 	certain := c.box.Commit()
 	if c.leader == from {
@@ -432,10 +436,9 @@ func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
 	return false
 }
 
-// accept makes the log agree with entries that follow one on which both logs agree. Entries that
-// the log has already stay: the message may be an old one, and what follows them may be
-// acknowledged (§5.3). It returns how many of the entries the log has now. These are not all if the
-// disk is full.
+// accept appends entries that follow a matching entry, and truncates the log at the first conflict. Entries that
+// already match are kept, because the message may be stale and later entries may be acknowledged (§5.3). It returns
+// how many of the given entries the log now has, which is fewer than all if the disk is full.
 func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 	all := len(entries)
 	for len(entries) > 0 {
@@ -470,20 +473,20 @@ func (c *Core) learnCommit(i raft.Index) {
 	c.box.Learn(i)
 	if i := c.installing.Meta.Last.Index; c.installing.From != "" && i <= c.box.Commit() &&
 		!c.suppliesState(i) {
-		c.abortInstall() // the log was faster
+		c.abortInstall() // replication has overtaken the snapshot
 	}
 }
 
-// acceptLeader follows the sender of a message as this term's leader. Entries says whether the
-// message is an AppendEntries. A second leader of the term never gets here: authorize refuses it.
+// acceptLeader follows the sender of a message as this term's leader. entries is true if the message is an
+// AppendEntries. A second leader of the same term never gets here, because authorize refuses it.
 func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
 	if c.role != Follower || c.leader != leader {
 		c.becomeFollower(c.term(), leader, nil)
 	}
 	if c.tail.HardState().Vote == "" {
-		// To follow is to vote. After a restart, or if another vote was lost with its disk, this member
-		// must not help a second candidate of the term.
+		// Record following as a vote. This member must not help a second candidate of the term, even after a restart,
+		// or if another member's vote was lost with its disk.
 		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
 		c.termSeq = c.tail.Seq()
 	}
@@ -491,9 +494,9 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	c.hearLeader(entries)
 }
 
-// The leader commits them.
+// The leader commits entries.
 
-// onAppendEntriesReply learns what a follower has.
+// onAppendEntriesReply updates a follower's progress.
 func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesReply) {
 	p := c.answering(from, b.Incarnation)
 	if p == nil {
@@ -501,15 +504,15 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 	if b.Reject {
 		base := p.catchUp.probeBase
-		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // 0: no probe of this progress
+		news := p.Rejected(b.Prev, max(b.Probe, base)-base) // an older record's probe number becomes 0
 		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
-			c.sendHeartbeat(p) // which tells it that it was rolled back
+			c.sendHeartbeat(p) // tell the follower that it was rolled back
 			return
 		}
 		if news && b.Hint.Index < b.Prev {
-			// The follower's log does not agree above Hint. The leader's can't agree above its newest entry
-			// whose term is not later than the hint's. So whole terms are skipped, from both sides. Below
-			// the log's first entry there is nothing to compare: the follower needs a snapshot.
+			// The follower's log does not match above Hint. The leader's log can't match above its newest entry whose
+			// term is at most the hint's. So both sides skip whole terms. Below the log's first entry there is
+			// nothing to compare, and the follower needs a snapshot.
 			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 			p.Retreat(min(agreed, b.Hint.Index) + 1)
 		}
@@ -591,22 +594,21 @@ func (c *Core) beginRound() {
 	c.beginFreshnessRound()
 }
 
-// sendHeartbeat sends a heartbeat of the newest round, maybe some time after that round began. The
-// answer proves that the peer followed this leader when the round began, so it confirms no read
-// that came later.
+// sendHeartbeat sends a heartbeat of the newest round, possibly some time after that round began. The reply proves
+// only that the peer followed this leader when the round began, so it confirms no later read.
 func (c *Core) sendHeartbeat(p *follower) {
 	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.box.Commit(), p.Match)}
 	c.extendHeartbeat(p, heartbeat)
 	c.send(p.ID, heartbeat)
 }
 
-// onHeartbeat answers the leader at once, whatever the disk does. The answer says that this member
-// is in the leader's term now, which needs no disk, and how much of its log is durable already.
+// onHeartbeat replies to the leader at once, without waiting for the disk. The reply states that this member is in
+// the leader's term, and how much of its log is already durable.
 func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.acceptLeader(from, false)
-	c.leaderCommit = max(c.leaderCommit, b.Commit) // it may have overtaken the entries
+	c.leaderCommit = max(c.leaderCommit, b.Commit) // the heartbeat may have overtaken the entries
 	c.learnCommit(min(b.Commit, c.verified))
-	if b.Round == 0 { // it only tells the commit index
+	if b.Round == 0 { // the heartbeat only announces the commit index
 		return
 	}
 	reply := c.onHeartbeatExtensions(b)
@@ -620,10 +622,11 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
-		return // in the last case the answer is late, and may be from before the loss of a disk
+		return // a reply to an older round may predate the loss of the follower's disk
 	}
 	c.beforeHeartbeatReply(p, b)
-	// A match that is not news is not the answer to a probe, which may still be behind entries.
+	// Accept only a higher match index. An unchanged one does not answer a probe, which may still be queued behind
+	// entries.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()
 	}
@@ -635,7 +638,7 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	c.onRoundAnswered()
 }
 
-// onRoundAnswered does what waits for a quorum to answer a round.
+// onRoundAnswered completes the reads that waited for a quorum to answer a heartbeat round.
 func (c *Core) onRoundAnswered() {
 	answered := c.answeredRound()
 	c.confirmReads(answered)
@@ -649,7 +652,7 @@ func (c *Core) answeredRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.AnsweredRound })
 }
 
-// quorumRound returns the latest round that a quorum has reached, given that of each follower.
+// quorumRound returns the latest round that a quorum has reached. of returns each follower's round.
 func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 	conf := c.configuration()
 	return ballotbox.Reached(conf, func(id raft.PeerID) uint64 {
@@ -663,9 +666,8 @@ func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 	})
 }
 
-// lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It goes by when
-// the replies arrived: under overload they are late, but they keep coming. So no read or lease may
-// depend on it.
+// lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It uses the arrival times of the
+// replies, which are late under overload but keep coming. No read or lease may therefore depend on it.
 func (c *Core) lastQuorumAt() time.Duration {
 	if c.alone() {
 		return c.now

@@ -14,10 +14,8 @@ import (
 // applied, and nothing is answered before it is durable. They are in the order of a turn: first the
 // inputs, then the output.
 
-// Receive handles one message. Messages may come late, repeatedly and in any order. A message
-// changes nothing if it is not for this member, makes no sense, or may not be sent by its sender
-// (see screenMessage). So no message can break an invariant: what a correct member never sends
-// is refused.
+// Receive handles one message. Messages may be delayed, duplicated or reordered. Receive ignores a message that is
+// misaddressed, malformed, or not allowed from its sender (see screenMessage), so no message can break an invariant.
 func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.advance(now)
 	if !c.screenMessage(&m) {
@@ -32,7 +30,7 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	}
 	if m.Term < c.term() {
 		if reply, ok := m.Body.(*message.RequestVoteReply); ok && reply.Pre {
-			// The voter may well be in an earlier term. Asked says which round it answers.
+			// A voter may answer a pre-vote from an earlier term. reply.Asked identifies the round.
 			c.onRequestVoteReply(m.From, reply)
 			return
 		}
@@ -78,7 +76,7 @@ func (c *Core) answerOldTerm(m *raft.Message) {
 	}
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
-		// Nothing but the term: the sender may lead again by now, in this very term.
+		// Reply with only the term, because the sender may have become the leader of this term since.
 		c.send(m.From, &message.HeartbeatReply{})
 	}
 }
@@ -146,14 +144,14 @@ func (c *Core) Applied(now time.Duration, i raft.Index) {
 	c.settlePending()
 }
 
-// The output.
+// Producing the output.
 
-// Take fills o with what must be done, and reports whether there is anything. Call it until there
-// is nothing: one output has only one series of entries to apply.
+// Take fills o with the pending work, and reports whether there is any. Call it until it returns false, because one
+// output carries only one batch of entries to apply.
 func (c *Core) Take(o *Output) bool {
 	wasTransferring := c.transferring()
 	c.flush()
-	resumes := wasTransferring && !c.transferring() // the next Take does what the transfer held up
+	resumes := wasTransferring && !c.transferring() // the next Take does the work that the transfer delayed
 	if c.tail.TakeWrite(&c.out.Write) {
 		c.out.Write.Group = c.o.Group
 		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
@@ -184,8 +182,8 @@ func reuse(o Output) Output {
 	}
 }
 
-// flush sends what has gathered since the last Take, each peer's entries in as few messages as
-// possible.
+// flush sends the messages that have become due since the last Take. It batches each peer's entries into as few
+// messages as possible.
 func (c *Core) flush() {
 	c.beforeEntriesLeave()
 	for _, p := range c.peers() {
@@ -197,11 +195,11 @@ func (c *Core) flush() {
 	c.checkInvariants()
 }
 
-// dispatchCommitted hands out committed entries for applying, up to MaxApplyBytes at a time.
+// dispatchCommitted outputs committed entries for applying, up to MaxApplyBytes at a time.
 //
-// It waits until the term in which they are known to be committed is durable. Otherwise a snapshot
-// of them could be on disk before that term is. After a crash this member would be back in an
-// earlier term, and might follow a leader of that term which lacks them.
+// It waits until the term in which the entries are known to be committed is durable. Otherwise a snapshot of them
+// could reach the disk before that term does. After a crash this member would be back in an earlier term, and might
+// follow a leader of that term that lacks the entries.
 func (c *Core) dispatchCommitted() {
 	commit := c.box.Commit()
 	if c.o.DurableState {
@@ -213,14 +211,14 @@ func (c *Core) dispatchCommitted() {
 	}
 	entries := c.tail.Entries(c.dispatched+1, commit, c.o.MaxApplyBytes-c.applyingBytes)
 	if entries == nil {
-		// In parts, so that the next one is read while the state machine has this one.
+		// Fetch in parts, so that reading the next part overlaps with applying this one.
 		c.fetch("", c.dispatched+1, commit, min(c.o.MaxApplyBytes-c.applyingBytes, c.o.MaxApplyBytes/8))
 		return
 	}
 	c.dispatch(entries)
 }
 
-// dispatch hands out entries for applying.
+// dispatch adds entries to the output for applying.
 func (c *Core) dispatch(entries []raft.Entry) {
 	invariant.Check(entries[0].Index == c.dispatched+1, "entries are applied in order, without gaps",
 		uint64(entries[0].Index), uint64(c.dispatched))
@@ -245,7 +243,7 @@ func (c *Core) noteDispatched(last raft.Index, bytes int) {
 	c.applying = append(c.applying, span{last, bytes})
 }
 
-// fetch asks for entries that are on disk only, unless a fetch for that peer is not answered yet.
+// fetch asks the caller to read entries that are only on disk, unless a fetch for that peer is outstanding.
 func (c *Core) fetch(peer raft.PeerID, lo, hi raft.Index, maxBytes int) {
 	if slices.Contains(c.fetching, peer) {
 		return
@@ -257,8 +255,8 @@ func (c *Core) fetch(peer raft.PeerID, lo, hi raft.Index, maxBytes int) {
 	c.out.Fetches = append(c.out.Fetches, Fetch{Peer: peer, Lo: lo, Hi: hi, MaxBytes: maxBytes})
 }
 
-// Sending. Persistent state is "updated on stable storage before responding to RPCs", but the core
-// never waits for the disk. It holds such a response back until the write is reported as durable.
+// Sending messages. Persistent state is "updated on stable storage before responding to RPCs", but the core never
+// blocks on the disk. It queues such a response until the write is reported as durable.
 
 func (c *Core) send(to raft.PeerID, body raft.Body) {
 	c.sendTerm(to, c.term(), body)
@@ -267,15 +265,15 @@ func (c *Core) send(to raft.PeerID, body raft.Body) {
 func (c *Core) sendTerm(to raft.PeerID, term raft.Term, body raft.Body) {
 	invariant.Check(to != c.o.ID && to != "", "messages go to other members")
 	if c.addIncarnation(body) && !c.incarnationDurable() {
-		return // the other side asks again
+		return // the peer will retry
 	}
 	c.emit(raft.Message{
 		Cluster: c.o.Cluster, Group: c.o.Group, From: c.o.ID, To: to, Term: term, Body: body,
 	})
 }
 
-// emit puts a message into its envelope, and into the output. The envelope says which revision of
-// the protocol it uses, and which group it is from.
+// emit adds a message to the output. It fills in the envelope, which carries the protocol revision and the group's
+// identity.
 func (c *Core) emit(m raft.Message) {
 	if _, grant := m.Body.(*message.RequestVoteReply); c.givenUp() && !grant {
 		return
@@ -289,8 +287,8 @@ func (c *Core) emit(m raft.Message) {
 	c.out.Messages = append(c.out.Messages, m)
 }
 
-// heldMessage is a message that is true only once write seq is durable, and waits until then. That
-// applies to votes, to requests for votes, and to answers to entries.
+// heldMessage is a message that may be sent only once write seq is durable: a vote, a vote request, or an
+// acknowledgement of entries.
 type heldMessage struct {
 	seq uint64
 	msg raft.Message
@@ -304,8 +302,8 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 		c.send(to, body)
 		return
 	}
-	// A peer may ask again and again while the disk hangs, and its requests may arrive in any order.
-	// The same answer is held only once.
+	// A peer may retry many times while the disk hangs, and its requests may arrive in any order. Queue each answer
+	// only once.
 	for n := len(c.heldMessages); n > 0; n-- {
 		switch old := &c.heldMessages[n-1]; {
 		case old.msg.To != to:
@@ -320,8 +318,8 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 	}})
 }
 
-// replaces reports whether a new message says all that an old one says, if both depend on the same
-// write. Of two acceptances, the one with the higher index does.
+// replaces reports whether body makes old redundant, assuming that both wait for the same write. Of two acceptances,
+// the one with the higher match index replaces the other.
 func replaces(old, body raft.Body) bool {
 	switch now := body.(type) {
 	case *message.AppendEntriesReply:
@@ -337,7 +335,7 @@ func replaces(old, body raft.Body) bool {
 	return false
 }
 
-// releaseMessages sends the held messages whose writes are durable now.
+// releaseMessages sends the queued messages whose writes have become durable.
 func (c *Core) releaseMessages() {
 	written := c.tail.WrittenSeq()
 	done := 0
@@ -362,12 +360,12 @@ func (c *Core) releaseMessages() {
 	c.heldMessages = slices.Delete(c.heldMessages, 0, done)
 }
 
-// dropHeldMessages drops all held messages, because what they say may no longer be true.
+// dropHeldMessages drops all messages that wait for a write, because their content may no longer be true.
 func (c *Core) dropHeldMessages() {
 	c.heldMessages = slices.Delete(c.heldMessages, 0, len(c.heldMessages))
 }
 
-// dropVoteRequests drops requests for votes that have not left yet: the campaign is over.
+// dropVoteRequests drops the unsent vote requests of a campaign that has ended.
 func (c *Core) dropVoteRequests() {
 	c.heldMessages = slices.DeleteFunc(c.heldMessages, func(p heldMessage) bool {
 		_, ask := p.msg.Body.(*message.RequestVote)
@@ -375,9 +373,9 @@ func (c *Core) dropVoteRequests() {
 	})
 }
 
-// durableInTerm returns up to where this term's leader may count on the log to be durable. That is
-// 0 until the term itself is durable: after a crash this member could be back in an earlier term,
-// and let that term's leader truncate the log.
+// durableInTerm returns the index up to which the current leader may rely on this log being durable. It is 0 until
+// the term itself is durable, because after a crash this member could be back in an earlier term, and let that term's
+// leader truncate the log.
 func (c *Core) durableInTerm() raft.Index {
 	if !c.termDurable() {
 		return 0

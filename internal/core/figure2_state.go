@@ -22,8 +22,7 @@ import (
 // This file has the state of Figure 2, and the changes of term and role. The log, the term and the
 // vote are in Core.tail, and the commit index is in Core.box.
 
-// Core is the state of one member. What it keeps only while it has its present role is in
-// roleState.
+// Core is the Raft state of one member. State that belongs to the current role is in roleState.
 type Core struct {
 	o    Options
 	now  time.Duration
@@ -31,48 +30,67 @@ type Core struct {
 
 	roleState
 
-	tail *logmanager.Tail // the log, the term and the vote
-	box  ballotbox.Box    // the commit index; sofa-jraft calls this the ballot box
-	// verified is the last index at which this member's log is known to agree with that of the
-	// term's leader. A commit index from the leader is believed only up to here (§5.3).
+	// tail holds the log, the current term and the vote.
+	tail *logmanager.Tail
+	// box holds the commit index. sofa-jraft calls this the ballot box.
+	box ballotbox.Box
+	// verified is the last index at which this member's log is known to match the current leader's. The leader's
+	// commit index is accepted only up to here (§5.3).
 	verified raft.Index
 
-	candidacy      candidacy        // the election timer, and why it runs
-	ballot         ballotbox.Ballot // the answers in the current round of votes or pre-votes
-	previousBallot ballotbox.Ballot // the answers in the round of pre-votes before that one
+	candidacy candidacy
+	// ballot collects the answers in the current round of votes or pre-votes.
+	ballot ballotbox.Ballot
+	// previousBallot holds the answers from the preceding round of pre-votes.
+	previousBallot ballotbox.Ballot
 
-	termSeq      uint64          // the write that makes the term durable
-	heldMessages []heldMessage   // messages that wait for a write, in the order of their writes
+	// termSeq is the number of the write that makes the current term durable.
+	termSeq uint64
+	// heldMessages are waiting for writes to become durable, in write order.
+	heldMessages []heldMessage
 	writes       []inflightWrite // oldest first
-	fetching     []raft.PeerID   // peers for which a [Fetch] is not answered yet
+	// fetching lists the peers that have an outstanding [Fetch].
+	fetching []raft.PeerID
 
-	dispatched    raft.Index // the last index handed out for applying
-	applied       raft.Index
-	applying      []span // entries that are handed out and not yet applied, oldest first
-	applyingBytes int    // the size of those entries
+	// dispatched is the last index that was passed to the state machine.
+	dispatched raft.Index
+	applied    raft.Index
+	// applying lists the dispatched entries that are not yet applied, oldest first. applyingBytes is their total
+	// size.
+	applying      []span
+	applyingBytes int
 	// appliedAt is when the applied index last rose, or when the idle state machine last got work.
 	appliedAt time.Duration
 
-	snapshot       raft.SnapshotMeta // the newest one on this member; zero: none
-	olderSnapshots []raft.Index      // last indexes of the snapshots kept before it, oldest first
-	installing     Install           // the install in progress; zero: none
-	installedBytes int64             // how much of that snapshot has been received
-	installWorked  bool              // the host has worked on it since the leader was last told
+	// snapshot is this member's newest snapshot, or zero if it has none.
+	snapshot raft.SnapshotMeta
+	// olderSnapshots holds the last indexes of the other retained snapshots, oldest first.
+	olderSnapshots []raft.Index
+	// installing is the snapshot install in progress, or zero.
+	installing Install
+	// installedBytes is how much of the snapshot being installed has been received.
+	installedBytes int64
+	// installWorked is set if the host has worked on the install since the last progress report to the leader.
+	installWorked bool
 
-	lastQuestion uint64     // id of the last ReadIndex; the first one is drawn anew at each start
-	handovers    []handover // transfers whose callers wait to learn who leads next
+	// lastReadIndexID is the ID of the last ReadIndex request. It begins at a random value after each start.
+	lastQuestion uint64
+	// handovers are the transfers whose callers wait to learn the next leader.
+	handovers []handover
 
-	out           Output    // gathers what the next Take returns
-	lastSituation Situation // what the last Take returned
+	// out accumulates the result of the next Take.
+	out Output
+	// lastSituation is the Situation that the last Take returned.
+	lastSituation Situation
 
 	extensions
 }
 
-// inflightWrite is a write in flight.
+// inflightWrite is a log write that Take has returned and Written has not yet confirmed.
 type inflightWrite struct {
 	seq   uint64
 	at    time.Duration
-	bytes int64 // of entries
+	bytes int64 // total size of the write's entries
 }
 
 // span is a series of entries that ends with last.
@@ -81,9 +99,9 @@ type span struct {
 	bytes int
 }
 
-// New returns a member that was just started. Its store holds s, and its state machine was restored
-// from the newest snapshot that is durable and valid (zero: there is none). The log may begin after
-// that snapshot, see [Core.lacksState].
+// New returns a member that has just started. s is the content of its log store. Its state machine was restored from
+// snapshot, the newest durable and valid one, which is zero if there is none. The log may begin after that snapshot;
+// see [Core.lacksState].
 func New(
 	o Options, now time.Duration, s logmanager.Stored, snapshot raft.SnapshotMeta,
 ) (*Core, error) {
@@ -111,7 +129,7 @@ func New(
 		lastQuestion: o.StartNonce,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
-		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // there may be older ones
+		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // older snapshots may exist on disk
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
 	if err := c.startExtensions(&s); err != nil {
@@ -130,7 +148,7 @@ func (c *Core) advance(now time.Duration) {
 	c.advanceApplyTarget()
 }
 
-// configuration returns the one in force: the newest in the log, committed or not (§6).
+// configuration returns the current configuration, which is the newest in the log, committed or not (§6).
 func (c *Core) configuration() *raft.Configuration { return c.tail.Configuration() }
 
 // alone reports whether this member is the only voter.
@@ -147,7 +165,7 @@ func (c *Core) situation() Situation {
 	return s
 }
 
-// checkInvariants asserts what holds between any two inputs.
+// checkInvariants asserts the invariants that hold between any two inputs.
 func (c *Core) checkInvariants() {
 	last, commit := c.tail.Last().Index, c.box.Commit()
 	invariant.Check(c.applied <= c.dispatched && c.dispatched <= commit,
@@ -173,74 +191,95 @@ func (c *Core) checkInvariants() {
 
 // Roles.
 
-// roleState is what a member keeps while it has one role and one leader. Only setRole changes
-// these, and it replaces the whole, so that nothing of the old role stays behind.
+// roleState is the state that lasts while the role and the leader stay the same. setRole replaces the whole struct,
+// so that nothing from the old role survives.
 type roleState struct {
 	role   Role
-	leader raft.PeerID // empty: not known
+	leader raft.PeerID // empty if unknown
 
-	leading        *leadership // nil unless this member leads
-	pendingVoteSeq uint64      // a candidate's own vote waits for this write; 0: it is durable
-	invited        bool        // the last leader sent this candidate, or leader, a TimeoutNow
+	leading *leadership // nil unless this member leads
+	// pendingVoteSeq is the write that a candidate's own vote waits for, or 0 once the vote is durable.
+	pendingVoteSeq uint64
+	// invited is set if this candidate or leader campaigned because the previous leader sent TimeoutNow.
+	invited bool
 
-	// While a leader is known, this member or another:
-	reads        reads
-	pendingBytes int64 // of commands to be forwarded, or appended and not yet durable and applied
+	// reads and pendingBytes are used while any leader is known, including this member.
+	reads reads
+	// pendingBytes is the size of the commands that count against Options.MaxPendingBytes.
+	pendingBytes int64
 
-	// While another member leads:
-	forwards     forward.Sender
-	support      leaderSupport // see quiescence.go
-	leaderCommit raft.Index    // the highest commit index in the leader's heartbeats and read indexes
-	appendCommit raft.Index    // the highest one in its AppendEntries, which may be beyond this log
-	reportAt     time.Duration // when the leader may be sent the next report of metadata
-	toldSchema   bool          // this member has reported its schema to this leader
-	toldWitness  bool          // this leader has said that this member is a witness
+	// The remaining fields are used while another member leads.
+	forwards forward.Sender
+	support  leaderSupport // see quiescence.go
+	// leaderCommit is the highest commit index in the leader's heartbeats and read index replies.
+	leaderCommit raft.Index
+	// appendCommit is the highest commit index in the leader's AppendEntries. It may be beyond the local log.
+	appendCommit raft.Index
+	// reportAt is the earliest time for the next metadata report to the leader.
+	reportAt time.Duration
+	// toldSchema is set once this member has reported its schema to this leader.
+	toldSchema bool
+	// toldWitness is set once this leader has shown that it knows this member is a witness.
+	toldWitness bool
 }
 
-// leadership is what a member keeps while it leads.
+// leadership is the state that a member keeps while it leads.
 type leadership struct {
-	since       time.Duration
-	peers       []*follower   // every peer that is sent the log, see syncFollowers
-	heartbeatAt time.Duration // when the next round of heartbeats is due
-	checkAt     time.Duration // when the next check-quorum is due; reads don't move it
-	round       uint64        // the last round of heartbeats, numbered by the time when it began
-	lastProbe   uint32        // the highest number of a probe that was sent to any peer
-	freshness   freshnessRound
+	since time.Duration
+	// peers has a record for every peer that receives the log; see syncFollowers.
+	peers []*follower
+	// heartbeatAt is when the next heartbeat round is due.
+	heartbeatAt time.Duration
+	// checkAt is when the next check-quorum is due. Reads don't postpone it.
+	checkAt time.Duration
+	// round identifies the latest heartbeat round by the time when it began.
+	round uint64
+	// lastProbe is the highest probe number sent to any peer.
+	lastProbe uint32
+	freshness freshnessRound
 
-	inherited    raft.Index // the last entry of earlier terms
-	seesDelivery bool       // the transport has reported bytes that move, see Delivering
+	// inherited is the index of the last entry from earlier terms.
+	inherited raft.Index
+	// seesDelivery is set once the transport has reported progress on a large message; see [Core.Delivering].
+	seesDelivery bool
 
-	// earlierLifeEnd is the entry that a peer must have before it is sent entries, and that a snapshot
-	// must cover before it is offered; 0 unless the log has two lives. See group_identity.go.
+	// earlierLifeEnd is nonzero if the log contains two life IDs; see group_identity.go. A peer must have this index
+	// before it is sent entries, and a snapshot must cover it before it is offered.
 	earlierLifeEnd raft.Index
 
-	released uint64 // lease promises for rounds up to this one don't count, see releaseLease
-	// beforeTimeoutChange is the lease of rounds from before the last change of the timeout.
+	// Lease promises for rounds up to released no longer count; see releaseLease.
+	released uint64
+	// beforeTimeoutChange is the lease length for rounds that began before the election timeout last changed.
 	beforeTimeoutChange earlierLease
 
-	committedAt  time.Duration // when the commit index last rose
-	waitingSince time.Duration // since when uncommitted entries have waited without any progress
+	// committedAt is when the commit index last rose.
+	committedAt time.Duration
+	// waitingSince is when uncommitted entries began to wait, or last made progress.
+	waitingSince time.Duration
 	announce     announcement
 
-	pending   []span // commands appended and not yet durable and applied, oldest first
+	// pending lists the appended commands that are not yet durable and applied, oldest first.
+	pending   []span
 	forwarded forward.Receiver
 
-	change   *change // of the membership; nil: none
-	drained  bool    // commands waited for it at the last Take, see witness.go
+	// change is the membership change in progress, or nil.
+	change *change
+	// drained is set if the change was delaying commands at the last Take; see witness.go.
+	drained  bool
 	leavers  []leaver
 	transfer transfer
 
-	reviewAt time.Duration // the first round after this time reviews the members' metadata
+	// The first heartbeat round after reviewAt triggers a review of the members' metadata.
+	reviewAt time.Duration
 	review   metadata.Review
 	rest     rest
 	sleep    sleep
 
-	// awaitsSchemas makes the commands of a new group wait until its founders have reported theirs.
+	// awaitsSchemas delays a new group's commands until the initial voters have reported their schemas.
 	awaitsSchemas bool
 }
 
-// becomeFollower makes this member a follower in the given term. The leader may be empty: not
-// known.
+// becomeFollower makes this member a follower in the given term. leader is empty if it is unknown.
 func (c *Core) becomeFollower(term raft.Term, leader raft.PeerID, cause error) {
 	invariant.Check(term >= c.term(), "a term never falls", uint64(term), uint64(c.term()))
 	if term > c.term() {
@@ -249,23 +288,23 @@ func (c *Core) becomeFollower(term raft.Term, leader raft.PeerID, cause error) {
 	c.setRole(Follower, leader, cause)
 }
 
-// beginTerm enters a later term. It drops the held messages of the old one: the new leader may
-// truncate entries that they acknowledge before they would leave.
+// beginTerm enters a later term. It drops the old term's messages that still wait for a write, because the new leader
+// may truncate the entries that they acknowledge before they are sent.
 func (c *Core) beginTerm(hard raft.HardState) {
 	c.dropHeldMessages()
 	c.markOutcomesUnknown()
 	hard.Lease = c.outstandingLease()
 	c.tail.SetHardState(hard)
 	c.termSeq = c.tail.Seq()
-	c.verified = c.box.Commit() // every later leader has what is committed (§5.4)
+	c.verified = c.box.Commit() // every later leader has all committed entries (§5.4)
 }
 
-// markOutcomesUnknown tells the owner that this member may never learn whether the commands that
-// were placed up to the current term are committed.
+// markOutcomesUnknown tells the caller that this member may never learn whether the commands appended up to the
+// current term are committed.
 func (c *Core) markOutcomesUnknown() { c.out.OutcomeUnknown = max(c.out.OutcomeUnknown, c.term()) }
 
-// setRole changes role and leader within the term. Everything that waits for the old ones is
-// answered now, because no other answer will come.
+// setRole changes the role and the leader within the current term. It fails every request that was waiting on the old
+// role or leader, because no other answer will come.
 func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	invariant.Check(role != Leader || c.role == Candidate, "only a candidate becomes leader (§5.2)",
 		uint64(c.role))
@@ -297,8 +336,8 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	c.settleHandovers()
 }
 
-// endLeadership answers the admin requests that only a leader can carry out. The obstacle is why
-// this leader was blocked; nil: it was not.
+// endLeadership answers the admin requests that only a leader can carry out. obstacle is why this leader was blocked,
+// or nil.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	c.out.Cause = cmp.Or(obstacle, cause)
 	c.box.Retire()
@@ -306,7 +345,7 @@ func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	if ch := l.change; ch != nil {
 		c.answerChange(ch, Changed{Err: raft.ErrLeadershipLost, Unknown: ch.appended})
 	}
-	if t := &l.transfer; len(t.ids) > 0 { // their answer is who leads next
+	if t := &l.transfer; len(t.ids) > 0 { // the callers are answered once the next leader is known
 		until := c.now + c.times.handover
 		c.handovers = append(c.handovers, handover{t.to, t.ids, until})
 	}
@@ -323,10 +362,10 @@ func (c *Core) becomeLeader() {
 	c.syncFollowers()
 	c.leading.checkAt = c.now + c.o.HeartbeatInterval
 	c.box.Lead(c.tail.Last().Index + 1)
-	// The first entry of a term repeats the configuration in force. It commits what earlier terms left
-	// (§5.4.2, §8), and tells every member the membership.
+	// The first entry of a term repeats the current configuration. It commits the entries of earlier terms (§5.4.2,
+	// §8), and tells every member the membership.
 	first := c.openingConfiguration()
-	c.openSchemas(&first) // member_metadata.go, like awaitsSchemas
+	c.openSchemas(&first) // see member_metadata.go
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(first)})
 	c.leading.awaitsSchemas = c.ownSchema(&first) != "" && c.tentativeFrom() != 0
 }
@@ -334,26 +373,32 @@ func (c *Core) becomeLeader() {
 // follows reports whether another member is known to lead.
 func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 
-// What a leader knows of each follower: nextIndex and matchIndex, in [replicator.Progress].
+// The leader's record of each follower. nextIndex and matchIndex are in [replicator.Progress].
 
-// follower is all that a leader knows of a peer that it sends the log. syncFollowers makes and
-// drops these records, so a peer that is added again inherits nothing.
+// follower is a leader's record of a peer that receives its log. syncFollowers creates and drops these records, so a
+// peer that is added again starts afresh.
 //
-// What it has forwarded is not here, because that must outlast its membership: see forwarding.go.
+// The peer's forwarded commands are tracked elsewhere, because that record must outlast its membership; see
+// forwarding.go.
 type follower struct {
-	// About its present data directory. startOver resets these.
+	// These fields describe the peer's current data directory. startOver resets them.
 	replicator.Progress
-	catchUp   catchUp
-	toldAhead raft.Index        // the last commit index that announceAtOnce has sent it
-	seen      *observe.Follower // its measured progress; nil: none since it was last silent
+	catchUp catchUp
+	// toldAhead is the last commit index that announceAtOnce sent to the peer.
+	toldAhead raft.Index
+	// seen measures the peer's progress. It is reset to nil when the peer goes silent.
+	seen *observe.Follower
 
-	// About its process.
+	// The remaining fields describe the peer's process.
 	replies replies
 	support followerSupport
-	report  *message.Report // its newest report of metadata
-	schema  string          // the schema that it has reported, until a configuration has it
+	// report is the peer's newest metadata report.
+	report *message.Report
+	// schema is the peer's reported schema. It is cleared once a configuration records it.
+	schema  string
 	witness message.WitnessLog
-	waits   bool // it has asked for a heartbeat, which leaves with the next output
+	// waits is set if the peer has requested a heartbeat, which is sent with the next output.
+	waits bool
 }
 
 func (c *Core) newFollower(id raft.PeerID) *follower {
@@ -365,7 +410,7 @@ func (c *Core) newFollower(id raft.PeerID) *follower {
 	return p
 }
 
-// startOver forgets what was known of a follower's log, except that it was rolled back.
+// startOver resets the leader's knowledge of a follower's log. It keeps only whether the follower was rolled back.
 func (c *Core) startOver(p *follower) {
 	forgetful := p.Forgetful
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
@@ -377,7 +422,7 @@ func (c *Core) startOver(p *follower) {
 	}
 }
 
-// peers returns every peer that is sent the log: none unless this member leads.
+// peers returns every peer that receives the log, or nil unless this member leads.
 func (c *Core) peers() []*follower {
 	if c.leading == nil {
 		return nil
@@ -385,7 +430,7 @@ func (c *Core) peers() []*follower {
 	return c.leading.peers
 }
 
-// peer returns the record of a peer; nil: it is not sent the log.
+// peer returns the leader's record of a peer, or nil if this member does not send it the log.
 func (c *Core) peer(id raft.PeerID) *follower {
 	for _, p := range c.peers() {
 		if p.ID == id {

@@ -9,72 +9,85 @@ import "github.com/jraft-go/jraft/raft"
 type voteRequest struct {
 	from raft.PeerID
 	term raft.Term
-	last raft.LogID // of the candidate's log
+	// last is the last entry of the candidate's log.
+	last raft.LogID
 
-	pre      bool // it only asks whether it would get a vote in that term (thesis §9.6)
-	transfer bool // its leader wants a successor: it hands over, or is blocked
+	// pre is set if the candidate only asks whether it would get a vote in that term (thesis §9.6).
+	pre bool
+	// transfer is set if the candidate's leader wants a successor, because it is transferring leadership or is
+	// blocked.
+	transfer bool
 }
 
-// voteFacts is all that the answer to one request depends on.
+// voteFacts holds all the state that decides the answer to one vote request.
 type voteFacts struct {
 	// The persistent state of Figure 2.
 	term     raft.Term
 	votedFor raft.PeerID
 	last     raft.LogID
 
-	leader         raft.PeerID // of the term; empty: not known
-	beforeRecovery raft.LogID  // last, without the entry of a recovery that may be undone
+	// leader is the current term's leader, or empty if it is unknown.
+	leader raft.PeerID
+	// beforeRecovery equals last, but excludes the entry of a forced recovery that can still be undone.
+	beforeRecovery raft.LogID
 
-	unknownPeer  bool        // the candidate is no voter as far as this member knows
-	hearsLeader  bool        // a leader is alive and not blocked; it may be this member
-	leads        bool        // this member is the leader
-	successor    raft.PeerID // the voter to which it hands over, if any
-	leaseForbids bool        // this member has promised a lease that forbids the vote
-	stalled      bool        // a write has been in flight for an election timeout
-	founded      bool        // the configuration has had a leader; false after a forced recovery
-	better       bool        // this member is about to campaign, and would be the better leader
+	// unknownPeer is set if this member does not accept the candidate as a voter.
+	unknownPeer bool
+	// hearsLeader is set if a leader, possibly this member, is alive and not blocked.
+	hearsLeader bool
+	// leads is set if this member is the leader.
+	leads bool
+	// successor is the target of this leader's transfer, if any.
+	successor raft.PeerID
+	// leaseForbids is set if this member's lease promise forbids the vote.
+	leaseForbids bool
+	// stalled is set if a write has been in flight for an election timeout.
+	stalled bool
+	// founded is set if the configuration has had a leader. It is false right after a forced recovery.
+	founded bool
+	// better is set if this member is about to campaign, and would be the better leader.
+	better bool
 }
 
 // objections are the reasons to refuse a request. A request without any is granted.
 type objections uint16
 
 const (
-	// The paper's. Safety depends on these.
+	// The objections of the paper. Safety depends on these.
 
 	// staleTerm: the candidate's term is over (§5.1).
 	staleTerm objections = 1 << iota
 	// votedAlready: this member has voted for another in that term, or another has won it (§5.2).
 	votedAlready
-	// logBehind: the candidate may lack a committed entry (§5.4.1). The entry of a forced recovery
-	// after which nobody has led is not committed, and does not count against a longer log.
+	// logBehind: the candidate may lack a committed entry (§5.4.1). A forced recovery's entry is uncommitted until a
+	// leader is elected, so it does not count against a longer log.
 	logBehind
 
-	// Those of the extensions. They only refuse more.
+	// The objections of the extensions. They only add refusals.
 
-	// notAVoter: a removed member must not depose the leader, or lead. It ends when a known voter
-	// confirms that the candidate is a voter, or when none disproves it: see unknown_peers.go.
+	// notAVoter: a removed member must not depose the leader, or lead. The objection ends when a known voter confirms
+	// that the candidate is a voter, or when no voter disproves it; see unknown_peers.go.
 	notAVoter
-	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that
-	// leader wants a successor. It ends when the leader is suspected, or says that it is blocked.
+	// leaderIsHeard: no term ends while a majority hears its leader (thesis §4.2.3), unless that leader wants a
+	// successor. The objection ends when the leader is suspected, or says that it is blocked.
 	leaderIsHeard
-	// leasePromised: the leader serves reads on this member's word that it votes for nobody else. It
-	// ends with the lease, or when the leader releases it: see lease_reads.go.
+	// leasePromised: the leader serves reads because this member has promised to vote for nobody else. The objection
+	// ends when the lease expires or is released; see lease_reads.go.
 	leasePromised
-	// diskStalled: the vote would not be durable in time, so a pre-vote would end the term in vain.
-	// It ends with the write.
+	// diskStalled: the vote would not become durable in time, so granting a pre-vote would end the term in vain. The
+	// objection ends when the write finishes.
 	diskStalled
-	// mayHaveLed: in a group's first election, a vote is not repeated. The candidate may have won
-	// with it, and lost its log since. It would look no worse, because every log is still empty.
-	// It ends with the term.
+	// mayHaveLed: a vote is not repeated in a bootstrap election. The candidate may have won with that vote and then
+	// lost its log, which would go unnoticed because every log is still empty. The objection ends with the term.
 	mayHaveLed
-	// goesFirst: of two members that are about to campaign, the better one asks first, so they don't
-	// split the vote. It holds back one pre-vote from each rival: see fast_failover.go.
+	// goesFirst: when two members are about to campaign, the better one asks first, so that they don't split the
+	// vote. It withholds one pre-vote from each competing candidate; see fast_failover.go.
 	goesFirst
 )
 
 func (o objections) has(one objections) bool { return o&one != 0 }
 
-// objections returns what speaks against a request.
+// objections returns all reasons to refuse r.
 func (v *voteFacts) objections(r *voteRequest) objections {
 	return v.byThePaper(r) | v.byOurRules(r)
 }
@@ -96,10 +109,10 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 	return 0
 }
 
-// byOurRules returns the objections that the extensions add.
+// byExtensions returns the objections that the extensions add.
 func (v *voteFacts) byOurRules(r *voteRequest) (no objections) {
-	// A follower takes the candidate's word that the leader wants a successor, because it hands over
-	// or is blocked. The leader itself knows.
+	// A follower trusts the candidate's claim that the leader wants a successor. The leader itself grants such a
+	// pre-vote only to the target of its transfer.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)
 	if v.unknownPeer {
 		no |= notAVoter
@@ -122,16 +135,17 @@ func (v *voteFacts) byOurRules(r *voteRequest) (no objections) {
 	return no
 }
 
-// repeats reports whether the candidate asks for a vote that it was given, and that still matters.
-// The answer may have been lost.
+// repeats reports whether r asks again for a vote that this member has already granted, and that still matters. The
+// first reply may have been lost.
 func (v *voteFacts) repeats(r *voteRequest) bool {
 	return !r.pre && r.term == v.term && v.votedFor == r.from &&
 		(v.leader == "" || v.leader == r.from)
 }
 
-// ignores reports whether a request is refused in silence, without a look at its term.
+// ignores reports whether r is dropped without a reply, and without adopting its term.
 func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
-	if r.pre { // in a group's first election, a refusal says that the group has begun already
+	// In a bootstrap election, the candidate would take a refusal to mean that the group already exists.
+	if r.pre {
 		return no == goesFirst || no == diskStalled && !v.founded
 	}
 	return no.has(notAVoter|mayHaveLed) || r.term > v.term && no.has(leaderIsHeard|leasePromised)

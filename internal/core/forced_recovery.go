@@ -12,32 +12,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Forced recovery brings back a group that has lost its quorum for good. An operator names the new
-// voters on a survivor ([Core.ResetPeers], a reset), and the other voters are given up.
+// Forced recovery brings back a group that has lost its quorum for good. An operator names the new voters on a
+// survivor ([Core.ResetPeers], called a reset below), which excludes the other voters.
 //
 // Without it such a group could never commit again, not even a change of its membership.
 //
-// It breaks a rule of the paper on purpose: a configuration is appended without a leader or a
-// quorum, so committed entries may be lost. The rest of this file limits the damage. It changes how
-// logs are compared in the next election, and stops the members that were given up if they return.
+// It breaks a rule of the paper on purpose: a configuration is appended without a leader or a quorum, so committed
+// entries may be lost. The rest of this file limits the damage. It changes how logs are compared in the next
+// election, and stops the members that were excluded if they return.
 
-// ResetSkip is the range from which a reset draws the number of terms to skip. If the lost members
-// still live, they may have gone on to the next terms. An entry with the term and index of one of
-// theirs would pass for it (§5.3, Log Matching): the logs would differ, and nobody would notice.
+// ResetSkip is the range from which a forced recovery draws the number of terms to skip. If the lost members are
+// still running, they may have moved on to the next terms. An entry with the same term and index as one of theirs
+// would violate Log Matching (§5.3), and the logs would differ unnoticed.
 const ResetSkip = 1 << 20
 
-// ResetPeers makes voters the members without asking any other member. It is for a group that has
-// lost its quorum for good. Committed entries that are not in this member's log are lost, so it
-// should be called on the survivor with the longest log. The other voters must have data, too: a
-// member that was never added has no vote.
+// ResetPeers replaces the membership with voters, without asking any other member. It is for a group that has lost
+// its quorum for good. Committed entries that are not in this member's log are lost, so it should be called on the
+// survivor with the longest log. The other voters must have data, too: a member that was never added has no vote.
 //
 // The reset goes through the log, with an entry and a term such as a leader of a later term would
 // have written, so the other survivors follow. The new configuration is durable when one of its
 // members leads. It corresponds to com.alipay.sofa.jraft.core.NodeImpl.resetPeers.
 //
-// ResetPeers fails with [raft.ErrQuorumAvailable] while a leader is heard, and with
-// [raft.ErrBadConfiguration] unless this member is one of the voters and may lead, because it is
-// the one that will.
+// ResetPeers fails with [raft.ErrQuorumAvailable] while a leader is heard, and with [raft.ErrBadConfiguration] unless
+// this member is one of the voters and may lead, because it becomes the leader.
 func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	c.advance(now)
 	if c.heardLately() {
@@ -65,7 +63,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return fmt.Errorf("%w: the newest snapshot of %s is damaged, and its log begins with entry %d; "+
 			"reset the peers on another survivor", raft.ErrBadConfiguration, c.o.ID, c.tail.First())
 	}
-	c.abortInstall() // the old members' state would replace what follows
+	c.abortInstall() // a snapshot from the old members would overwrite the reset
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
 	c.beginTerm(raft.HardState{Term: c.term() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
@@ -80,20 +78,20 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
-	c.founding = c.newFounding() // the new configuration lists no data directories
-	c.fresh = Fresh{}            // it may be about entries that are lost
+	c.founding = c.newFounding() // the new configuration records no incarnations
+	c.fresh = Fresh{}            // it may refer to lost entries
 	return nil
 }
 
-// A reset that was not needed. The entry of a reset has a later term than all others, so the member
-// wins against any log. But if the reset keeps a quorum of the former voters, no quorum was lost,
-// and nothing need be. So at first that entry does not count against a longer log: the member asks
-// for pre-votes with the log that it had before, and votes for a candidate that has more. That
-// leader replaces the entry, which undoes the reset. This is as safe as if the member had never had
-// the entry: nobody led in its term, so it is committed only together with a later one (§5.4.2).
+// Undoing an unnecessary reset. The entry of a reset has a later term than all others, so the member wins against any
+// log. But if the reset keeps a quorum of the former voters, no quorum was lost, and no entry needs to be. So at
+// first the reset's entry does not count against a longer log: the member requests pre-votes with its previous log,
+// and votes for a candidate that has more. That leader overwrites the entry, which undoes the reset. This is as safe
+// as if the member had never had the entry: nobody led in its term, so it is committed only together with a later
+// entry (§5.4.2).
 //
-// The former voters may be unable to elect anybody, for instance because some have no vote. So the
-// reset prevails a while after the first refusal.
+// The former voters may be unable to elect anybody, for instance because some have no vote. So the reset prevails
+// resetPatience election timeouts after the first refusal.
 
 // resetPatience is for how many election timeouts a longer log may still undo a reset: enough for
 // several elections.
@@ -112,17 +110,16 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 		former = c.tail.ConfigurationAt(i)
 	}
 	term, ok := c.tail.TermAt(i)
-	imported := last.Term == term+1 // a reset skips terms
+	imported := last.Term == term+1 // unlike an import, a reset skips terms
 	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
 		return last
 	}
 	return raft.LogID{Term: term, Index: i}
 }
 
-// The members that were given up. A recovery gives up the other voters. If a majority of them
-// starts again, there are two groups of the same life, and their logs differ from the entry of the
-// recovery on. Every configuration of the recovered group names that entry, and every message its
-// term:
+// Stopping the excluded members. If a majority of the voters that a recovery excluded starts again, there are two
+// groups with the same life ID, whose logs differ from the recovery's entry on. Every configuration of the recovered
+// group names that entry, and every message carries its term:
 //
 //   - The recovered group accepts no unknown peer that does not know of the recovery.
 //   - Once the entry is committed, it tells such a peer of it when that leads or campaigns.
@@ -131,33 +128,34 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 //     its log stays as it is, also after a restart. The first to stop has all that its side has
 //     committed. It still grants pre-votes, which elect nobody, but let the others stop, too.
 //
-// Only a voter's word counts, and only with a quorum of the others behind this member. That quorum
-// shows that its configuration is not an old one, so a removed member can't stop anybody.
+// A member believes such a report only from a voter, and only if a quorum of the other voters backs this member. That
+// quorum shows that its configuration is current, so a removed member can't stop anybody.
 
 var errGivenUp = errors.New("this member was given up in a recovery")
 
-// recoveryNews is a voter's word that the group was recovered; zero: there was none.
+// recoveryNews is a voter's report of a forced recovery. It is zero if there was none.
 type recoveryNews struct {
-	from    raft.PeerID
-	entry   raft.LogID
-	named   bool // the recovered group counts this member as one of its own
+	from  raft.PeerID
+	entry raft.LogID
+	// named is set if the recovered group's configuration includes this member.
+	named   bool
 	heardAt time.Duration
 }
 
-// givenUp reports whether this member has stopped for good, because its side was given up.
+// givenUp reports whether this member has stopped for good, because a forced recovery excluded it.
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
-// predatesRecovery reports whether this member is of a recovered group, and a peer does not say
-// that it is. A member of an earlier release never does, so a known voter has to confirm it.
+// predatesRecovery reports whether this member's group went through a forced recovery that a peer does not claim to
+// know of. A member of an earlier release never claims that, so a known voter must confirm it.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
-// leftOutOfOldRecovery reports whether a peer was given up in a recovery that the configuration
-// does not name, because an earlier release has made it, or has led since. Only the log can tell
-// then: it has a reset that left the peer out, and no later configuration has the peer.
+// leftOutOfOldRecovery reports whether a peer was excluded by a forced recovery that the configuration does not
+// record, because an earlier release performed it or has led since. Only the log can show that: it has a reset that
+// excludes the peer, and no later configuration includes the peer.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -193,9 +191,8 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	}
 }
 
-// recoveredWithout returns the voter that has lately told of a recovery which this member's log
-// lacks; empty: there is none. The configuration alone proves nothing, because a leader of an
-// earlier release drops what it says of recoveries.
+// recoveredWithout returns the voter that has recently reported a forced recovery missing from this member's log, or
+// "". The configuration alone proves nothing, because a leader of an earlier release drops its record of recoveries.
 func (c *Core) recoveredWithout() raft.PeerID {
 	news := &c.leaderless.recovery
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {
@@ -213,8 +210,7 @@ func (c *Core) recoveredWithout() raft.PeerID {
 	return news.from
 }
 
-// leftOutBy returns the voter that has told of a recovery in which this member was given up; empty:
-// there is none.
+// leftOutBy returns the voter that has reported a forced recovery which excluded this member, or "".
 func (c *Core) leftOutBy() raft.PeerID {
 	if c.leaderless.recovery.named {
 		return ""
@@ -222,10 +218,9 @@ func (c *Core) leftOutBy() raft.PeerID {
 	return c.recoveredWithout()
 }
 
-// stopIfLeftOutOfRecovery stops this member for good if it has missed a forced recovery, and a
-// quorum of its old voters would let it lead all the same. It reports whether that is so. A
-// candidate that the recovered group has named only stays where it is: its vote may be needed
-// there.
+// stopIfLeftOutOfRecovery reports whether this member has missed a forced recovery, although a quorum of its old
+// voters would let it lead. If so, it stops the member for good. A candidate that the recovered group includes is
+// only kept from winning, because its vote may be needed there.
 func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }
@@ -249,7 +244,8 @@ func (c *Core) backsCandidacy(id raft.PeerID) bool {
 	return granted && (n == message.GivenUpIncarnation || c.configuration().Counts(id, n))
 }
 
-// receiveGivenUp is all that a member does with messages once it has given up.
+// receiveGivenUp handles all messages on a member that a forced recovery has stopped. It only grants pre-votes, so
+// that the other excluded members can stop too.
 func (c *Core) receiveGivenUp(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.configuration().IsVoter(m.From) {
 		c.sendTerm(m.From, 0, &message.RequestVoteReply{Pre: true, Granted: true, Asked: m.Term})

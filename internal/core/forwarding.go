@@ -23,7 +23,7 @@ import (
 
 // The follower's side.
 
-// enqueue keeps a command for the leader, or returns why it can't.
+// enqueue queues a command for forwarding to the leader, or returns why it can't.
 func (c *Core) enqueue(p *Proposal) error {
 	switch {
 	case c.leader == "":
@@ -37,7 +37,7 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitVersion(p.Version); err != nil {
 		return err
 	}
-	// The leader checks again, but its refusal has no room for the reason.
+	// The leader checks again, but its reply can't carry the reason for a refusal.
 	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
 		return err
 	}
@@ -67,8 +67,7 @@ func (c *Core) sendBatches() {
 	}
 }
 
-// repeatForwards asks the leader again if it has not answered for long: for batches of commands,
-// and for a read index.
+// repeatForwards asks the leader again about overdue command batches and read index requests.
 func (c *Core) repeatForwards() {
 	if c.forwards.InFlight() > 0 {
 		link := c.leaderLink()
@@ -100,16 +99,16 @@ func (c *Core) placeForwarded(o forward.Outcome) { c.out.Placed = append(c.out.P
 
 // The leader's side.
 
-// onPropose takes a batch that a follower forwarded, once, or says what became of one.
+// onPropose handles a follower's forwarded batch, which it appends at most once, or a query about an earlier batch.
 func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	conf := c.configuration()
 	if _, member := conf.Peer(from); c.role != Leader || !member {
-		return // not refused: this member may have taken it when it led this term before
+		return // don't send a refusal: this member may have appended the batch while it led this term
 	}
 	window := c.o.Replication.WindowBytes
 	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
 	case errors.Is(err, forward.ErrTooManySenders):
-		if c.now >= c.outsiderTermAt { // a learner may make up senders
+		if c.now >= c.outsiderTermAt { // rate-limit this, because a faulty learner could invent senders
 			c.outsiderTermAt = c.now + c.times.outsiderTerm
 			c.becomeFollower(c.term(), "", err)
 		}
@@ -120,22 +119,22 @@ func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	}
 }
 
-// takeWaiting takes the batches for which there is room now.
+// takeWaiting appends the forwarded batches that now fit within MaxPendingBytes.
 func (c *Core) takeWaiting() {
 	if c.leading != nil {
 		c.leading.forwarded.TakeWaiting(c.configuration(), c.appendForwarded)
 	}
 }
 
-// roomForBatch reports whether a batch can be answered now. In an overload it has to wait: were it
-// refused, the follower would send the next one at once, and most of what is sent would be in vain.
-// As it is, commands are refused where they come from.
+// roomForBatch reports whether a forwarded batch can be answered now. Under overload the batch waits. If it were
+// refused, the follower would send the next one at once, and most traffic would be wasted. Waiting makes the follower
+// refuse commands at their source.
 func (c *Core) roomForBatch(b *message.Propose) bool {
 	if c.delaysCommands() || c.waiting.overtaken {
 		return false
 	}
 	return c.pendingBytes == 0 || c.pendingBytes+int64(forward.Bytes(b)) <= c.o.MaxPendingBytes ||
-		c.leading.transfer.to != "" // all are refused, and can be tried elsewhere
+		c.leading.transfer.to != "" // during a transfer all commands are refused, and can be retried elsewhere
 }
 
 // appendForwarded is a [forward.Append].
@@ -174,18 +173,19 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 	return reply
 }
 
-// A member's own proposals that wait.
+// Queueing this member's own proposals.
 
-// waitingProposals are this member's own proposals that can't be taken yet, in order. They wait
-// until a new group may take commands, or until there is room below MaxPendingBytes. They alternate
-// with forwarded batches, because either kind could fill all the room forever.
+// waitingProposals holds, in order, this member's own proposals that can't be accepted yet. They wait until a new
+// group accepts commands, or until they fit within MaxPendingBytes. They alternate with forwarded batches, so that
+// neither kind starves the other.
 type waitingProposals struct {
 	proposals []Proposal
 	bytes     int64
-	overtaken bool // a forwarded batch has just gone first, so these are next
+	// overtaken is set if a forwarded batch has just gone first, so that these proposals are next.
+	overtaken bool
 }
 
-// readyProposals returns how many of the first proposals can be taken or refused now.
+// readyProposals returns how many proposals at the front of ps can be accepted or refused now.
 func (c *Core) readyProposals(ps []Proposal) int {
 	if c.delaysCommands() {
 		return 0
@@ -201,12 +201,12 @@ func (c *Core) readyProposals(ps []Proposal) int {
 	return len(ps)
 }
 
-// batchIsNext reports whether a forwarded batch waits for room, and gets it first.
+// batchIsNext reports whether a forwarded batch is waiting for capacity, and has its turn before local proposals.
 func (c *Core) batchIsNext() bool {
 	return c.leading != nil && !c.waiting.overtaken && c.leading.forwarded.Waiting(c.configuration())
 }
 
-// queueProposals keeps proposals behind those that wait already.
+// queueProposals adds proposals to the end of the waiting queue.
 func (c *Core) queueProposals(ps []Proposal) {
 	h := &c.waiting
 	for _, p := range ps {
@@ -223,7 +223,7 @@ func (c *Core) queueProposals(ps []Proposal) {
 	}
 }
 
-// releaseProposals proposes what need not wait any longer.
+// releaseProposals submits the queued proposals that no longer need to wait.
 func (c *Core) releaseProposals() {
 	for h := &c.waiting; len(h.proposals) > 0; {
 		ps := h.proposals[:c.readyProposals(h.proposals)]
@@ -252,8 +252,8 @@ const notDue = never
 // repeatTime returns when a request to the leader that is sent now counts as overdue.
 func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
 
-// requestDeadline returns when the next request is to be sent or repeated. One that follows no
-// other needs no timer: it leaves with the next output.
+// requestDeadline returns when the next pipelined request must be sent or repeated. A request with none in flight
+// before it needs no timer, because it is sent with the next output.
 func (c *Core) requestDeadline() time.Duration {
 	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
 	if len(c.reads.inRound) > 0 {

@@ -11,34 +11,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Founding is the first election of a group: its bootstrap. All voters should agree to it, because
-// one that is silent may have the log of an earlier life of the group, and be about to say so.
+// Founding is the bootstrap election, a group's first. All voters should agree to it, because a silent voter may have
+// the log of an earlier group with this name, and be about to say so.
 //
-// Without this, a majority that has lost its disks would found the group a second time, empty,
-// while another member still has its data.
+// Without this, a majority that has lost its disks would bootstrap the group a second time, empty, while another
+// member still has the data.
 //
-// It changes what wins the first election ([Core.won]). A majority is enough only after a while,
-// and not once a voter has refused. Then that voter must agree, with its present data directory or
-// a new one: it may only be restarting. Voters that are blank ([Core.blank]) are no part of that
-// majority.
+// It changes what wins the bootstrap election ([Core.won]). A majority is enough only after a delay, and not once a
+// voter has refused. That voter may only be restarting, so it must then agree, with its current data directory or a
+// new one. Voters that have no data and may not bootstrap ([Core.blank]) don't count toward that majority.
 
-// founding is what a candidate keeps during its group's first election.
+// founding is a candidate's state during the bootstrap election.
 type founding struct {
-	majorityAt time.Duration // when a majority may elect the leader
-	objectors  []raft.PeerID // voters whose last answer was a refusal, however long ago
-	refusedAt  time.Duration // of the first refusal; 0: there was none
-	blank      []raft.PeerID // voters whose last grant said that they are blank
+	// majorityAt is the time from which a majority is enough to elect the leader.
+	majorityAt time.Duration
+	// objectors lists the voters whose last reply was a refusal, however long ago.
+	objectors []raft.PeerID
+	// refusedAt is the time of the first refusal, or 0.
+	refusedAt time.Duration
+	// blank lists the voters whose last grant said that they have no data; see [Core.blank].
+	blank []raft.PeerID
 
-	// Rivals to which this member gave way, in this round and in the one before. They may have held
-	// back their answer (fast_failover.go), but an operator need not look for them.
+	// goFirst and wentFirst list the candidates that this member paused for, in this round and the previous one. They
+	// may have withheld their replies (fast_failover.go), so they are not reported as missing.
 	goFirst, wentFirst []raft.PeerID
 }
 
 func (c *Core) newFounding() founding { return founding{majorityAt: c.majorityDue()} }
 
-// founded reports whether the configuration in force has had a leader. One that was given to the
-// member, as first peers, by an import or by a forced recovery, has not: the next election then
-// counts as a first one.
+// founded reports whether the current configuration has had a leader. It is false for a configuration that comes from
+// the initial peer list, an import or a forced recovery. The next election is then a bootstrap election.
 func (c *Core) founded() bool { return c.configuration().Founded() }
 
 // majorityDue returns when a majority may elect the first leader if it agrees from now on.
@@ -49,12 +51,13 @@ func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
-// blank reports whether this member has no data of a group, and may not found one
-// (Options.NeverFounds). It may have lost a log of which only a silent voter has a copy. The list
-// of first peers in its log does not count as data, because a leader sends that, too.
+// blank reports whether this member has no data, and may not bootstrap a group (Options.NeverFounds). It may have
+// lost a log of which only a silent voter has a copy. The initial peer list in its log does not count as data,
+// because a leader replicates that entry too.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
-// foundersAgree reports whether a round of the first election is won without the blank voters.
+// foundersAgree reports whether a round of the bootstrap election is won without counting the voters in
+// c.founding.blank, or this member if it is blank too.
 func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
 	conf := c.configuration()
 	return round.Won(conf) && ballotbox.Agreed(conf, func(id raft.PeerID) bool {
@@ -71,14 +74,14 @@ func (c *Core) endFoundingRound() bool {
 		return false
 	}
 	c.founding.wentFirst, c.founding.goFirst = c.founding.goFirst, nil
-	if !c.foundersAgree(&c.ballot) { // the other voters get their time once a majority agrees
+	if !c.foundersAgree(&c.ballot) { // the wait for the remaining voters starts only once a majority agrees
 		c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())
 		return false
 	}
 	return c.mayWinPreVote() && c.majoritySuffices()
 }
 
-// noteWentFirst is called when this member gives way to a rival.
+// noteWentFirst records that this member paused its bootstrap election for a competing candidate.
 func (c *Core) noteWentFirst(rival raft.PeerID) {
 	if f := &c.founding; !c.founded() && !slices.Contains(f.goFirst, rival) {
 		f.goFirst = append(f.goFirst, rival)
@@ -90,16 +93,16 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	if c.role == PreCandidate && b.Pre && b.Asked == c.term()+1 && !c.founded() {
 		f := &c.founding
 		f.objectors = slices.DeleteFunc(f.objectors, func(id raft.PeerID) bool { return id == from })
-		if !b.Granted { // it has a longer log than a new group has, or hears a leader
+		if !b.Granted { // the voter has a longer log than a new group would, or has a leader
 			f.objectors = append(f.objectors, from)
 			f.refusedAt = cmp.Or(f.refusedAt, c.now)
 		}
 	}
 }
 
-// blocksFounding reports whether the log of this voter ends with the first leader's first entry,
-// which does not list it. If nobody else has stored that entry, this member objects to every
-// founding, and has to campaign itself. It needs a majority of listed votes, as any candidate does.
+// blocksFounding reports whether this voter's log ends with the first leader's first entry, which does not record
+// this voter's incarnation. If nobody else has stored that entry, this member refuses every bootstrap election, and
+// must campaign itself. Like any candidate, it needs a majority of the recorded incarnations.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
@@ -126,17 +129,16 @@ func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	return list
 }
 
-// awaitsAll reports whether the first election has to wait for every voter, because it has a
-// majority only with blank ones.
+// awaitsAll reports whether the bootstrap election must wait for every voter, because its majority depends on voters
+// that have no data and may not bootstrap.
 func (c *Core) awaitsAll() bool {
 	return len(c.awaitedFounders()) > 0 && c.previousBallot.Won(c.configuration()) &&
 		!c.foundersAgree(&c.previousBallot)
 }
 
-// openingConfiguration returns the first entry of this leader's term. The first leader adds whose
-// votes count from now on: those of the voters that agreed to its election, although some of the
-// votes themselves may still be on their way. The others are added later. If there was no group
-// before, and these voters understand lives, it draws one.
+// openingConfiguration returns the first entry of this leader's term. A group's first leader records the incarnations
+// of the voters that granted it a vote or a pre-vote; the others are added later. It also draws a life ID, if the
+// group is new and those voters understand life IDs.
 func (c *Core) openingConfiguration() raft.Configuration {
 	first := c.configuration().Clone()
 	first.Life = c.life()
@@ -146,7 +148,7 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	message.SetIncarnations(&first, func(id raft.PeerID) uint64 {
 		n, _ := c.ballot.Answer(id)
 		if n == 0 {
-			n, _ = c.previousBallot.Answer(id) // the pre-vote
+			n, _ = c.previousBallot.Answer(id) // fall back to the pre-vote
 		}
 		return n
 	})
@@ -162,18 +164,18 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// delaysCommands reports whether this member leads, and must not append commands yet: the life of
-// its new group is tentative, or it waits for the founders' schemas, or for the voters of a change.
+// delaysCommands reports whether this leader must not append commands yet. It waits until a new group's life ID is
+// committed, until the initial voters have reported their schemas, and while a membership change drains the log.
 func (c *Core) delaysCommands() bool {
 	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas ||
 		c.drains()
 }
 
-// A member that was started to found a group which exists already.
+// Handling a member that was started to bootstrap a group that already exists.
 
-// loneFounderWait returns how long the only voter waits after its start. If it is to found the
-// group, it may have done so before, and then lost its disk. The group may have more members by
-// now, and their leader gets the time to say so.
+// loneFounderWait returns how long a sole voter waits after its start. If it is about to bootstrap, it may have done
+// so before and then lost its disk. The group may have more members by now, so their leader gets time to make
+// contact.
 func (c *Core) loneFounderWait() time.Duration {
 	if c.founded() && !c.foundsPortable() {
 		return 0
@@ -181,20 +183,20 @@ func (c *Core) loneFounderWait() time.Duration {
 	return min(c.o.ElectionTimeout, time.Second)
 }
 
-// foundedElsewhere reports whether a leader has sent this member a first configuration in which it
-// is the only voter. A member that begins a group alone votes for nobody else. So the group exists,
-// this member's disk was replaced, and later entries of the log name other members.
+// foundedElsewhere reports whether a leader has sent this member an initial configuration in which it is the only
+// voter. A member that bootstraps alone votes for nobody else. So the group already exists, this member's disk was
+// replaced, and later entries name other members.
 func (c *Core) foundedElsewhere() bool {
 	hard := c.tail.HardState()
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
 }
 
-// firstPeersOnly is the end of a log that has nothing but the list of first peers.
+// firstPeersOnly is the last entry of a log that contains only the initial peer list.
 var firstPeersOnly = raft.LogID{Index: 1}
 
-// dropFirstPeers removes the list of first peers with which this member was started, if it has
-// nothing else and a leader writes to it. Then the group exists already, with other members than it
-// began with, and this member's disk was replaced. The leader sends it the log.
+// dropFirstPeers removes the initial peer list from the log, if the log has nothing else and m comes from a leader.
+// In that case the group already exists with changed members, and this member's disk was replaced. The leader will
+// send it the log.
 func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.founded() || c.tail.Last() != firstPeersOnly || !claimsToLead(m) || c.box.Commit() > 0 {
 		return false
@@ -202,7 +204,7 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.o.Origin != 0 && c.o.Origin != originOf(m.Body) {
 		return false
 	}
-	if m.Term >= c.term() { // else the leader is told the later term
+	if m.Term >= c.term() { // a stale leader is only told the newer term
 		c.dropHeldMessages()
 		c.verified = 0
 		c.tail.Truncate(1)
@@ -210,18 +212,18 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	return true
 }
 
-// loneFounder reports whether this member has founded its group alone, and is still its only voter.
-// Nobody could object to that, so it may have been a mistake.
+// loneFounder reports whether this member bootstrapped its group alone, and is still the only voter. Nobody could
+// object to that bootstrap, so it may have been a mistake.
 func (c *Core) loneFounder() bool {
 	conf := c.configuration()
 	return c.life()&lifeBits == lifeFoundedAlone && len(conf.Voters) == 1 && !conf.Joint() &&
 		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
 }
 
-// meetsOldGroup reports whether a message of another group shows that this member should not have
-// founded its own: the other group counts it as a member. A leader of revision 0 does not say whom
-// it counts, so there the same origin is enough. If this member was imported from a backup, only a
-// leader's message counts: survivors of a lost quorum must not stop the repair.
+// meetsOldGroup reports whether m, from another group, shows that this member should not have bootstrapped its own:
+// the other group counts it as a member. A leader of protocol revision 0 does not say that, so the same origin is
+// enough. If this member was imported from a backup, only a leader's message counts, because survivors of a lost
+// quorum must not stop the repair.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false
@@ -234,5 +236,6 @@ func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	return m.Envelope.Member && m.Envelope.Life != 0 && (sameOrigin || !imported)
 }
 
-// superseded reports whether this member has met its old group, and has given up its own.
+// superseded reports whether this member has abandoned the group that it bootstrapped, after meeting the original
+// group.
 func (c *Core) superseded() bool { return c.loneFounder() && !c.votes() }

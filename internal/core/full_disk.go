@@ -15,8 +15,8 @@ import (
 // keeps a leader, which serves reads even if all disks are full. It takes commands again once there
 // is space.
 //
-// A member on a shared log does the same when too many of its entries can't be compacted: see the
-// backlog, in the second half of this file.
+// A member on a shared log does the same when too many of its entries can't be compacted: see checkBacklog, in the
+// second half of this file.
 //
 // Without this a failed write would stop the member, and since all members store the same log, all
 // of them would stop at about the same time.
@@ -26,23 +26,29 @@ import (
 // slow followers.
 
 const (
-	// reserveBytes is the room in the log that no command may use. An election takes some hundred
-	// bytes, a configuration of many members some thousand.
+	// reserveBytes is the log space that commands may not use. An election needs a few hundred bytes, and a large
+	// configuration a few thousand.
 	reserveBytes = 256 << 10
-	// lowBytes is the room below which a leader takes no commands. Followers still have room for those
-	// in flight, without which a new leader could not commit its first entry. It is less than the
-	// smallest segment that is made ahead of time.
+	// lowBytes is the free log space below which a leader rejects commands. Followers then still have space for the
+	// commands in flight, without which a new leader could not commit its first entry. It is less than the smallest
+	// preallocated segment.
 	lowBytes = 3 * reserveBytes
 )
 
-// room is how much more this member's log can take.
+// room tracks the free space in this member's log, in bytes.
 type room struct {
-	reported   int64 // by the store, after the writes that were durable then
-	backlogged bool  // the backlog is beyond its limit, see checkBacklog
-	left       int64 // what was reported, or none while backlogged
-	unwritten  int64 // bytes of entries that are not durable yet
-	gathered   int64 // the part of unwritten that is in no write yet
-	wanted     int64 // size of a command that was refused, until there is room for it; 0: none
+	// reported is the free space that the store last reported. It accounts for the writes that were durable then.
+	reported int64
+	// backlogged is set while too many entries can't be compacted; see checkBacklog.
+	backlogged bool
+	// left equals reported, but is 0 while backlogged is set.
+	left int64
+	// unwritten is the size of the entries that are not durable yet.
+	unwritten int64
+	// gathered is the part of unwritten that is in no write yet.
+	gathered int64
+	// wanted is the size of a refused command. It is reset to 0 once that command would fit.
+	wanted int64
 }
 
 func newRoom() room { return room{reported: math.MaxInt64, left: math.MaxInt64} }
@@ -64,17 +70,17 @@ func (r *room) takeGathered() (bytes int64) {
 // full reports whether the log is about to be full, or had no room for a command.
 func (r *room) full() bool { return r.left < lowBytes+r.wanted }
 
-// Full reports whether members take no commands with that much room.
+// Full reports whether a member with the given free log space rejects commands.
 func Full(room int64) bool { return room < lowBytes }
 
-// fits reports whether the log has room for that many bytes, and for keep more.
+// fits reports whether the log can take bytes more, and still have keep bytes free.
 func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= bytes }
 
-// refuses reports whether a command of the leader was refused, and would be now.
+// refuses reports whether this follower has refused a command for lack of space, and would refuse it again.
 func (r *room) refuses() bool { return r.wanted > 0 && !r.fits(r.wanted, reserveBytes) }
 
-// noteRefusal records that a leader had no room for a command, unless there is once the writes in
-// flight are done.
+// noteRefusal records that a leader had no space for a command, unless the command will fit once the writes in flight
+// finish.
 func (r *room) noteRefusal(bytes int64) {
 	if r.left < lowBytes+bytes {
 		r.wanted = bytes
@@ -97,7 +103,7 @@ func (c *Core) Room(now time.Duration, bytes int64) {
 	c.advance(now)
 	c.room.setLeft(bytes)
 	if c.room.full() {
-		c.compact() // nothing is kept for convenience any longer
+		c.compact() // stop keeping entries for slow followers
 	}
 }
 
@@ -122,7 +128,7 @@ func (c *Core) roomFor(bytes int) bool {
 	})
 }
 
-// fitting returns the first entries, up to one that this follower has no room for.
+// fitting returns the entries before the first command that this follower has no space for.
 func (c *Core) fitting(entries []raft.Entry) []raft.Entry {
 	bytes := int64(0)
 	for i := range entries {
@@ -134,8 +140,8 @@ func (c *Core) fitting(entries []raft.Entry) []raft.Entry {
 	return entries
 }
 
-// beforeCommands returns the entries before the first command: a follower without room takes only
-// these.
+// beforeCommands returns the entries before the first command. A follower without disk space accepts only those
+// entries.
 func beforeCommands(entries []raft.Entry) []raft.Entry {
 	for i := range entries {
 		if isCommand(&entries[i]) {
@@ -155,13 +161,13 @@ func isCommand(e *raft.Entry) bool {
 // member has a bound, beyond which it acts as if its own disk were full: it takes no commands,
 // votes, and hands leadership over.
 
-// backlogLimit returns how many bytes of committed entries may wait for the state machine, or for a
-// snapshot that it has begun; 0: any number.
+// backlogLimit returns how many bytes of committed entries may wait for the state machine, or for a snapshot in
+// progress. It returns 0 if there is no limit.
 func (c *Core) backlogLimit() int64 {
 	if !c.o.BoundsBacklog || c.o.CatchUpBytes <= 0 {
 		return 0
 	}
-	limit := max(c.o.CatchUpBytes, c.o.MaxPendingBytes) // a healthy leader may have that much
+	limit := max(c.o.CatchUpBytes, c.o.MaxPendingBytes) // a healthy leader may have MaxPendingBytes unapplied
 	if c.o.CatchUpScales {
 		limit = max(limit, c.snapshot.Bytes, c.installing.Meta.Bytes)
 	}
@@ -178,7 +184,7 @@ func (c *Core) Unsaved(now time.Duration, unsaved bool) {
 	}
 }
 
-// backlogFrom returns the entry after which the backlog begins.
+// backlogFrom returns the index after which entries wait to be applied, or wait for an unfinished snapshot.
 func (c *Core) backlogFrom() raft.Index {
 	if c.unsavedFrom != 0 {
 		return c.unsavedFrom
@@ -186,8 +192,8 @@ func (c *Core) backlogFrom() raft.Index {
 	return c.applied
 }
 
-// checkBacklog takes the member's room away when the backlog is beyond its limit, and gives it back
-// at half of that.
+// checkBacklog treats the disk as full when the entries that can't be compacted exceed backlogLimit, until they
+// shrink to half of it.
 func (c *Core) checkBacklog() {
 	from, commit, limit := c.backlogFrom(), c.box.Commit(), c.backlogLimit()
 	if c.room.backlogged {
@@ -200,21 +206,21 @@ func (c *Core) checkBacklog() {
 	c.room.backlogged = over
 	c.room.setLeft(c.room.reported)
 	if over && c.unsavedFrom != 0 && !c.saving {
-		c.saveAgain() // no schedule may be set that would repeat the failed one
+		c.saveAgain() // retry the failed snapshot, because no schedule may exist that would
 	}
 }
 
-// hangsAtBound reports whether the backlog is at its limit because the state machine hangs. To
-// install a snapshot would then only empty the log for the next backlog.
+// hangsAtBound reports whether backlogLimit is exceeded because the state machine hangs. Installing a snapshot would
+// then only empty the log for more entries to pile up.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }
 
-// Backlogged reports whether the log takes no commands because the backlog is beyond its limit.
+// Backlogged reports whether the log rejects commands because too many committed entries can't be compacted.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
-// Shed drops the trailing entries once, and those kept for older snapshots, because a shared log
-// needs the space. Entries stay only for followers that are catching up right now.
+// Shed compacts the trailing entries, and the entries kept for older snapshots, because a shared log needs the space.
+// It keeps only the entries that followers are catching up on right now.
 func (c *Core) Shed(now time.Duration) {
 	c.advance(now)
 	to := min(c.Covered(), c.tail.Durable(), c.applied)

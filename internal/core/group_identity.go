@@ -13,33 +13,32 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Group identity keeps apart groups that have the same name and addresses, as they do when
-// operators use those again. Every configuration repeats the identity, which has two parts:
+// Group identity separates groups that have the same name and addresses, which happens when operators reuse them.
+// Every configuration carries the identity, which has two parts:
 //
-//   - The origin is a checksum of what the founders were given: the list of first peers and, after
-//     an import, the backup. It keeps apart members that were not meant for the same group.
-//   - The life is a random id that the first leader draws, like a cluster id. It keeps apart groups
-//     that were founded from the same origin, one after the other.
+//   - The origin is a checksum of the initial peer list and, after an import, of the backup. It separates members
+//     that were not meant for the same group.
+//   - The life ID is a random number that the first leader draws, like a cluster ID. It separates groups that were
+//     bootstrapped from the same origin, one after the other.
 //
 // Without it members of two groups would follow each other's leaders. Log Matching (§5.3) holds
 // only within one group: two groups have different entries under the same terms and indexes, so
 // their states would differ unnoticed.
 //
-// It changes two decisions of the paper. A message with another identity changes nothing, whatever
-// its term, and both sides report the mismatch. And a group's first leader appends no command until
-// its life is committed.
+// It changes two decisions of the paper. A message with another identity changes nothing, whatever its term, and both
+// sides report the mismatch. And a group's first leader appends no command until its life ID is committed.
 //
-// The reason for that wait: the first leader may fail before its entry is committed, and the next
-// one draws another life. So a life is tentative until it is known to be committed, and may be
-// replaced like any uncommitted entry. Members forget the commit index at a restart, but a log with
-// a command proves that its life is committed: whoever has data keeps it.
+// That wait is needed because the first leader may fail before its entry is committed, and the next leader draws
+// another life ID. So a life ID is tentative until it is known to be committed, and may be replaced like any
+// uncommitted entry. Members forget the commit index at a restart, but a command in the log proves that the life ID
+// is committed, so a member with data keeps its life ID.
 //
 // founding.go has the first election, and unknown_peers.go what a peer of the same group may ask
 // for. Docs: docs/internals/decisions/0015-a-group-knows-itself.md.
 
-// The two lowest bits of a life say how it began.
+// The two lowest bits of a life ID say how the group got it.
 const (
-	lifeAdopted      = 1 // the group was older than lives are, and got it at an upgrade
+	lifeAdopted      = 1 // the group predates life IDs, and got one in an upgrade
 	lifeFounded      = 2
 	lifeFoundedAlone = 3
 	lifeBits         = 3
@@ -47,7 +46,7 @@ const (
 
 var errSuperseded = errors.New("this member has founded its group a second time")
 
-// life returns the life of this member's group; 0: it has none.
+// life returns the life ID of this member's group, or 0 if it has none.
 func (c *Core) life() uint64 {
 	if c.revision() == envelope.Revision0 {
 		return 0
@@ -55,8 +54,7 @@ func (c *Core) life() uint64 {
 	return c.configuration().Life
 }
 
-// newestConfiguration returns the newest configuration that this member holds and that has a
-// property; nil: none has.
+// newestConfiguration returns this member's newest configuration that satisfies has, or nil.
 func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Configuration {
 	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
 		if has(k) {
@@ -66,8 +64,8 @@ func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Con
 	return nil
 }
 
-// tentativeFrom returns the first entry of this member's life if the life is still tentative, so
-// that another may replace it; 0: it is not.
+// tentativeFrom returns the first index with the current life ID if that ID is not yet known to be committed, so that
+// another may replace it. Otherwise it returns 0.
 func (c *Core) tentativeFrom() raft.Index {
 	life := c.life()
 	if life&lifeFounded == 0 {
@@ -83,8 +81,8 @@ func (c *Core) tentativeFrom() raft.Index {
 	}
 }
 
-// adoptLife gives a life to a group that has none, and reports whether it did. It waits until every
-// member has the configuration without one, so that none holds the life of an earlier attempt.
+// adoptLife gives a life ID to a group that has none, and reports whether it did. It waits until every member has the
+// configuration without an ID, so that no member still has the ID from an earlier attempt.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
@@ -93,7 +91,8 @@ func (c *Core) adoptLife() bool {
 	}
 	next := conf.Clone()
 	if next.Life = c.formerLife(); next.Life == 0 {
-		sum := fnv.New64a() // of numbers that were drawn at random, so most attempts agree
+		// Hash the incarnations. They are random but rarely change, so most attempts produce the same ID.
+		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
 		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
 	}
@@ -103,8 +102,8 @@ func (c *Core) adoptLife() bool {
 
 // The identity in messages.
 
-// identify adds the identity of this member's group to a message. A member whose life is tentative
-// belongs to no group yet, so it names that life only when it leads or campaigns.
+// identify adds the group's identity to a message. A member whose life ID is not known to be committed belongs to no
+// group yet, so it includes the ID only when it leads or campaigns.
 func (c *Core) identify(m *raft.Message) {
 	conf, asks := c.configuration(), c.role == Leader
 	switch b := m.Body.(type) {
@@ -128,7 +127,7 @@ func (c *Core) identify(m *raft.Message) {
 	}
 }
 
-// originOf returns the origin that a message names; 0: none.
+// originOf returns the origin in a message body, or 0 if it has none.
 func originOf(body raft.Body) uint32 {
 	switch b := body.(type) {
 	case *message.AppendEntries:
@@ -145,7 +144,7 @@ func originOf(body raft.Body) uint32 {
 	return 0
 }
 
-// claimsToLead reports whether a message asks its receiver to follow.
+// claimsToLead reports whether m is an AppendEntries, Heartbeat or InstallSnapshot, which only a leader sends.
 func claimsToLead(m *raft.Message) bool {
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot:
@@ -163,7 +162,7 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
-	case c.fromEarlierLife(m): // it is dropped, but its sender is of no other group
+	case c.fromEarlierLife(m): // drop the message, but report no mismatch
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:
@@ -175,14 +174,14 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader could have named its life, but did not know that this
-// member would understand. A member that belongs to a group follows only once it is told.
+// withholdsLife reports whether a leader omitted its life ID from m only because it did not know that this member
+// understands life IDs. A member that belongs to a group follows that leader only after seeing the ID.
 func (c *Core) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
 	case *message.AppendEntries:
 		if b.Probe == 0 && m.From == c.leader && m.Term == c.term() {
-			return false // it has taken a probe of this very leadership
+			return false // this member has already accepted a probe from this leader in this term
 		}
 	default:
 		return false
@@ -191,8 +190,8 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		(c.founded() || c.life() != 0)
 }
 
-// onHello plans a heartbeat for a follower that has asked for one. A follower does so when it has
-// refused a message that lacked the leader's life, and in a Host when its leader may be asleep.
+// onHello schedules a heartbeat for a follower that has requested one. A follower does so after refusing a message
+// without the leader's life ID, and in a Host when its leader may be asleep.
 func (c *Core) onHello(from raft.PeerID) {
 	c.onPrompt(from)
 	if p := c.peer(from); p != nil {
@@ -217,9 +216,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether the sender is of another life than the one that this member is bound
-// to. If only one of them has a life, they are of one group in the middle of an upgrade, unless
-// that life was founded without the other one.
+// otherLife reports whether the sender's life ID differs from the one that this member is bound to. If only one of
+// the two has an ID, they belong to one group in the middle of an upgrade, unless the group with the ID was
+// bootstrapped without the other member.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.life()
 	switch {
@@ -236,8 +235,8 @@ func (c *Core) otherLife(m *raft.Message) bool {
 	return c.tentativeFrom() == 0
 }
 
-// dropTentativeLife removes a life that the leader of the term does not have. Its entries may have
-// the very terms and indexes of the leader's.
+// dropTentativeLife truncates the entries of an uncommitted life ID that the current leader does not share. They may
+// have the same terms and indexes as the leader's entries, so the usual consistency check would miss them.
 func (c *Core) dropTentativeLife(m *raft.Message) {
 	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
 		return
@@ -254,22 +253,25 @@ func (c *Core) dropTentativeLife(m *raft.Message) {
 // tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
-		// With others like it, it would found a second group, unless somebody objects.
+		// Refuse explicitly, or the sender and others like it would bootstrap a second group.
 		c.noteRefusedCandidate(m.From)
 		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
 		if b.Last == firstPeersOnly && c.leader != "" {
-			return // its disk was replaced, and its list has today's peers: it will follow the leader
+			// The sender's disk was replaced, and it was started with the current peer list. It will follow the
+			// leader.
+			return
 		}
 	}
 	if m.Envelope.Tentative && !c.otherOrigin(m) {
-		return // its attempt to found the group has failed, and it will follow the leader
+		return // the sender's bootstrap attempt has failed, and it will follow the leader
 	}
 	c.noteMismatch(m.From)
 	if originOf(m.Body) != 0 && c.understands(m.From, envelope.Revision1) {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
-		// Without its vote it leads no more, also after a restart. Its log stays as it is.
+		// A new incarnation has no vote, so this member never leads again, even after a restart. Its log is left
+		// intact.
 		c.becomeFollower(c.term(), "", errSuperseded)
 		c.renewIncarnation()
 	}
@@ -305,24 +307,21 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	return list
 }
 
-// A log with two lives. A member of revision 0 (see compatibility.go) drops the life when it
-// repeats a configuration, as the leader or in a snapshot. A later leader gives the group its
-// former life back, or another one if its own log no longer has the former. Then longer logs have
-// two lives, with configurations that have none in between.
+// Logs with two life IDs. A member of protocol revision 0 (see compatibility.go) drops the life ID when it copies a
+// configuration, as the leader or into a snapshot. A later leader restores the former ID, or picks a new one if its
+// own log no longer has the former. Longer logs then contain two IDs, separated by configurations without one.
 //
-// A member that replayed such a log would take the earlier life, and refuse its own group from then
-// on. It can't make an exception: after a restart, nothing tells it from a member of another group.
-// So a leader never passes on an earlier life. A peer that lacks the end of that life gets a
-// snapshot from after it.
+// A member that replayed such a log would adopt the earlier ID, and refuse its own group from then on. It can't make
+// an exception, because after a restart it looks like a member of another group. So a leader never sends entries with
+// an earlier ID. A peer that lacks the entry that ends the earlier ID gets a later snapshot instead.
 //
-// That end is committed: a leader adopts a life only once the configuration without one is. A
-// member starts with that knowledge, so it can take the snapshot even if it needs that very peer to
-// commit.
+// That entry is committed, because a leader adopts an ID only after the configuration without one is committed. A
+// member assumes this at startup, so it can take the snapshot even if it needs that same peer to commit.
 
-// fromEarlierLife reports whether a message with another life may have been on its way since this
-// group's own earlier life. Only a group that has adopted its life can have had one, and only in
-// earlier terms. A message that names its sender's incarnation must name the listed one: a member
-// of another group has another data directory, and shows that as soon as it leads or campaigns.
+// fromEarlierLife reports whether m may be a delayed message that carries this group's own earlier life ID. Only a
+// group that got its ID in an upgrade can have had an earlier one, and only in earlier terms. If m names its sender's
+// incarnation, that must be the incarnation in the configuration. A member of another group has a different one, and
+// reveals it as soon as it leads or campaigns.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -331,14 +330,14 @@ func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	return named == 0 || sameDataDir(c.configuration().Incarnation(m.From), named)
 }
 
-// lifeAt is the life that the configuration at an index names; 0: none.
+// lifeAt is the life ID of the configuration at an index, or 0 if it has none.
 type lifeAt struct {
 	index raft.Index
 	life  uint64
 }
 
-// recallLives records the lives of the stored configurations that the snapshot covers. The tail
-// starts without them, but a follower may still be sent them.
+// recallLives records the life IDs of the stored configurations that the snapshot covers. c.tail starts without those
+// configurations, but they may still be sent to a follower.
 func (c *Core) recallLives(stored []raft.Entry) {
 	for _, e := range stored {
 		if e.Index < c.tail.First() || e.Index > c.box.Commit() {
@@ -350,7 +349,7 @@ func (c *Core) recallLives(stored []raft.Entry) {
 	}
 }
 
-// lives yields the life of each configuration in the log, newest first, including those that the
+// lives yields the life ID of each configuration in the log, newest first, including the configurations that the
 // snapshot covers.
 func (c *Core) lives(yield func(lifeAt) bool) {
 	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
@@ -365,7 +364,7 @@ func (c *Core) lives(yield func(lifeAt) bool) {
 	}
 }
 
-// formerLife returns the newest life in the log; 0: none.
+// formerLife returns the newest nonzero life ID in the log, or 0.
 func (c *Core) formerLife() uint64 {
 	for at := range c.lives {
 		if at.life != 0 {
@@ -375,9 +374,8 @@ func (c *Core) formerLife() uint64 {
 	return 0
 }
 
-// earlierLifeEnd returns the index of the configuration that ended the life before the newest one;
-// 0: the log has no such life. A leader asks once, because it never adds a second life to its own
-// log.
+// earlierLifeEnd returns the index of the first configuration after those with the previous life ID, or 0 if the log
+// has no previous ID. A leader calls it once, because it never adds a second ID to its own log.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

@@ -19,92 +19,106 @@ import (
 // The decisions of elections and of the log have no hooks. There an extension changes a condition
 // on which safety depends, such as whose vote counts, so the call stands in the decision itself.
 
-// extensions is the state that the extensions keep whatever the role. What they keep for one role
-// is in roleState, leadership and follower.
+// extensions holds the extensions' state that outlasts a change of role. Their per-role state is in roleState,
+// leadership and follower.
 type extensions struct {
-	times times // options.go
+	times times // See options.go.
 
-	// fast_failover.go, election_timer.go
-	detector   detector // watches the leader, while another member leads
+	// See fast_failover.go and election_timer.go.
+	detector   detector
 	leaderless leaderless
 
-	// priorities.go, blocked_leader.go
+	// See priorities.go and blocked_leader.go.
 	applyTarget applyTarget
 	yielding    yielding
 	blockage    blockage
 
-	// lease_reads.go
-	promise        leasePromise // to a leader
-	leaseSeq       uint64       // the write that makes the promise durable
-	workWantsLease bool         // work that only the leader may do needs a lease
-	workRuns       bool         // such work is running
+	// See lease_reads.go.
+	promise leasePromise
+	// leaseSeq is the number of the write that makes the lease promise durable.
+	leaseSeq uint64
+	// workWantsLease is set if leader-only work needs a lease, and workRuns while such work is running.
+	workWantsLease bool
+	workRuns       bool
 	fresh          Fresh
-	lastReadable   Readable // what the last Take returned
+	// lastReadable is the Readable that the last Take returned.
+	lastReadable Readable
 
-	// wall_clock.go
+	// See wall_clock.go.
 	wall   clock.Wall
 	clocks clock.Group
 
-	// quiescence.go
+	// See quiescence.go.
 	hosted hosted
 
-	// forwarding.go
-	waiting     waitingProposals
-	lastForward uint64 // number of the last batch forwarded to a leader
+	// See forwarding.go.
+	waiting waitingProposals
+	// lastForward is the number of the last batch forwarded to a leader.
+	lastForward uint64
 
-	// full_disk.go
-	room        room
-	diskWasFull bool       // at the last Take
-	unsavedFrom raft.Index // what was applied when [Core.Unsaved] began; 0: it has not
+	// See full_disk.go.
+	room room
+	// diskWasFull is set if the disk was full at the last Take.
+	diskWasFull bool
+	// unsavedFrom is the applied index when an unfinished or failed snapshot began, or 0; see [Core.Unsaved].
+	unsavedFrom raft.Index
 
-	// catch_up.go, damaged_snapshot.go
-	saving      bool          // a snapshot of this member's state is being written
-	saveAgainAt time.Duration // when a follower may cause another snapshot, see saveAgain
-	baseLost    bool          // no snapshot has the configuration at the base of the log
+	saving bool
+	// saveAgainAt is the earliest time at which a follower may cause another snapshot.
+	saveAgainAt time.Duration
+	// baseLost is set if no snapshot has the configuration at the base of the log; see damaged_snapshot.go.
+	baseLost bool
 
-	// group_identity.go, founding.go
+	// See group_identity.go and founding.go.
 	mismatches   []mismatch
 	coveredLives []lifeAt // see recallLives
 	founding     founding
 
-	// disk_identity.go
-	renewedSeq uint64 // the write that makes a new incarnation durable
-	rolledBack bool   // since the start, the log has lacked entries that it had acknowledged
+	renewedSeq uint64
+	// rolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
+	rolledBack bool
 
-	// unknown_peers.go
-	peerCheck       peerCheck
-	told            toldConfiguration
-	askedAt         time.Duration // when the voters were last asked for their configurations; 0: never
-	acceptedUnknown raft.PeerID   // the last unknown peer that was accepted without confirmation
-	wasMember       bool          // some configuration, now or earlier, contained this member
-	wasCurrent      bool          // since the start, this member has once caught up with a leader
-	outsiderTermAt  time.Duration // when a peer without a vote may end a term of this leader again
-	refused         []Refused     // the first peers that asked for more than they may
-	refusals        uint64        // how many messages were refused in all
+	// See unknown_peers.go.
+	peerCheck peerCheck
+	told      toldConfiguration
+	// askedAt is when the voters were last asked for their configurations, or 0.
+	askedAt time.Duration
+	// acceptedUnknown is the last unknown peer that was accepted without confirmation.
+	acceptedUnknown raft.PeerID
+	// wasMember is set if the current or any earlier configuration contained this member.
+	wasMember bool
+	// wasCurrent is set once this member has caught up with a leader since it started.
+	wasCurrent bool
+	// outsiderTermAt is the earliest time at which a non-voter may end this leader's term again.
+	outsiderTermAt time.Duration
+	// refused lists the first peers whose messages were refused, and refusals counts all such messages.
+	refused  []Refused
+	refusals uint64
 
-	// witness.go
-	droppable raft.Index // a full voter of every majority has the log up to here
+	droppable raft.Index
 
-	// compatibility.go
+	// See compatibility.go.
 	revisions []peerRevision
 
-	// addresses.go
+	// See addresses.go.
 	addresses addresses.Book
-	searchAt  time.Duration // when to look for silent peers next
+	// searchAt is when silent peers are next tried at other addresses.
+	searchAt time.Duration
 
-	// member_metadata.go
+	// See member_metadata.go.
 	metadata   metadata.Own
 	divergence divergenceCache
-	arrivedAt  raft.Index // the commit index when wasCurrent became true, see arriving; 0: not yet
+	// arrivedAt is the commit index at the time when wasCurrent became true, or 0 before then; see arriving.
+	arrivedAt raft.Index
 
-	// status.go
+	// See status.go.
 	observer observe.Self
 }
 
-// The start and the turn.
+// Hooks for the start and for each turn.
 
-// startExtensions completes [New], and sets the first election timer. It fails if this member has
-// lost state that nobody can give back.
+// startExtensions completes [New], and sets the first election timer. It fails if this member has lost state that no
+// other member can restore.
 func (c *Core) startExtensions(s *logmanager.Stored) error {
 	o, now, tail := &c.o, c.now, c.tail
 	c.extensions = extensions{
@@ -112,7 +126,7 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 		promise: rememberedPromise(now, s.HardState),
 	}
 	c.recallLives(s.Configurations)
-	c.box.Learn(c.earlierLifeEnd()) // the end of an earlier life is always committed
+	c.box.Learn(c.earlierLifeEnd()) // the entry that ends an earlier life ID is always committed
 	c.wasMember = o.wasMember(s, c.snapshot)
 	c.founding = c.newFounding()
 	if err := c.checkKind(); err != nil {
@@ -138,7 +152,7 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 	return nil
 }
 
-// resetAfterElection makes a new leader forget what it has kept while it looked for one.
+// resetAfterElection clears the state that a new leader kept while the group had no leader.
 func (c *Core) resetAfterElection() {
 	c.wasCurrent, c.peerCheck = true, peerCheck{}
 	c.leaderless = leaderless{}
@@ -170,8 +184,8 @@ func (c *Core) otherDeadline() time.Duration {
 	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }
 
-// beforeEntriesLeave runs in each Take before a leader sends entries, so that what is appended here
-// leaves with them.
+// beforeEntriesLeave runs in each Take before a leader sends entries, so that entries appended here go out in the
+// same messages.
 func (c *Core) beforeEntriesLeave() {
 	if c.leading != nil {
 		c.releaseLeavers() // this member may have been paused
@@ -188,8 +202,8 @@ func (c *Core) beforeEntriesLeave() {
 	c.advanceTransfer()
 }
 
-// afterEntriesLeave runs in each Take once the entries are sent. It sends what they have not made
-// unnecessary, and decides whether the group may sleep.
+// afterEntriesLeave runs in each Take after the entries are sent. It sends the remaining messages, and decides
+// whether the group may sleep.
 func (c *Core) afterEntriesLeave() {
 	if c.leading != nil {
 		c.announceCommit()
@@ -210,10 +224,10 @@ func (c *Core) extendOutput() bool {
 	return readableChanged
 }
 
-// Messages.
+// Hooks for messages.
 
-// screenMessage reports whether the rules of Figure 2 get to see a message: it is from this group,
-// it belongs to a term, and its sender may send it.
+// screenMessage reports whether the rules of Figure 2 should handle m. The message must come from this group, belong
+// to a term, and be allowed from its sender.
 func (c *Core) screenMessage(m *raft.Message) bool {
 	if !c.openEnvelope(m) {
 		return false
@@ -239,7 +253,7 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 	return true
 }
 
-// openEnvelope reports whether a message is for this member, from a group that it takes part in.
+// openEnvelope reports whether m is addressed to this member, and comes from its group.
 func (c *Core) openEnvelope(m *raft.Message) bool {
 	if m.Cluster != c.o.Cluster || m.Group != c.o.Group || m.To != c.o.ID ||
 		m.From == c.o.ID || m.From == "" {
@@ -253,7 +267,8 @@ func (c *Core) openEnvelope(m *raft.Message) bool {
 	return c.checkIdentity(m)
 }
 
-// receiveInAnyTerm handles a message about who is who, and where. It reports whether it is one.
+// receiveInAnyTerm handles the messages about membership and addresses, which belong to no term. It reports whether m
+// is such a message.
 func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.AskMembers:
@@ -302,7 +317,7 @@ func (c *Core) afterMessage(m *raft.Message) {
 	c.observeMessage(m)
 }
 
-// Heartbeats, in the order in which one travels.
+// Hooks for heartbeats, in the order in which they run.
 
 // extendHeartbeat adds the fields of the extensions to a heartbeat that a leader is about to send.
 func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
@@ -320,7 +335,7 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	c.waiveRenewal(p)
 	heartbeat.Renew = c.voteStatus(p.ID) == mustRenew
 	if !p.HasReplied || c.now-p.LastReply >= c.times.repeat {
-		heartbeat.Addr, _ = c.Address(c.o.ID) // it may not know where to send its answer
+		heartbeat.Addr, _ = c.Address(c.o.ID) // the follower may not know where to send its reply
 	}
 }
 
@@ -367,7 +382,7 @@ func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool 
 	}
 	if c.waiveRenewal(p); c.voteStatus(p.ID) == mustRenew {
 		if news {
-			c.sendHeartbeat(p) // tells it at once: this leader may not lead much longer
+			c.sendHeartbeat(p) // notify the follower at once, because this leader may not lead much longer
 		}
 		return false
 	}

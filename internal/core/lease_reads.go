@@ -29,11 +29,10 @@ import (
 // The core only computes when the lease ends, and publishes that in Output.Readable. A lease read
 // is decided in one of two places:
 //
-//   - On the leader, in the caller's goroutine. Replica.AwaitFresh in
-//     internal/engine/replica/read.go has member.Readable.Lease compare the end with the clock, and
-//     then waits until the commit index is applied. If there is no lease, the read comes to
-//     [Core.ReadAfterLeaseMiss].
-//   - For a follower, which always comes there, the leader compares in onReadIndex.
+//   - On the leader, in the caller's goroutine. Replica.AwaitFresh in internal/engine/replica/read.go has
+//     member.Readable.Lease compare the end with the clock, and then waits until the commit index is applied. If
+//     there is no lease, the read comes to [Core.ReadAfterLeaseMiss].
+//   - A follower's read always goes to ReadAfterLeaseMiss, and the leader checks its lease in onReadIndex.
 //
 // Without a lease, voters drop a leader as soon as the stream from it breaks. So a lease makes
 // failover slower, and it is asked for only where something needs it. Docs:
@@ -41,8 +40,7 @@ import (
 
 // The leader's side.
 
-// leaseEnd returns the time before which no other member can lead; 0: there is no lease. Every
-// lease read is compared with it.
+// leaseEnd returns the time before which no other member can lead, or 0 without a lease. Every lease read checks it.
 func (c *Core) leaseEnd() time.Duration {
 	l := c.leading
 	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.stateless() {
@@ -62,14 +60,14 @@ func (c *Core) leaseEnd() time.Duration {
 	return time.Duration(began) + length
 }
 
-// leasedRound returns the latest round that a quorum has answered with a promise.
+// leasedRound returns the latest round that a quorum has answered with a lease promise.
 func (c *Core) leasedRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.LeasedRound })
 }
 
-// leaseWanted returns the lease that the leader asks its followers for; 0: none. It asks for none
-// while it wants a successor: when it is blocked, and once a transfer has told the leader's work to
-// end, or has sent TimeoutNow.
+// leaseWanted returns the lease duration that the leader requests from its followers, or 0. A leader that wants a
+// successor requests none: while it is blocked, and once a transfer has stopped the leader-only work or has sent
+// TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
 	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
@@ -78,12 +76,12 @@ func (c *Core) leaseWanted() time.Duration {
 	return c.o.ElectionTimeout
 }
 
-// SetLeaderWork tells a member about work that only the leader may do. Wanted: such work needs a
-// lease, even if Options.LeaseReads is off. Working: some of it is running now.
+// SetLeaderWork reports the state of work that only the leader may do. wanted means that such work needs a lease,
+// even if Options.LeaseReads is off. working means that such work is running now.
 func (c *Core) SetLeaderWork(now time.Duration, wanted, working bool) {
 	c.advance(now)
 	if wanted && !c.workWantsLease && c.leading != nil {
-		c.leading.heartbeatAt = now // ask at once
+		c.leading.heartbeatAt = now // request the lease at once
 	}
 	c.workWantsLease, c.workRuns = wanted, working
 }
@@ -94,9 +92,9 @@ func (c *Core) releaseLease() uint64 {
 	return c.leading.released
 }
 
-// awaitEndOfWork reports whether a transfer has to wait for work that depends on this leader's
-// lease, which must end before that of the next leader begins. It gives up the lease, which tells
-// the work to end. Commands wait meanwhile, so the wait takes half an election timeout at most.
+// awaitEndOfWork reports whether a transfer must wait for work that depends on this leader's lease. Such work must
+// end before the next leader's begins. awaitEndOfWork releases the lease, which tells the work to stop. Commands wait
+// meanwhile, so the wait is limited to half an election timeout.
 func (c *Core) awaitEndOfWork(t *transfer) bool {
 	if !c.workRuns || t.askedAt != 0 {
 		return false
@@ -112,7 +110,8 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 // changed. A reply does not say which length it promises, and a round may be repeated with the new
 // length. So the shortest one counts.
 type earlierLease struct {
-	round  uint64 // the last such round
+	// round is the last round before the change.
+	round  uint64
 	length time.Duration
 }
 
@@ -120,15 +119,15 @@ type earlierLease struct {
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
-		l.released = max(l.released, l.beforeTimeoutChange.round) // their length is forgotten now
+		l.released = max(l.released, l.beforeTimeoutChange.round) // release the rounds whose lease length is about to be overwritten
 	} else {
 		length = min(length, l.beforeTimeoutChange.length)
 	}
 	l.beforeTimeoutChange = earlierLease{l.round, length}
 }
 
-// roundInterval returns the time until the next round. A longer promise counts only once it is
-// durable, so a second round must ask for it before the former lease ends.
+// roundInterval returns the time until the next heartbeat round. After the timeout was raised, a longer lease promise
+// counts only once it is durable, so a second round must request it before the old lease ends.
 func (c *Core) roundInterval() time.Duration {
 	f := c.leading.beforeTimeoutChange
 	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
@@ -142,23 +141,24 @@ func (c *Core) roundInterval() time.Duration {
 
 // The follower's side.
 
-// maxLease bounds what a leader may ask for: a promise can't be taken back.
+// maxLease limits the lease that a leader may request, because a follower can't revoke its promise.
 const maxLease = time.Hour
 
 // leasePromise is the promise to vote only for the leader of a term.
 type leasePromise struct {
-	term  raft.Term
-	round uint64 // the last round of heartbeats with which it was given
+	term raft.Term
+	// round is the last heartbeat round in which the promise was given.
+	round uint64
 	until time.Duration
-	// preRestartUntil is how long a promise may last that was given before this member started. Its
-	// round is not known, so it can't be released, and binds until then.
+	// preRestartUntil is when a promise from before this member's restart ends at the latest. Its round is unknown,
+	// so it can't be released early.
 	preRestartUntil time.Duration
-	// longestUntil is when the last promise ends that was as long as the hard state says.
+	// longestUntil is when the last promise with the full duration in the hard state ends.
 	longestUntil time.Duration
 }
 
-// rememberedPromise returns the promise of a member that has just started. It does not know when
-// the promise was given, so it counts from now.
+// rememberedPromise returns the lease promise of a member that has just started. It does not know when the promise
+// was given, so it counts from now.
 func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	until := now + min(max(hard.Lease, 0), maxLease)
 	return leasePromise{term: hard.Term, until: until, preRestartUntil: until, longestUntil: until}
@@ -173,7 +173,7 @@ func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	}
 	if p := &c.promise; p.term == c.term() {
 		p.round, p.until = max(p.round, b.Round), max(p.until, c.now+b.Lease)
-	} else { // the earlier leader's lease is over, or this one could not have been elected
+	} else { // the previous leader's lease is over, or this leader could not have been elected
 		*p = leasePromise{term: c.term(), round: b.Round, until: c.now + b.Lease}
 	}
 	if c.tail.HardState().Lease < b.Lease {
@@ -186,9 +186,8 @@ func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()
 }
 
-// shortenLeaseAt returns when the lease in the hard state is no longer needed, if it is longer than
-// this member's election timeout. Otherwise a timeout that was lowered would be back after a
-// restart.
+// shortenLeaseAt returns when the lease duration in the hard state can be lowered to this member's election timeout.
+// Without that step, a member would still wait for the old, longer timeout after a restart.
 func (c *Core) shortenLeaseAt() time.Duration {
 	if c.tail.HardState().Lease <= c.o.ElectionTimeout {
 		return never
@@ -196,8 +195,8 @@ func (c *Core) shortenLeaseAt() time.Duration {
 	return max(c.promise.longestUntil, c.now)
 }
 
-// shortenLease lowers the lease in the hard state when that is due. It still covers what is left of
-// the shorter promises.
+// shortenLease lowers the lease duration in the hard state when that is due. The new value still covers the remaining
+// lease promises.
 func (c *Core) shortenLease() {
 	if p := &c.promise; c.now >= c.shortenLeaseAt() {
 		c.tail.SetLease(max(p.until-c.now, c.o.ElectionTimeout))
@@ -205,7 +204,7 @@ func (c *Core) shortenLease() {
 	}
 }
 
-// outstandingLease returns what a new hard state must say about the lease.
+// outstandingLease returns the lease duration to store in a new hard state, or 0 if no promise is outstanding.
 func (c *Core) outstandingLease() time.Duration {
 	if c.now < c.promise.until {
 		return c.tail.HardState().Lease
@@ -213,15 +212,14 @@ func (c *Core) outstandingLease() time.Duration {
 	return 0
 }
 
-// leaseForbidsVote reports whether a lease promise forbids this member to vote or campaign in the
-// given term. Released is the round up to which the leader of the term before has released its
-// followers; 0: it has not.
+// leaseForbidsVote reports whether a lease promise forbids this member to vote or campaign in the given term.
+// released is the round up to which the previous term's leader has released its followers, or 0.
 func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 	p := &c.promise
 	if c.now >= p.until {
 		return false
 	}
-	if released != 0 && p.term+1 < term { // another leader came after the one that has the promise
+	if released != 0 && p.term+1 < term { // another leader was elected after the one that received the promise
 		return false
 	}
 	// The promise still runs. It does not bind if its own leader has released it: the vote is for the
@@ -246,8 +244,8 @@ type Fresh struct {
 	Index raft.Index
 }
 
-// learnFresh keeps the newest of what is known. Nothing holds that was measured before the clocks
-// last disagreed. The index may fall: after [Core.ResetPeers] the log may be shorter.
+// learnFresh stores f if it is newer than c.fresh. It ignores measurements from before the last wall clock jump. The
+// index may decrease, because the log may be shorter after [Core.ResetPeers].
 func (c *Core) learnFresh(f Fresh) {
 	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.LastJump() {
 		c.fresh = f
@@ -259,22 +257,22 @@ func (c *Core) learnFresh(f Fresh) {
 // a recent one.
 func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.StartNonce }
 
-// learnFreshness takes a clock reading of this member that the leader has returned, with the commit
-// index that belongs to it.
+// learnFreshness handles a clock reading of this member that the leader has returned, with the commit index that
+// belongs to it.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.StartNonce), f.Index})
 	}
 }
 
-// freshnessRound is a round of heartbeats by which a leader finds out, on behalf of all followers,
-// what was committed when the round began.
+// freshnessRound is a heartbeat round that confirms, for all followers, the commit index at the time when the round
+// began.
 type freshnessRound struct {
-	round uint64 // 0: none is open
+	round uint64 // 0 if no round is open
 	index raft.Index
 }
 
-// beginFreshnessRound ties what followers have said of their clocks to the round that begins.
+// beginFreshnessRound associates the followers' latest clock readings with the round that is beginning.
 func (c *Core) beginFreshnessRound() {
 	l := c.leading
 	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
@@ -286,7 +284,7 @@ func (c *Core) beginFreshnessRound() {
 	}
 }
 
-// endFreshnessRound records what a quorum has confirmed by answering a round.
+// endFreshnessRound records the commit index that a quorum has confirmed by answering a round.
 func (c *Core) endFreshnessRound(answered uint64) {
 	l := c.leading
 	if !c.box.OwnTermCommitted() {

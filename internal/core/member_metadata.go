@@ -25,8 +25,8 @@ import (
 // apply, it refuses a new voter that runs too old a version, and it sends no snapshot while its own
 // state has diverged.
 
-// report sends the leader this member's metadata, if the configuration lacks some of it. It follows
-// the answer to a heartbeat. Reads may cause many heartbeats, so reports have their own pace.
+// report sends this member's metadata to the leader, if the configuration lacks some of it. It runs after a heartbeat
+// reply. Reads may cause many heartbeats, so reports are rate-limited.
 func (c *Core) report(round uint64) {
 	conf := c.configuration()
 	c.metadata.RequestRecheck(conf, c.applied, c.wasCurrent && !c.needsReplay() && !c.o.Witness)
@@ -58,8 +58,8 @@ func (c *Core) onReport(from raft.PeerID, b *message.Report) {
 	}
 }
 
-// reportOf returns what this leader or a peer has said lately; nil: nothing. An older report does
-// not count, because its sender may have been restarted with another program.
+// reportOf returns the recent metadata report of this leader or a peer, or nil. An older report does not count,
+// because its sender may have restarted with another program.
 func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	if id == c.o.ID {
 		return c.metadata.Report(c.leading.round)
@@ -74,10 +74,9 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	return p.report
 }
 
-// reviewDue reports whether this member leads, and it is time to compare the reports with the
-// metadata in the configuration. That needs a group with a life, which it gets once all its members
-// have understood revision 1. A member that goes back to revision 0 after that ignores the
-// metadata.
+// reviewDue reports whether this member leads, and should now compare the members' reports with the metadata in the
+// configuration. The group must have a life ID, which it gets once all members understand protocol revision 1. A
+// member that is later downgraded to revision 0 ignores the metadata.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
@@ -131,8 +130,8 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 
 // The group's version, and which commands and new voters it admits. Package metadata raises it.
 
-// WithholdVersions keeps the group's version that far below Options.Version. The member's Host may
-// have to go back to an earlier program, because other groups of it wait for their upgrade.
+// WithholdVersions keeps the group's version at least the given number below Options.Version. The member's Host may
+// have to be downgraded while its other groups still wait for their upgrade.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
 	c.metadata.Withhold(versions, now+2*c.times.revision) // the leader's older reports expire by then
@@ -149,7 +148,7 @@ func (c *Core) versionRises() bool {
 	return c.metadata.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
 
-// admitVersion returns why a command that needs a version can't be taken; nil: it can.
+// admitVersion returns an error if a command needs a higher version than the group has committed.
 func (c *Core) admitVersion(needs uint32) error {
 	if needs == 0 {
 		return nil
@@ -174,7 +173,7 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 	if runs >= conf.Version {
 		return true, nil
 	}
-	if r == nil { // a program without a version reports nothing, so silence has to be timed
+	if r == nil { // a program without a version reports nothing, so time out its silence
 		if j.unreportedAt == 0 || !c.peer(j.peer.ID).HasReplied {
 			j.unreportedAt = c.now
 		}
@@ -188,13 +187,12 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 		"nothing was changed", raft.ErrVersion, conf.Version, j.peer.ID, runs)
 }
 
-// Schemas. A member's schema says which commands its program can decode. The core does not look
-// into it. It records the schemas in the configuration, and lets Options.CheckCommand compare each
-// command with them. A member counts with the schema that it has last reported, also while it is
-// down. One that has never reported a schema holds nothing back.
-// docs/internals/decisions/0016-notes-in-the-configuration.md has the reasons.
+// Schemas. A member's schema says which commands its program can decode. The core does not look into it. It records
+// the schemas in the configuration, and lets Options.CheckCommand compare each command with them. A member counts
+// with the schema that it has last reported, also while it is down. A member that has never reported a schema blocks
+// no commands. docs/internals/decisions/0016-notes-in-the-configuration.md has the reasons.
 
-// ownSchema returns the schema that this member makes known in a configuration; empty: none.
+// ownSchema returns the schema that this member wants recorded in conf, or "".
 func (c *Core) ownSchema(conf *raft.Configuration) string {
 	if conf.Life == 0 || conf.Life == message.PortableLife ||
 		!metadata.SchemaFits(c.o.Schema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
@@ -203,11 +201,11 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 	return c.o.Schema
 }
 
-// schemaNews returns this member's schema if its leader should record it now; else it is empty.
+// schemaNews returns this member's schema if the leader should record it now, or "".
 //
-// A member first applies what was committed when it came. If its program fails on that, it must not
-// hold back the commands of the others. And a leader of an earlier release would never record a
-// schema: a leader that does has its own in the first entry of its term.
+// The member first applies the entries that were committed when it caught up. If its program fails on them, its
+// schema must not block the other members' commands. The member also skips a leader of an earlier release, which
+// would never record a schema. A leader that records schemas has its own in the first entry of its term.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -221,13 +219,14 @@ func (c *Core) schemaNews() string {
 	return own
 }
 
-// arriving reports whether a member with a schema has yet to apply what was committed when it came.
+// arriving reports whether a member with a schema has yet to apply the entries that were committed when it first
+// caught up.
 func (c *Core) arriving() bool {
 	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
 }
 
-// advanceSchemas lets a member make its schema known without waiting for a heartbeat, once for each
-// leader, and ends the wait of a first leader for those reports.
+// advanceSchemas reports this member's schema once to each leader, without waiting for a heartbeat. On a group's
+// first leader, it also ends the wait for those reports.
 func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
@@ -249,16 +248,15 @@ func (c *Core) advanceSchemas() {
 	}
 }
 
-// owesSchema reports whether a peer has just agreed to found the group, and has no schema yet.
+// owesSchema reports whether a peer took part in the bootstrap election, and has not reported its schema yet.
 func (c *Core) owesSchema(p *follower) bool {
 	conf := c.configuration()
 	return conf.Incarnation(p.ID) != 0 && p.schema == "" && metadata.SchemaOf(conf, p.ID) == "" &&
 		!conf.IsWitness(p.ID)
 }
 
-// openSchemas shows in the first entry of a term whether this leader records schemas, by having one
-// for itself. It does not yet replace a schema that it had before, because it may not have applied
-// its log.
+// openSchemas records this leader's schema in the first entry of its term, which shows followers that it supports
+// schemas. It does not replace an earlier schema yet, because the leader may not have applied its log.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
@@ -290,13 +288,13 @@ func (c *Core) noteSchemas(next *raft.Configuration) (changed bool) {
 	return changed
 }
 
-// admitSchemas returns why a member could not apply a command; nil: all can, as far as is known.
+// admitSchemas returns an error if a member is known to be unable to apply a command.
 func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 	if c.o.CheckCommand == nil || kind == raft.EntryRestore {
 		return nil
 	}
 	if kind == raft.EntrySession {
-		s, _ := message.DecodeSession(cmd) // admitKind refuses what can't be decoded
+		s, _ := message.DecodeSession(cmd) // admitKind rejects undecodable data
 		cmd = s.Command
 	}
 	conf := c.configuration()
@@ -322,7 +320,7 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 	return nil
 }
 
-// checkCommand checks a command that this member's own schema has passed.
+// checkCommand checks cmd against another member's schema. cmd has already passed this member's schema.
 func (c *Core) checkCommand(cmd []byte, schema string) error {
 	if schema == "" || schema == c.o.Schema {
 		return nil
@@ -345,14 +343,14 @@ func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.metadata.VerifyAfter(i)
 }
 
-// DeferComparisons keeps this member from asking for a comparison, or lets it again. It still takes
-// part in those that others ask for.
+// DeferComparisons sets whether this member postpones its requests for a state comparison. It still takes part in
+// comparisons that others request.
 func (c *Core) DeferComparisons(now time.Duration, waits bool) {
 	c.advance(now)
 	c.metadata.Defer(waits)
 }
 
-// Comparison reports whether this member would ask for a comparison now, and whether one runs.
+// Comparison reports whether this member would ask for a state comparison now, and whether one runs.
 func (c *Core) Comparison() (wanted, running bool) {
 	conf := c.configuration()
 	if c.leader == "" || conf.Life == 0 {
@@ -363,7 +361,7 @@ func (c *Core) Comparison() (wanted, running bool) {
 	return due || c.metadata.WantsComparison(conf), running
 }
 
-// Compared returns the index of the last comparison whose result is in the log.
+// Compared returns the index of the last state comparison whose result is in the log.
 func (c *Core) Compared() raft.Index { return c.configuration().Verification.Index }
 
 // scheduledComparison returns when this leader's schedule calls for a comparison.
@@ -387,8 +385,8 @@ func (c *Core) verificationDue() bool {
 // is a voter that could be that leader, because a majority has stored what any snapshot covers, and
 // only a minority can be named as diverged.
 //
-// The snapshots that it took while it was named as diverged stay suspect afterwards, so it takes
-// another. The configuration names the diverged members, so all of this holds after a restart.
+// Snapshots that the member took while it was marked as diverged stay suspect afterwards, so it takes a new one. The
+// configuration records the diverged members, so all of this survives a restart.
 
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
@@ -404,8 +402,8 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// divergenceEnd returns the index of the configuration that has last cleared this leader after it
-// was named as diverged. It is 0 if the log never names it, and noSnapshot while it is still named.
+// divergenceEnd returns the index of the configuration that last cleared this leader's diverged mark. It returns 0 if
+// the log never marks this leader, and noSnapshot while the mark is still set.
 func (c *Core) divergenceEnd() raft.Index {
 	conf, known := c.configuration(), &c.divergence
 	if known.term != c.term() || known.configuration != conf.Index {

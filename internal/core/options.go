@@ -19,81 +19,98 @@ type Options struct {
 	Cluster string
 	Group   raft.GroupID
 	ID      raft.PeerID
-	Addr    string // where this process is reached, unless a configuration has another address
+	// Addr is the address of this process. An address in the configuration takes precedence.
+	Addr string
 
-	ElectionTimeout   time.Duration // a follower that loses its leader campaigns after [1, 2) of these
+	// A follower that loses its leader campaigns after one to two times ElectionTimeout.
+	ElectionTimeout   time.Duration
 	HeartbeatInterval time.Duration
-	// SuspicionTimeout is the least silence after which a leader is suspected, see fast_failover.go.
-	// With 0, or the election timeout, silence raises no suspicion.
+	// SuspicionTimeout is the shortest silence after which a follower suspects its leader; see fast_failover.go. If
+	// it is 0 or equals the election timeout, silence raises no suspicion.
 	SuspicionTimeout time.Duration
-	// Links is set in a Host, whose groups sleep while they are idle: see quiescence.go.
+	// Links reports which peer processes are live. It is set only in a Host; see quiescence.go.
 	Links *liveness.Links
 
-	// Foreign: members of another Raft library take part, see compatibility.go.
-	Foreign   bool
-	CheckPeer func(raft.Peer) error // whether the others can have such a member; nil: any
-	// Revision is the newest one of the protocol that this member speaks. Among members of another
-	// library it must be 0.
+	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
+	Foreign bool
+	// CheckPeer, if set, rejects a member that the other library can't represent.
+	CheckPeer func(raft.Peer) error
+	// Revision is the newest protocol revision that this member speaks. It must be 0 if Foreign is set.
 	Revision envelope.Revision
 
-	// Peers are the members that this one was given at its start, with their origin. The list may be
-	// older than the log, or newer.
+	// Peers is the member list that this member was started with, including its origin. The list may be older or
+	// newer than the log.
 	Peers raft.Configuration
-	// Origin is that of the only group that this member joins while it has no data; 0: any.
+	// Origin, if nonzero, is the origin of the only group that this member may join while it has no data.
 	Origin uint32
-	// NeverFounds: the program founds no group by itself, so this member has not done so by mistake.
-	// While it has no data, its vote counts in a first election only if every voter agrees.
+	// NeverFounds is set if the program never bootstraps a group by itself, and so can't have done so by mistake.
+	// While this member has no data, its vote counts in a bootstrap election only if every voter agrees.
 	NeverFounds bool
-	// StrictMembership: a member with data accepts no unconfirmed leader or candidate, see
+	// StrictMembership makes a member with data reject any leader or candidate that it can't confirm as a voter; see
 	// unknown_peers.go.
 	StrictMembership bool
-	// Witness: this member has no state machine, see witness.go. It has no Version and no Schema, and
-	// CatchUpBytes bounds what it keeps for full voters.
+	// Witness is set if this member has no state machine; see witness.go. A witness has no Version or Schema, and
+	// CatchUpBytes limits the log that it keeps for the other voters.
 	Witness bool
 
-	Version        uint32            // of the state machine, see package metadata
-	Labels         map[string]string // valid, and never changed
-	VerifyInterval time.Duration     // between comparisons of the states; 0: on request
-	// Schema says what the state machine can decode, see member_metadata.go; empty: it does not say.
+	// Version is the version of the state machine; see package metadata.
+	Version uint32
+	// Labels must be valid, and must not be modified.
+	Labels map[string]string
+	// VerifyInterval is the time between comparisons of the members' states. If it is 0, they are compared only on
+	// request.
+	VerifyInterval time.Duration
+	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
 	Schema string
-	// CheckCommand returns why a program with a schema could not apply a command in a group of that
-	// version. It is a pure function, and is set together with Schema.
+	// CheckCommand returns an error if a program with the given schema could not apply cmd in a group of the given
+	// version. It must be a pure function, and is set together with Schema.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
 
-	LeaseReads bool    // ask followers for a lease, so that reads need no message: lease_reads.go
-	ClockDrift float64 // the share of a lease that clocks may be wrong by; 0: a tenth
+	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
+	LeaseReads bool
+	// ClockDrift is the fraction of a lease by which clocks may be wrong. The default is 0.1.
+	ClockDrift float64
 
-	Seed uint64 // of the election jitter
-	// StartNonce is a random number that is drawn anew at each start. It tells the commands, questions
-	// and clock readings of this process from those of an earlier one.
+	// Seed seeds the random election jitter.
+	Seed uint64
+	// StartNonce is a random number drawn at each start. It distinguishes this process's forwarded commands, read
+	// index requests and clock readings from those of an earlier process.
 	StartNonce uint64
 
 	Replication replicator.Limits
 
-	MaxCommandBytes int   // of one command
-	MaxEntryBytes   int   // of the largest frame that a message can carry; 0: any
-	MaxPendingBytes int64 // of commands to be forwarded, or appended and not yet durable and applied
-	MaxApplyBytes   int   // of entries handed out for applying and not yet reported as applied
+	MaxCommandBytes int
+	// MaxEntryBytes, if nonzero, is the size of the largest encoded entry that a message can carry.
+	MaxEntryBytes int
+	// MaxPendingBytes limits the commands that are being forwarded, or are appended but not yet durable and applied.
+	MaxPendingBytes int64
+	// MaxApplyBytes limits the entries that were passed to the state machine but are not yet applied.
+	MaxApplyBytes   int
 	MaxPendingReads int
-	CacheBytes      int // of entries kept in memory although they are durable and applied
+	// CacheBytes limits the durable, applied entries that stay in memory.
+	CacheBytes int
 	// DurableState means that the state machine keeps its state on disk itself. It must never be ahead
 	// of the log after a power loss, so it is only given entries that are durable here.
 	DurableState bool
-	// Kept is the last entry in such a state when the member starts. It is committed, and so is
-	// everything before it.
+	// Kept is the last index in that on-disk state at startup. All entries up to Kept are committed.
 	Kept raft.Index
 
-	TrailingEntries int   // kept in the log although a snapshot covers them
-	TrailingBytes   int64 // upper bound of the trailing entries; 0: no bound
-	CatchUpBytes    int64 // upper bound of what is kept for followers that install a snapshot; 0: none
-	CatchUpScales   bool  // that bound is at least the size of the snapshot
+	// TrailingEntries is how many entries stay in the log although a snapshot covers them.
+	TrailingEntries int
+	// TrailingBytes, if nonzero, limits the size of the trailing entries.
+	TrailingBytes int64
+	// CatchUpBytes, if nonzero, limits the log that is kept for followers that are installing a snapshot.
+	CatchUpBytes int64
+	// CatchUpScales raises CatchUpBytes to at least the size of the snapshot.
+	CatchUpScales bool
 
-	// BoundsBacklog: the log is shared, so what can't be compacted has a bound, see full_disk.go.
+	// BoundsBacklog limits the entries that can't be compacted yet. It is set if groups share a log; see
+	// full_disk.go.
 	BoundsBacklog bool
 
-	// KeepSnapshots is how many snapshots are kept. The log reaches back to the oldest of them, so
-	// that it can still be used if the newer ones are damaged, but only while the log takes no more
-	// than four times TrailingBytes, or four times the newest snapshot if that is larger.
+	// KeepSnapshots is how many snapshots are kept. The log reaches back to the oldest snapshot, so that it stays
+	// usable if the newer ones are damaged. That part of the log is limited to four times TrailingBytes or four times
+	// the newest snapshot, whichever is larger.
 	KeepSnapshots int
 	// Damaged describes the newest snapshot if it can't be read. New is then given an older one.
 	Damaged raft.SnapshotMeta
@@ -102,13 +119,13 @@ type Options struct {
 // Timeouts are the fields of [Options] that [Core.SetTimeouts] changes.
 type Timeouts struct{ Election, Heartbeat, Suspicion time.Duration }
 
-// Timeouts returns those in force.
+// Timeouts returns the current timeouts.
 func (c *Core) Timeouts() Timeouts {
 	return Timeouts{c.o.ElectionTimeout, c.o.HeartbeatInterval, c.o.SuspicionTimeout}
 }
 
-// SetTimeouts changes the timeouts of a running member. What it has promised a leader stands, and
-// so do the deadlines of transfers and changes in progress.
+// SetTimeouts changes the timeouts of a running member. Lease promises, and the deadlines of transfers and membership
+// changes in progress, are not affected.
 func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.advance(now)
 	invariant.Check(0 < t.Heartbeat && t.Heartbeat < t.Election,
@@ -118,9 +135,10 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	}
 	if l := c.leading; l != nil {
 		c.changeLease(t.Election)
-		l.heartbeatAt = now // followers must learn the new pace before they miss the old one
+		// Announce the new heartbeat interval before followers miss a heartbeat at the old one.
+		l.heartbeatAt = now
 		if t.Election < c.o.ElectionTimeout {
-			l.checkAt = now + t.Election // the last round may be older than that
+			l.checkAt = now + t.Election // the last round may be older than the new timeout
 		}
 	}
 	c.o.ElectionTimeout, c.o.HeartbeatInterval = t.Election, t.Heartbeat
@@ -148,116 +166,116 @@ func (c *Core) SetRetention(now time.Duration, r Retention) {
 	c.compact()
 }
 
-// times are the durations that the protocol goes by. All derive from the election timeout and the
-// heartbeat interval. Most bound a time without progress, so they hold for any link, disk and state
-// machine.
+// times holds the protocol's durations, which all derive from the election timeout and the heartbeat interval. Most
+// of them limit a period without progress, so they suit any network, disk and state machine.
 type times struct {
-	// slot separates two followers that ask for pre-votes. It covers an election on a local network,
-	// so the second one rarely has to ask.
+	// slot is the delay between the pre-vote requests of two consecutive followers. It covers an election on a local
+	// network, so the second follower rarely has to ask.
 	slot time.Duration
-	// headStart is how long a follower that is not fit leaves a suspected leader's place to others:
-	// enough for an election on any link that suits the election timeout.
+	// headStart is how long a follower that would lead poorly lets others replace a suspected leader first. It covers
+	// an election on any network that suits the election timeout.
 	headStart time.Duration
-	// removedPause replaces the election timeout once a voter has said that this member was removed.
-	// It keeps asking, because that voter may be behind.
+	// removedPause replaces the election timeout once a voter has reported that this member was removed. The member
+	// keeps requesting pre-votes, because that voter may be out of date.
 	removedPause time.Duration
-	// standIn is how long a member that may not lead waits after a sign that it is needed, before it
-	// campaigns itself. Every other voter has had an election by then.
+	// interimLeader is how long a member that normally may not lead waits before it campaigns as an interim leader.
+	// Every other voter has tried an election by then.
 	standIn time.Duration
-	// founding is how long the first election waits for every voter once a majority agrees. Each is
-	// asked at least twice in that time.
+	// founding is how long the bootstrap election waits for the remaining voters once a majority agrees. Each voter
+	// is asked at least twice in that time.
 	founding time.Duration
 
 	// lateness is the half-life of a late heartbeat in the detector's memory. Pauses recur with
 	// garbage collections and snapshots, which may be a minute apart.
 	lateness time.Duration
-	// roundTrip is the half-life of a slow reply. It is short, because every heartbeat measures anew.
+	// roundTrip is the half-life of a slow reply in the round-trip estimate. It is short, because every heartbeat
+	// gives a new sample.
 	roundTrip time.Duration
 
-	// diskStall is the age of a write that keeps a member from challenging a leader. It is short,
-	// because a candidacy begins with a write, and the group has no leader until that is durable.
+	// diskStall is how long a write may be in flight before this member stops challenging a leader. It is short,
+	// because a campaign begins with a write, and the group has no leader until that write is durable.
 	diskStall time.Duration
-	// applyStall is the age of a call of the state machine that keeps a member from challenging a
-	// leader. It is longer than diskStall, because an election does not wait for that call.
+	// applyStall is the equivalent of diskStall for a state machine call. It is longer, because an election does not
+	// wait for that call.
 	applyStall time.Duration
 
 	// blocked is how long a leader with work may go without progress before it invites a successor.
 	// It is long, because a stall often hits all members alike.
 	blocked time.Duration
-	// blockedInvited replaces blocked for the first entry of a leader that was asked to take over. It
-	// is shorter, because the predecessor made progress, and can lead again.
+	// blockedInvited replaces blocked until a leader that was elected by a transfer commits its first entry. It is
+	// shorter, because the previous leader made progress and can lead again.
 	blockedInvited time.Duration
 
-	// responsive is how lately a successor must have answered. It tolerates one lost heartbeat.
+	// responsive is how recently the target of a transfer must have replied. It tolerates one lost heartbeat.
 	responsive time.Duration
-	// replayNotice is how long a member that replays lets an invitation wait. By then it has
-	// answered a heartbeat, so the leader knows.
+	// replayNotice is how long a member that is replaying its log ignores TimeoutNow. By then it has answered a
+	// heartbeat, so the leader knows about the replay.
 	replayNotice time.Duration
 	// endOfWork is how long a transfer waits for work that depends on the lease. The other half of the
 	// transfer's time is for the election.
 	endOfWork time.Duration
-	// handover is how long the caller of a transfer waits to learn who leads next: until the election
-	// timer of every voter has fired.
+	// handover is how long the caller of a transfer waits to learn the next leader. By then every voter's election
+	// timer has fired.
 	handover time.Duration
-	// yieldPause separates attempts to hand over to a better leader. An attempt that fails delays
-	// commands for an election timeout, so this keeps the group available nine tenths of the time.
+	// autoTransferPause separates automatic transfers to a better leader. A failed transfer delays commands for an
+	// election timeout, so this keeps the group available 90% of the time.
 	yieldPause time.Duration
 
-	// revision is how long the word of a silent peer holds on what it understands. A leader that has
-	// not heard a majority for half of that has stepped down.
+	// revision is how long a silent peer's reported protocol revision stays valid. A leader that has not heard from a
+	// majority for half that time has stepped down.
 	revision time.Duration
 	// clockMemory is how long the wall clock of a silent voter still counts: enough for a restart.
 	clockMemory time.Duration
-	// outsiderTerm must pass before a peer without a vote may end a term of this leader again. A peer
-	// that lies must not keep the group busy with elections.
+	// outsiderTerm is the minimum time between two terms that non-voters force this leader to end. It keeps a faulty
+	// peer from causing constant elections.
 	outsiderTerm time.Duration
-	// saveAgain must pass before a follower may cause another snapshot. A peer that lies must not keep
-	// the leader busy with snapshots.
+	// saveAgain is the minimum time between two snapshots that followers request. It keeps a faulty peer from causing
+	// constant snapshots.
 	saveAgain time.Duration
 
-	// mismatch is how long a peer of another group is reported after its last message. Without a
-	// leader it asks for votes at least twice in that time.
+	// mismatch is how long a peer from another group stays in the status after its last message. A peer without a
+	// leader requests votes at least twice in that time.
 	mismatch time.Duration
-	// recovery is how long a voter's word counts that the group was recovered. A member that is told
-	// that it was removed asks again within that time.
+	// recovery is how long a voter's report of a forced recovery stays valid. A member that was told of its removal
+	// asks again within that time.
 	recovery time.Duration
-	// peerCheck is how long a member waits for the voters that it knows to say whether an unknown peer
-	// may lead. If they were there, they would have answered, or elected one of them.
+	// peerCheck is how long a member waits for the known voters to confirm or reject an unknown peer. Running voters
+	// would have answered by then, or elected a leader.
 	peerCheck time.Duration
-	// search is how long a peer is silent before it is looked for at another address, and the time
-	// between attempts. A healthy group never dials an outdated address.
+	// search is how long a peer must be silent before other addresses are tried, and the time between attempts. A
+	// healthy group never dials an outdated address.
 	search time.Duration
 	// move is how long voters have to answer at new addresses: enough for a look-up, a connection and
 	// a few repetitions, while the operator waits.
 	move time.Duration
 
-	// repeat is how long a message may go unanswered before its receiver is asked for it. Asking is
-	// cheap, so it may well be less than a round trip.
+	// repeat is how long a request may go unanswered before the sender asks whether it arrived. Asking is cheap, so
+	// this may be less than a round trip.
 	repeat time.Duration
 	// catchUp is how long a peer that is behind may go without progress: enough for a restart, or for
 	// a new connection.
 	catchUp time.Duration
-	// largeEntry is how long a large entry is tried before a snapshot is. The rest of catchUp is for
-	// beginning that snapshot.
+	// largeEntry is how long the leader retries a large entry before it sends a snapshot instead. The remainder of
+	// catchUp is for starting that snapshot.
 	largeEntry time.Duration
 
-	// report is the least time between two reports of a follower, and between two reviews of them.
-	// Both happen with heartbeats, and none of those should be missed for being a little early.
+	// report is the minimum time between two metadata reports of a follower, and between two reviews by the leader.
+	// Both are triggered by heartbeats, so it is short enough that a slightly early heartbeat still counts.
 	report time.Duration
 	// joinerReport is how long a new voter that has answered may take to report its version. It is
 	// less than catchUp, so that the error names the version.
 	joinerReport time.Duration
 
-	// relaxed separates the rounds of a leader whose followers rely on the Host heartbeats. They still
-	// reveal lost entries, and carry reports.
+	// relaxed is the heartbeat interval of a leader whose followers rely on Host heartbeats. The group's own
+	// heartbeats still reveal lost entries and trigger metadata reports.
 	relaxed time.Duration
-	// rest is the longest time between the rounds of a resting leader. It is less than forgotten, and
-	// half of what package health lets a state machine stall.
+	// maxDeferral is the longest that a leader in a Host defers a heartbeat round. It is less than missedHeartbeat,
+	// and half of the state machine stall that package health tolerates.
 	rest time.Duration
-	// forgotten is how long a follower that has not agreed to sleep waits for a heartbeat that is due,
-	// before it asks for one. A few may be lost or late without causing more messages.
+	// missedHeartbeat is how long a follower that has not agreed to sleep waits for an overdue heartbeat before it
+	// requests one. A few heartbeats may be lost or late without causing more messages.
 	forgotten time.Duration
-	// probe is the longest pause between the heartbeats of a sleeping leader to an absent follower.
+	// probe is the longest interval between a sleeping leader's heartbeats to a follower that is down.
 	probe time.Duration
 }
 
@@ -310,7 +328,7 @@ func newTimes(o *Options) times {
 	}
 }
 
-// backoff doubles a wait with each consecutive failure. The zero value has seen none.
+// backoff doubles a wait with each consecutive failure. The zero value means no failures.
 type backoff struct{ failures uint }
 
 // maxDoublings bounds a backoff, so that the group notices within minutes that an obstacle is gone.
@@ -320,5 +338,5 @@ func (b *backoff) fail() { b.failures = min(b.failures+1, maxDoublings) }
 
 func (b *backoff) scale(wait time.Duration) time.Duration { return wait << b.failures }
 
-// never is the time of a step that is not planned.
+// never is the deadline of a step that is not scheduled.
 const never = time.Duration(math.MaxInt64)

@@ -7,29 +7,35 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file has [Output], which is all that a member can ask its owner for, and the types in it. A
-// [Proposal] is an input, and stands here beside its answer.
+// This file defines [Output], which lists everything that the core can ask its caller to do, and the types that it
+// uses. [Proposal] is an input, but is defined here next to its result.
 
 // Proposal is a command that a user of this member wants in the log.
 type Proposal struct {
-	ID         uint64         // chosen by the caller, unique while the proposal is undecided
-	Data       []byte         // not kept
-	ExpectTerm raft.Term      // append it in this term only; 0: in any
-	NoForward  bool           // fail unless this member leads
-	Kind       raft.EntryKind // of the entry, see [message.Command]
-	// WaitForRoom delays it, and all after it, instead of refusing it with [raft.ErrBusy]. The host
-	// can't tell whether there is room: followers use it, too.
+	// ID is chosen by the caller, and must be unique among undecided proposals.
+	ID uint64
+	// Data is not retained.
+	Data []byte
+	// ExpectTerm, if nonzero, is the only term in which the command may be appended.
+	ExpectTerm raft.Term
+	// NoForward makes the proposal fail unless this member is the leader.
+	NoForward bool
+	// Kind is the kind of entry to append; see [message.Command].
+	Kind raft.EntryKind
+	// WaitForRoom delays this proposal and all later ones at the limit of pending bytes, instead of failing with
+	// [raft.ErrBusy]. The host can't check that limit itself, because forwarded commands count against it too.
 	WaitForRoom bool
-	Version     uint32 // of the state machine that it needs
+	// Version is the state machine version that the command needs.
+	Version uint32
 }
 
-// Placed says where in the log a proposal is or, with Err, that it was not appended. A placed
-// command is not committed yet: it is when the entry with this very LogID is applied.
+// Placed reports where a proposal was appended or, if Err is set, why it was not. The command is not committed yet:
+// it is known to be committed when an entry with this exact LogID is applied.
 type Placed struct {
 	ID  uint64
 	At  raft.LogID
 	Err error
-	// Unknown goes with Err: the command may have been appended, by a leader that is no longer heard.
+	// Unknown is set with Err if a leader that is now unreachable may have appended the command.
 	Unknown bool
 }
 
@@ -41,32 +47,33 @@ type ReadReady struct {
 	Err   error
 }
 
-// Fetch asks for entries Lo to Hi, which are no longer in memory, on behalf of a peer (empty: to
-// apply them here). It is answered with [Core.Fetched] or [Core.FetchFailed]. There is at most one
-// unanswered fetch for each peer.
+// Fetch asks the caller to read entries Lo to Hi, which are no longer in memory. They are for Peer or, if Peer is
+// empty, for the local state machine. The caller answers with [Core.Fetched] or [Core.FetchFailed]. Each peer has at
+// most one outstanding fetch.
 type Fetch struct {
 	Peer     raft.PeerID
 	Lo, Hi   raft.Index
 	MaxBytes int
 }
 
-// Install asks for a snapshot of another member: fetch it, verify it and publish it. The zero
-// Install aborts the one in progress, which is no longer needed.
+// Install asks the caller to fetch, verify and publish another member's snapshot. The zero Install aborts the install
+// in progress.
 type Install struct {
 	From raft.PeerID
-	Addr string // where it is reached
+	Addr string
 	Meta raft.SnapshotMeta
 }
 
 // Readable says which reads a member can serve without asking anybody.
 type Readable struct {
-	// LeaseEnd is the time before which no other member can lead; 0: there is no lease. Until then
-	// everything that was acknowledged is in the log up to Committed.
+	// LeaseEnd is the time before which no other member can lead, or 0 without a lease. Until then, every
+	// acknowledged write is in the log at or below Committed.
 	LeaseEnd  time.Duration
 	Committed raft.Index
 	Fresh     Fresh
-	// WallOffset is how far the wall clock was ahead when the clocks last agreed. If it is not within
-	// ClockTolerance of that any longer, the machine was suspended, and none of this holds.
+	// WallOffset is how far the wall clock was ahead of the monotonic clock when the two last agreed. If the offset
+	// has since moved by more than ClockTolerance, the machine may have been suspended, and the other fields are
+	// invalid.
 	WallOffset int64
 }
 
@@ -87,40 +94,48 @@ func (r Role) String() string {
 	return [...]string{"follower", "precandidate", "candidate", "leader", "learner"}[r]
 }
 
-// Situation is the part of the state that others watch for changes.
+// Situation is the role, term and leader, which callers watch for changes.
 type Situation struct {
 	Role   Role
 	Term   raft.Term
-	Leader raft.PeerID // empty: not known
+	Leader raft.PeerID // empty if unknown
 }
 
-// Output is what must be done. The next Take reuses the slices, but not the memory of their
-// elements.
+// Output lists the work that the caller must carry out. The next Take reuses the slices, but not the memory that
+// their elements point to.
 type Output struct {
-	Write    logmanager.Write // Seq 0: nothing to write; else answered with Written(Seq)
+	// Write must be stored and then reported with [Core.Written]. There is nothing to write if its Seq is 0.
+	Write    logmanager.Write
 	Messages []raft.Message
-	Apply    []raft.Entry // the next committed entries; answered with Applied
-	Fetches  []Fetch
-	Install  *Install           // instead of any before; answered with Installed
-	Restore  *raft.SnapshotMeta // after Apply: replace the state by this one; answered with Applied
-	Save     bool               // take a snapshot that a follower can install: it needs another one
-	MakeRoom bool               // the disk is full now: take a snapshot, which lets old entries go
+	// Apply holds the next committed entries. The caller reports progress with [Core.Applied].
+	Apply   []raft.Entry
+	Fetches []Fetch
+	// Install replaces any earlier install. The caller reports the result with [Core.Installed].
+	Install *Install
+	// Restore is a snapshot to load into the state machine after Apply. The caller reports it with [Core.Applied].
+	Restore *raft.SnapshotMeta
+	// Save asks for a new snapshot that a follower can install.
+	Save bool
+	// MakeRoom asks for a snapshot because the disk has just become full, so that old entries can be compacted.
+	MakeRoom bool
 
 	Placed    []Placed
 	Reads     []ReadReady
 	Changes   []Changed
 	Transfers []Transferred
 
-	Situation        Situation
-	SituationChanged bool       // since the last Take
-	Cause            error      // why leadership ended, if it did
-	Committed        raft.Index // the commit index
+	Situation Situation
+	// SituationChanged is set if Situation has changed since the last Take.
+	SituationChanged bool
+	// Cause is why this member's leadership ended, if it did.
+	Cause     error
+	Committed raft.Index
 
-	// Readable is for reads that don't ask the core. It must be published before anything else is
-	// carried out: a message of this very output may let another member lead.
+	// Readable serves reads that bypass the core. The caller must publish it before carrying out anything else,
+	// because a message in this same output may let another member lead.
 	Readable Readable
 
-	// OutcomeUnknown: of commands that were placed in this or an earlier term, above Committed, this
-	// member may never learn whether they are committed. 0: there are none.
+	// OutcomeUnknown, if nonzero, means that this member may never learn the outcome of commands that were appended
+	// above Committed in this term or earlier.
 	OutcomeUnknown raft.Term
 }

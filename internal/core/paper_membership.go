@@ -19,40 +19,45 @@ import (
 
 // Change asks for another membership (§6).
 type Change struct {
-	ID    uint64 // chosen by the caller, unique while the change is undecided
+	// ID is chosen by the caller, and must be unique among undecided changes.
+	ID    uint64
 	Edits []message.Edit
-	// IfIndex is the index of the configuration that the edits are for; 0: any. The change is refused
-	// if another configuration is in force, unless this very change is what came after it.
+	// IfIndex, if nonzero, is the index of the configuration that the edits apply to. The change is refused if the
+	// configuration has changed since, unless this same change caused that.
 	IfIndex raft.Index
 }
 
-// Changed is the result of a change. With Err, it was not made.
+// Changed is the result of a membership change.
 type Changed struct {
 	ID uint64
-	// Configuration is the new one, which is committed. With [raft.ErrConfigurationStale] it is the
-	// one in force, for which the change can be asked for again.
+	// Configuration is the new, committed configuration. With [raft.ErrConfigurationStale] it is the current one,
+	// against which the caller can retry.
 	Configuration raft.Configuration
 	Err           error
-	// Unknown goes with Err: a configuration was appended for the change, and the next leader may
-	// commit it. If false, Err means that nothing was changed.
+	// Unknown is set with Err if a configuration was appended for the change, so that the next leader may commit it.
+	// Otherwise Err means that nothing was changed.
 	Unknown bool
 }
 
-// change is a membership change in progress. First the new voters catch up, before the log knows of
-// them. If the set of voters changes, the joint configuration comes next, and when that is
-// committed the new one (§6). It corresponds to
-// com.alipay.sofa.jraft.core.NodeImpl.ConfigurationCtx.
+// change is a membership change in progress. First the new voters catch up, before any entry names them. If the set
+// of voters changes, the leader then appends the joint configuration and, once that is committed, the new one (§6).
+// It corresponds to com.alipay.sofa.jraft.core.NodeImpl.ConfigurationCtx.
 type change struct {
-	ids      []uint64 // of the callers that wait for it
-	target   raft.Configuration
-	joiners  []joiner
-	since    time.Duration
-	appended bool // the log has a configuration that was made for it
-	drains   bool // commands wait until the new voters have the whole log, see witness.go
+	// ids identifies the requests that wait for the change.
+	ids     []uint64
+	target  raft.Configuration
+	joiners []joiner
+	since   time.Duration
+	// appended is set once a configuration for the change is in the log.
+	appended bool
+	// drains is set while commands are delayed until the new voters have the whole log; see witness.go.
+	drains bool
 
 	addresses addressCheck
-	askedIn   uint64        // the round in which the new voters were asked whether they are there
-	silentAt  time.Duration // since when too few of the new voters answer; 0: enough do
+	// askedIn is the heartbeat round that checks whether the new voters are up.
+	askedIn uint64
+	// silentAt is when too few of the new voters began to answer, or 0 if enough answer.
+	silentAt time.Duration
 }
 
 // joiner is a peer that is to become a voter.
@@ -60,18 +65,20 @@ type joiner struct {
 	peer  raft.Peer
 	since time.Duration
 
-	unreportedAt time.Duration // since when it answers without a version; 0: it does not
+	// unreportedAt is when the peer began to reply without reporting a version, or 0.
+	unreportedAt time.Duration
 }
 
 // leaver is a peer that is no longer in the newest configuration. It is sent the log a little
 // longer, so that it learns of its removal.
 type leaver struct {
-	peer  raft.Peer
-	until time.Duration // 0: its removal is not committed yet
+	peer raft.Peer
+	// until is when replication to the peer stops. It is 0 until the removal is committed.
+	until time.Duration
 }
 
-// Change begins a change of the membership. The result comes once in [Output.Changes], unless this
-// member stops. To ask again for the change in progress is to wait for it, too.
+// Change begins a membership change. The result appears once in [Output.Changes], unless this member stops. A request
+// for the change that is already in progress waits for the same result.
 func (c *Core) Change(now time.Duration, ch Change) {
 	c.advance(now)
 	if err := c.beginChange(&ch); err != nil {
@@ -91,7 +98,7 @@ func (c *Core) beginChange(ch *Change) error {
 	case l == nil:
 		return raft.ErrNotLeader
 	case l.transfer.until != 0 || !c.votes() || c.o.Witness:
-		return raft.ErrTransferring // such a leader is about to hand over
+		return raft.ErrTransferring // such a leader is about to transfer leadership
 	}
 	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
 		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
@@ -137,9 +144,8 @@ func leadsTo(conf, target *raft.Configuration) bool {
 	return next.SameMembers(target)
 }
 
-// unchangedSince reports whether the membership has been the same ever since the configuration at
-// index i. New leaders repeat it under other indexes. A membership that was changed and changed
-// back is another.
+// unchangedSince reports whether the membership has stayed the same since the configuration at index i. Copies that
+// new leaders appended don't count as changes, but a change that was later reverted does.
 func (c *Core) unchangedSince(i raft.Index) bool {
 	conf := c.configuration()
 	now := conf
@@ -149,9 +155,8 @@ func (c *Core) unchangedSince(i raft.Index) bool {
 	return now.Index == i && now.SameMembers(conf)
 }
 
-// repeats reports whether a change is the last one that was begun, and from the configuration that
-// it names: a caller that got no answer asks again. So every configuration since is either what the
-// edits make of the named one, maybe still joint, or the named one itself.
+// repeats reports whether ch is a retry of the last change that was begun. That is so if every configuration after
+// ch.IfIndex is either a copy of the one at ch.IfIndex, or the result of ch's edits, possibly still joint.
 func (c *Core) repeats(ch *Change) bool {
 	was := c.tail.ConfigurationAt(ch.IfIndex)
 	target, err := message.ApplyEdits(was, ch.Edits)
@@ -196,9 +201,9 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 
 // The steps of a change.
 
-// advanceChange takes the next step of a change: of this leader's, or of one that an earlier leader
-// began. There is one uncommitted configuration at a time, and none before an entry of the leader's
-// own term is committed (the bug of 2015 in single-server changes).
+// advanceChange takes the next step of a membership change, including a change that an earlier leader began. At most
+// one configuration is uncommitted at a time. No change is appended before an entry of the leader's own term is
+// committed, which avoids the 2015 bug in single-server changes.
 func (c *Core) advanceChange() {
 	l, conf := c.leading, c.configuration()
 	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
@@ -232,7 +237,7 @@ func (c *Core) advanceChange() {
 			if ready {
 				ch.appended = true
 				next := ch.target.Clone()
-				message.CopyMetadata(&next, conf) // they may be newer than the target
+				message.CopyMetadata(&next, conf) // the current metadata may be newer than the target's
 				if !message.SameVoters(conf, &next) {
 					next.Outgoing = slices.Clone(conf.Voters)
 				}
@@ -249,8 +254,8 @@ func (c *Core) advanceChange() {
 	}
 }
 
-// prepareVoters reports whether the new voters can take over their part. An error means that they
-// have made no progress for too long.
+// prepareVoters reports whether the new voters are ready to vote. It returns an error if they have made no progress
+// for too long.
 func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 	if message.SameVoters(c.configuration(), &ch.target) {
 		return c.awaitAddresses(ch)
@@ -268,11 +273,10 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 	return c.awaitFullVoters(ch)
 }
 
-// awaitJoiners follows the progress of the joiners, and reports whether all have caught up.
+// awaitJoiners reports whether all peers that are being added as voters have caught up.
 func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	for _, p := range ch.target.Voters {
-		// A voter that has lost its log can't decide either. Its vote must count again before other
-		// voters are removed.
+		// Also wait for a voter that has lost its log. Its vote must count again before other voters are removed.
 		joins := func(j joiner) bool { return j.peer.ID == p.ID }
 		if c.voteStatus(p.ID).suspended() && !slices.ContainsFunc(ch.joiners, joins) {
 			ch.joiners = append(ch.joiners, joiner{peer: p, since: c.now})
@@ -302,15 +306,14 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	return done, nil
 }
 
-// caughtUp reports whether a peer keeps pace with the log, and knows the configuration: then it
-// is of use as a voter at once. One that was rolled back is about to get another
-// incarnation.
+// caughtUp reports whether a peer keeps up with the log and has the current configuration, so that it is useful as a
+// voter at once. A rolled-back peer is not caught up, because it is about to get a new incarnation.
 func (c *Core) caughtUp(p *follower) bool {
 	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
 }
 
-// checkJoiner returns why a joiner that is behind will not catch up; nil: it may.
+// checkJoiner returns an error if a lagging new voter is not going to catch up.
 func (c *Core) checkJoiner(j *joiner, k *catchUp) error {
 	if k.outruns >= maxOutruns {
 		return fmt.Errorf("%w: %s; nothing was changed", raft.ErrCatchUp, c.describeCatchUp(j.peer))
@@ -322,9 +325,9 @@ func (c *Core) checkJoiner(j *joiner, k *catchUp) error {
 	return nil
 }
 
-// awaitNewVoters reports whether a majority of the new voters answers, and has its log. Once the
-// joint configuration is in force nothing is decided without them, not even to undo it. An error
-// means that too few of them have answered for too long.
+// awaitNewVoters reports whether a majority of the new voters is answering, and has not lost its log. Once the joint
+// configuration is appended, nothing can be committed without them, not even a reversal. It returns an error if too
+// few have answered for too long.
 func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 	l := c.leading
 	if ch.askedIn == 0 {
@@ -376,7 +379,7 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 	}
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
 	c.syncFollowers()
-	// A smaller quorum may have committed more already. That is counted once the entry is written.
+	// A smaller quorum may already have committed more entries. They are counted once this entry is written.
 }
 
 // endChange ends the change in progress with the same result for all callers.
@@ -394,11 +397,11 @@ func (c *Core) answerChange(ch *change, result Changed) {
 	}
 }
 
-// The peers that a leader sends the log.
+// Tracking the peers that receive the log.
 
-// syncFollowers keeps a record of every peer that is sent the log: members, joiners and leavers. A
-// new peer is sent a heartbeat before anything else. If it waits to be added it knows no member,
-// and can answer only because the heartbeat has the address of this leader.
+// syncFollowers keeps one record for every peer that receives the log: members, peers being added, and recently
+// removed peers. A new peer gets a heartbeat first. If it is waiting to be added it knows no addresses, and can reply
+// only because the heartbeat carries the leader's.
 func (c *Core) syncFollowers() {
 	l := c.leading
 	old := l.peers
@@ -462,9 +465,9 @@ func (c *Core) releaseLeavers() {
 
 // How a member learns that it was removed.
 
-// removed reports whether this member was removed from the group: a voter said so, or the newest
-// configuration is committed and lacks this member, and an earlier one did not. If the log has no
-// configuration, the leader is about to send one.
+// removed reports whether this member was removed from the group. Either a voter said so, or the newest configuration
+// is committed and lacks this member although an earlier one had it. If the log has no configuration, the leader is
+// about to send one.
 func (c *Core) removed() bool {
 	i := c.configuration().Index
 	return c.leaderless.removed || c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit()
@@ -491,8 +494,8 @@ func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool
 	})
 }
 
-// hasRemoved reports whether the peer is no longer in the committed configuration, and has no entry
-// after the committed ones. So its log has no newer configuration.
+// hasRemoved reports whether a peer is known to be removed: the committed configuration lacks it, and its log, which
+// ends at last, has no later entry that could be a newer configuration.
 func (c *Core) hasRemoved(id raft.PeerID, last raft.LogID) bool {
 	conf, commit := c.configuration(), c.box.Commit()
 	if _, member := conf.Peer(id); member || conf.Index == 0 || conf.Index > commit || c.lacksState() {

@@ -14,24 +14,25 @@ import (
 // This file serves linearizable reads with a read index, without a write to the log (§8, thesis
 // §6.4). lease_reads.go has the reads that need no message.
 
-// reads are linearizable reads that wait for an index (thesis §6.4). A leader confirms that it
-// still leads with a round of heartbeats that begins after the read came. A follower asks its
-// leader for the index, which needs no round if the two are a quorum. Rounds and questions are
-// pipelined, see forward/pipeline.go.
+// reads holds the linearizable reads that wait for a read index (thesis §6.4). A leader confirms that it still leads
+// with a heartbeat round that begins after the read arrived. A follower requests the index from its leader, which
+// needs no round if the two form a quorum. Rounds and requests are pipelined; see forward/pipeline.go.
 type reads struct {
-	// On a leader:
-	waiting    []read // reads that wait for the next round of heartbeats
-	inRound    []read // reads whose round was sent, oldest round first
+	waiting []read
+	// inRound holds a leader's reads whose round has been sent, oldest first.
+	inRound    []read
 	bareQuorum bareQuorum
 
-	// On a follower. The two are kept apart, so that no read depends on clocks unless it says so.
+	// A follower keeps quorum reads and lease reads apart, so that only lease reads depend on clocks.
 	byQuorum, byLease questions
 }
 
 type read struct {
-	id    uint64
-	from  raft.PeerID // the follower that asked; empty: a read of this member
-	lease bool        // it would have been content with the lease
+	id uint64
+	// from is the follower that requested the read index, or empty for a local read.
+	from raft.PeerID
+	// lease is set if the read could have been served from a lease.
+	lease bool
 	round uint64
 	index raft.Index
 }
@@ -77,7 +78,7 @@ func (c *Core) pendingReads() int {
 	return len(r.waiting) + len(r.inRound) + len(r.byQuorum.ids) + len(r.byLease.ids)
 }
 
-// startReads sends the round or the questions that are due.
+// startReads sends the heartbeat round or the read index requests that are due.
 func (c *Core) startReads() {
 	if c.now >= c.nextRoundAt() {
 		c.sendReadRound()
@@ -136,9 +137,8 @@ func (c *Core) sendReadRound() {
 	c.readRoundSent()
 }
 
-// readRoundSent lets waiting reads depend on the heartbeat round that was just sent. They keep
-// waiting until an entry of the leader's own term is committed: before that, the leader does not
-// know what is committed (§8).
+// readRoundSent assigns the waiting reads to the heartbeat round that was just sent. The reads keep waiting until an
+// entry of the leader's own term is committed, because before then the leader does not know the commit index (§8).
 func (c *Core) readRoundSent() {
 	r := &c.reads
 	if !c.box.OwnTermCommitted() {
@@ -150,7 +150,7 @@ func (c *Core) readRoundSent() {
 	}
 	r.waiting = r.waiting[:0]
 	if c.alone() {
-		c.onRoundAnswered() // it has its quorum already, and nobody will answer
+		c.onRoundAnswered() // a single voter is its own quorum
 	}
 }
 
@@ -174,10 +174,9 @@ func (c *Core) confirmReads(answered uint64) {
 	r.inRound = append(r.inRound[:0], r.inRound[done:]...)
 }
 
-// onReadIndex serves a follower's question like a read of this member. A non-member gets no answer:
-// it may have been removed, and reads must not outlive membership. Nor does a question that comes
-// when too many are pending: the follower will repeat it. A new question replaces one of its kind
-// that still waits, because its answer settles both.
+// onReadIndex serves a follower's read index request like a local read. It does not answer a non-member, because a
+// removed member must not serve reads. It also drops a request if too many reads are pending; the follower will
+// retry. A new request replaces a waiting one of the same kind, because one reply settles both.
 func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.role != Leader {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Refused: true})
@@ -188,7 +187,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		slices.ContainsFunc(c.reads.inRound, asked) {
 		return
 	}
-	leased := b.Lease && c.now < c.leaseEnd() // now is after the follower's read began
+	leased := b.Lease && c.now < c.leaseEnd() // c.now is later than the start of the follower's read
 	if leased || c.confirmedByQuestion(c.peer(from), b) {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
 		return
@@ -206,16 +205,16 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from, lease: b.Lease})
 }
 
-// confirmedByQuestion reports whether a question needs no round, because this leader and the
-// follower that asks are a quorum.
+// confirmedByRequest reports whether a read index request needs no heartbeat round, because this leader and the
+// requesting follower form a quorum.
 //
-// The follower has sent the question in this term, after the reads that it is for began. That is
-// all that its answer to a round would prove, and it stays true however late or often the question
-// arrives. So the question counts like such an answer, on the same terms: it comes from the data
-// directory that counts, and that directory has all that it has acknowledged. Otherwise the
-// follower may have forgotten a later term, and a round finds out (see disk_identity.go).
+// The follower sent the request in this term, after its reads began. A heartbeat reply would prove no more, and this
+// stays true if the request is delayed or duplicated. So the request counts as such a reply, under the same
+// conditions: it must come from the incarnation that counts, and the follower must still have every entry that it
+// acknowledged. Otherwise the follower may have forgotten a later term, which a round would reveal (see
+// disk_identity.go).
 //
-// It says nothing about any other read, so it is not recorded.
+// The request proves nothing about other reads, so it is not recorded.
 func (c *Core) confirmedByQuestion(p *follower, b *message.ReadIndex) bool {
 	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
 		return false
@@ -231,22 +230,27 @@ func (c *Core) confirmedByQuestion(p *follower, b *message.ReadIndex) bool {
 
 // A follower asks its leader for the index.
 
-// questions are a follower's requests for a read index. An index is good for every read that came
-// before it was asked for, so one answer settles all earlier questions, too.
+// readRequests tracks a follower's requests for a read index. An index is valid for every read that began before it
+// was requested, so one reply also settles all earlier requests.
 type questions struct {
-	ids      []uint64   // of reads, oldest first
-	asked    int        // how many of them the questions in flight are for
-	sent     []question // oldest first
+	// ids identifies the pending reads, oldest first.
+	ids []uint64
+	// asked is how many of the pending reads are covered by requests in flight.
+	asked int
+	// sent holds the requests in flight, oldest first.
+	sent     []question
 	repeatAt time.Duration
 }
 
 type question struct {
 	*message.ReadIndex
-	askedAt time.Duration // when it was first sent
-	reads   int           // how many reads came between the question before and this one
+	// askedAt is when the request was first sent.
+	askedAt time.Duration
+	// reads is how many reads arrived between the previous request and this one.
+	reads int
 }
 
-// nextAt returns when the next question may be sent.
+// nextAt returns when the next request may be sent.
 func (q *questions) nextAt() time.Duration {
 	switch {
 	case q.asked == len(q.ids) || len(q.sent) == forward.MaxInFlight:
@@ -264,7 +268,7 @@ func (q *questions) deadline() time.Duration {
 	return min(q.nextAt(), q.repeatAt)
 }
 
-// ask sends the next question, if it is due.
+// requestReadIndex sends the next read index request, if it is due.
 func (c *Core) ask(q *questions, lease bool) {
 	if c.now < q.nextAt() {
 		return
@@ -278,7 +282,7 @@ func (c *Core) ask(q *questions, lease bool) {
 	c.send(c.leader, next.ReadIndex)
 }
 
-// repeatQuestion sends the newest question again, if it is overdue.
+// repeatReadRequest resends the newest read index request, if its reply is overdue.
 func (c *Core) repeatQuestion(q *questions) {
 	if len(q.sent) > 0 && c.now >= q.repeatAt {
 		q.repeatAt = c.repeatTime()
@@ -292,7 +296,7 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 		switch {
 		case at < 0 || from != c.leader:
 		case b.Refused:
-			c.setRole(Follower, "", nil) // it no longer leads this term, so nobody does
+			c.setRole(Follower, "", nil) // the sender has stepped down, so this term has no leader
 		case c.contradictsReadIndex(b.Index):
 			c.dropMessage(from, contradiction)
 		default:
@@ -302,23 +306,23 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 	}
 }
 
-// learnReadIndex takes a read index for the leader's commit index, which no heartbeat may have
-// brought. A member of another library may pass on the index of a later leader, with another log.
+// learnReadIndex treats a read index as the leader's commit index, which no heartbeat may have delivered yet. That is
+// unsafe with members of another library, which may pass on the index of a later leader with a different log.
 func (c *Core) learnReadIndex(i raft.Index) {
 	if !c.o.Foreign {
-		c.leaderCommit = max(c.leaderCommit, i) // it may have overtaken the entries
+		c.leaderCommit = max(c.leaderCommit, i) // the reply may have overtaken the entries
 		c.learnCommit(min(i, c.verified))
 	}
 }
 
-// contradictsReadIndex reports whether this member has committed another entry at a read index than
-// the leader, which names only entries of its own term. Then this member was left out of a reset,
-// and its state is not the group's.
+// contradictsReadIndex reports whether this member has committed a different entry at read index i than the leader,
+// whose read indexes are always entries of its own term. If so, this member missed a forced recovery, and its state
+// differs from the group's.
 func (c *Core) contradictsReadIndex(i raft.Index) bool {
 	return i <= c.box.Commit() && c.tail.Last().Term < c.term()
 }
 
-// settleQuestions answers the reads of the questions up to the given one.
+// settleReadRequests answers the reads of the requests up to q.sent[last] with index i.
 func (c *Core) settleQuestions(q *questions, last int, i raft.Index) {
 	if r := q.sent[last]; !r.Lease {
 		c.learnFresh(Fresh{r.askedAt, i})

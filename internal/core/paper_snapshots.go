@@ -20,7 +20,7 @@ func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	c.advance(now)
 	invariant.Check(meta.Last.Index <= c.applied, "a snapshot covers what is applied",
 		uint64(meta.Last.Index), uint64(c.applied))
-	if meta.Last.Index >= c.snapshot.Last.Index { // equal: the first one was damaged
+	if meta.Last.Index >= c.snapshot.Last.Index { // an equal index replaces a damaged snapshot
 		c.setSnapshot(meta)
 		for _, p := range c.peers() {
 			if k := &p.catchUp; k.awaitsSave && p.State == replicator.Snapshot && !meta.Mark {
@@ -44,10 +44,9 @@ func (c *Core) setSnapshot(meta raft.SnapshotMeta) {
 // Covered returns the last index of the newest snapshot.
 func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 
-// compact removes entries that the newest snapshot covers. It keeps the trailing entries, and those
-// that follow a snapshot which a peer is still installing: otherwise that peer would need another
-// snapshot. But a peer that is stuck or slow must not fill this disk. If more than CatchUpBytes
-// were kept for it, it must install a newer snapshot. On a full disk nothing is kept.
+// compact removes the entries that the newest snapshot covers. It keeps the trailing entries, and the entries after
+// any snapshot that a peer is still installing, so that the peer won't need another snapshot. A stuck or slow peer
+// must not fill this disk, so at most CatchUpBytes are kept for it. On a full disk nothing is kept.
 func (c *Core) compact() {
 	// The newest snapshot may be an installed one that the log has overtaken. Then the state machine
 	// still needs entries that it covers.
@@ -69,8 +68,8 @@ func (c *Core) compact() {
 	}
 }
 
-// compactableForOlder returns up to where the log may be compacted, at most to, so that the older
-// snapshots can still be used.
+// compactableForOlder returns the highest index, at most to, up to which the log can be compacted while the older
+// snapshots stay usable.
 func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	if len(c.olderSnapshots) == 0 {
 		return to
@@ -82,11 +81,11 @@ func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	return oldest
 }
 
-// keepForInstalls returns up to where the log may be compacted, at most to, so that peers that
-// install a snapshot can continue with the log after it. That ends once they have reached the
-// trailing entries, which begin after tail.
+// keepForInstalls returns the highest index, at most to, up to which the log can be compacted so that peers
+// installing a snapshot can continue from the log. A peer is protected until it reaches the trailing entries, which
+// begin after tail.
 func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
-	least := raft.Index(0) // that must go
+	least := raft.Index(0) // CatchUpBytes forces compaction up to here
 	if limit := c.o.CatchUpBytes; limit > 0 {
 		if c.o.CatchUpScales {
 			limit = max(limit, c.largestInstall())
@@ -120,9 +119,9 @@ func (c *Core) largestInstall() (bytes int64) {
 
 // The leader's side of an install.
 
-// startInstall sends the newest snapshot's name to a follower that needs entries which are no
-// longer in the log. The follower then fetches the snapshot in chunks. If that snapshot is of an
-// earlier life or of a diverged state, or there is none, the follower waits for the next one.
+// startInstall tells a follower that needs compacted entries to install the newest snapshot, which the follower then
+// fetches in chunks. The follower waits for the next snapshot if there is none, or if the newest has an earlier life
+// ID or a diverged state.
 func (c *Core) startInstall(p *follower) {
 	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
 		if c.applied >= end {
@@ -150,8 +149,8 @@ func (c *Core) repeatInstall(p *follower) {
 	c.send(p.ID, &message.InstallSnapshot{Meta: p.Installing})
 }
 
-// replacesInstall reports whether the newest snapshot is better for a follower than the one that it
-// installs. A mark is not, because the state would have to be saved again, unless the log after the
+// replacesInstall reports whether a follower should switch from the snapshot that it is installing to the newest one.
+// A metadata-only snapshot (Mark) would require saving the state again, so it is chosen only if the log after the
 // older snapshot is gone.
 func (c *Core) replacesInstall(p *follower) bool {
 	old := p.Installing.Last.Index
@@ -164,7 +163,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	if p == nil {
 		return
 	}
-	if b.Failed && b.Last == c.snapshot.Last { // it is damaged, or a mark without the state
+	if b.Failed && b.Last == c.snapshot.Last { // the snapshot is damaged, or has only metadata
 		c.saveFor(p)
 	}
 	switch {
@@ -207,9 +206,9 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		p, _ := m.Configuration.Peer(from)
 		addr = p.Addr
 	}
-	// The install waits until the term is durable, for the same reason as entries to be applied (see
-	// dispatchCommitted). It also waits for a disk that hangs: after each install the leader sends
-	// more entries, and all of them would pile up here. The leader will name the snapshot again.
+	// The install waits until the term is durable, for the reason given at dispatchCommitted. It also waits while the
+	// disk hangs, because the leader sends more entries after each install, and they would pile up here. The leader
+	// will repeat its message.
 	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
@@ -222,8 +221,8 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	c.installWorked = false
 }
 
-// answerInstalled tells the leader that this member has all that a snapshot covers. What is
-// committed here agrees with the log of every leader (§5.4).
+// answerInstalled tells the leader that this member has every entry that a snapshot covers. Committed entries match
+// the log of every leader (§5.4).
 func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
 	match := c.box.Commit()
 	reply := &message.InstallSnapshotReply{Last: last, Done: true, Match: match}
@@ -246,9 +245,9 @@ func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) 
 // Installed ends an [Install]: the snapshot is complete, verified, durable and published. If ok is
 // false it is not available, and the leader is asked to name another one.
 //
-// Invariant: the snapshot is published before the log is reset to it. So a member can start after a
-// crash at any moment: a log that does not reach the newest snapshot is reset then (see
-// logmanager.NewTail). That is why what the snapshot covers may be acknowledged at once.
+// Invariant: the snapshot is published before the log is reset to it. A member can therefore restart after a crash at
+// any moment, because logmanager.NewTail resets a log that does not reach the newest snapshot. So the entries that
+// the snapshot covers may be acknowledged at once.
 func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	c.advance(now)
 	from := c.installing.From
@@ -266,7 +265,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	}
 	if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {
 		c.compact()
-		return // the log was faster
+		return // replication has overtaken the snapshot
 	}
 	if term, ok := c.tail.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
 		invariant.Check(c.role != Leader, "a leader has everything that is committed (§5.4)",

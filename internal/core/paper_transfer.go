@@ -15,40 +15,46 @@ import (
 // This file hands leadership to another voter (thesis §3.10). The target's side is
 // [Core.onTimeoutNow].
 
-// Transferred is the result of a transfer of leadership: To leads or, with Err, does not.
+// Transferred is the result of a leadership transfer. Unless Err is set, To is the new leader.
 type Transferred struct {
 	ID  uint64
 	To  raft.PeerID
 	Err error
-	// Unknown goes with Err: this member stepped down, and no new leader was seen, or the target may
-	// still win. If false, Err means that this member still leads, never did, or that To was elected
-	// instead of the target.
+	// Unknown is set with Err if this member stepped down and saw no new leader, or if the target may still win.
+	// Otherwise Err means that this member still leads, that it never led, or that To was elected instead of the
+	// target.
 	Unknown bool
 }
 
-// transfer is a transfer of leadership in progress (thesis §3.10). No command is taken in the
-// meantime, so that the target can have the whole log. Then it is asked to campaign. A leader that
-// was just elected does not know yet which voter is the best: it waits for the first answer, and
-// takes commands until then. It corresponds to
-// com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
+// transfer is a leadership transfer in progress (thesis §3.10). The leader rejects commands until the target has the
+// whole log, and then asks the target to campaign. A new leader does not know yet which voter is best, so it accepts
+// commands until the first voter replies. It corresponds to com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
 type transfer struct {
-	to      raft.PeerID   // empty: the best voter, of which none has answered yet
-	anyone  bool          // any voter will do, so the target may change
-	ids     []uint64      // of the callers that wait; none if this leader began it by itself
-	until   time.Duration // when it is aborted; 0: none is in progress
-	polled  bool          // the target was asked whether it still replays
-	askedAt time.Duration // when the target was last asked to campaign; 0: not yet
-	agreed  bool          // the target has this leader's pre-vote, and may win from now on
+	// to is the target. It is empty while the leader waits for a suitable voter to reply.
+	to raft.PeerID
+	// anyone is set if any voter will do, so that the target may change.
+	anyone bool
+	// ids identifies the waiting requests. It is empty for an automatic transfer.
+	ids []uint64
+	// until is when the transfer is aborted, or 0 if none is in progress.
+	until time.Duration
+	// polled is set once the target was asked whether it is still replaying its log.
+	polled bool
+	// askedAt is when the target was last sent TimeoutNow, or 0.
+	askedAt time.Duration
+	// agreed is set once the target has this leader's pre-vote, and so may win.
+	agreed bool
 
-	releasedAt time.Duration // when work that depends on the lease was told to end; 0: there was none
+	// releasedAt is when work that depends on the lease was told to stop, or 0.
+	releasedAt time.Duration
 }
 
 // transferring reports whether a transfer is in progress.
 func (c *Core) transferring() bool { return c.leading != nil && c.leading.transfer.until != 0 }
 
-// handover is a transfer after this member has stepped down. Its result is who leads next.
+// handover is a transfer whose callers wait to learn the next leader, after this member has stepped down.
 type handover struct {
-	to    raft.PeerID // empty: any other member
+	to    raft.PeerID // empty if any other member will do
 	ids   []uint64
 	until time.Duration
 }
@@ -58,7 +64,7 @@ type handover struct {
 func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
 	c.advance(now)
 	to, err := c.beginTransfer(id, to)
-	if err != nil || to == c.o.ID { // else the result comes later
+	if err != nil || to == c.o.ID { // otherwise the result is reported later
 		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
 	}
 }
@@ -71,13 +77,13 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	case l == nil:
 		return to, raft.ErrNotLeader
 	case l.change != nil && l.change.appended || c.configuration().Joint():
-		// A change that only waits for new voters to catch up pauses, and ends with the leadership.
+		// A change that has appended nothing does not block the transfer. It pauses, and fails when leadership ends.
 		return to, raft.ErrChangeInProgress
 	}
 	if to == "" && !slices.ContainsFunc(voters, c.mayLead) {
 		return to, fmt.Errorf("%w: no other voter may lead", raft.ErrNotElectable)
 	} else if to == "" {
-		if l.transfer.until == 0 { // else wait for the one in progress, whatever its target
+		if l.transfer.until == 0 { // otherwise join the transfer in progress, whatever its target
 			c.startTransfer(c.successor())
 			l.transfer.anyone = true
 		}
@@ -111,9 +117,8 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	return to, nil
 }
 
-// startTransfer begins a transfer to the given voter or, if to is empty, to the best one as soon as
-// any has answered. Callers that wait for a transfer to the best voter are content with the given
-// one.
+// startTransfer begins a transfer to the given voter or, if to is empty, to the best voter as soon as one replies.
+// Requests that were waiting for the best voter join this transfer.
 func (c *Core) startTransfer(to raft.PeerID) {
 	t := &c.leading.transfer
 	invariant.Check(t.to == "" && to != c.o.ID, "a leader hands over to one other member at a time",
@@ -159,7 +164,7 @@ func (c *Core) advanceTransfer() {
 		return // accepted commands are committed first, so that every caller learns the outcome
 	}
 	if c.awaitsReplay(t, p) {
-		if !t.polled { // its last report may be a heartbeat interval old
+		if !t.polled { // the target's last reply may be a heartbeat interval old
 			t.polled = true
 			c.sendHeartbeat(p)
 		}
@@ -176,8 +181,8 @@ func (c *Core) advanceTransfer() {
 	}
 }
 
-// chooseTarget picks the best voter if the transfer has no target yet, or if any will do and the
-// target turns out to replay its log.
+// chooseTarget picks the best voter if the transfer has no target yet. It also replaces a target that is replaying
+// its log, if any voter will do.
 func (c *Core) chooseTarget(t *transfer) {
 	if t.to == "" {
 		if t.to = c.successor(); t.to != "" {
@@ -188,8 +193,8 @@ func (c *Core) chooseTarget(t *transfer) {
 	}
 }
 
-// awaitsReplay reports whether a transfer has to wait for the state machine of its target, because
-// this member serves better until then.
+// awaitsReplay reports whether a transfer must wait for the target's state machine to catch up, because this member
+// serves better until then.
 func (c *Core) awaitsReplay(t *transfer, p *follower) bool {
 	return c.peerReplays(p) && !t.anyone && c.electable() && !c.takesNoCommands() &&
 		!c.replays(c.applied)
@@ -231,7 +236,7 @@ func (c *Core) callOffTransfer() {
 	t := c.leading.transfer
 	c.leading.transfer = transfer{}
 	if t.to != "" {
-		c.postponeYield() // else a higher priority would be tried again at once
+		c.postponeYield() // otherwise an automatic transfer would start again at once
 	}
 	c.failTransfer(&t, fmt.Errorf("%w: the transfer was called off; this member still leads",
 		raft.ErrNotElectable))
@@ -271,8 +276,8 @@ func (c *Core) settleHandovers() {
 	c.handovers = nil
 }
 
-// successor returns the voter with the highest merit, of those that answered lately; empty: there
-// is none. A leader that can't serve asks all those that could, one after the other.
+// successor returns the best-ranked voter that has replied recently, or "" if there is none. A leader that can't
+// accept commands tries each voter that could, in turn.
 func (c *Core) successor() (id raft.PeerID) {
 	var best merit
 	var declined int
@@ -294,7 +299,7 @@ func (c *Core) successor() (id raft.PeerID) {
 	return id
 }
 
-// responsive reports whether a peer answers, and is sent entries as they come.
+// responsive reports whether a peer has replied recently, and is in the Replicate state.
 func (c *Core) responsive(p *follower) bool {
 	return p.HasReplied && c.now-p.LastReply < c.times.responsive &&
 		p.State == replicator.Replicate

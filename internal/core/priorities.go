@@ -18,28 +18,28 @@ import (
 // Without them any voter may win, including one in a remote site, or one whose disk is full or
 // whose state machine is far behind.
 //
-// They change who campaigns first, and make a leader begin transfers by itself. A voter with the
-// priority NeverLeader does not campaign, except as a stand-in (stand_in.go). No vote depends on
-// them.
+// They change who campaigns first, and make a leader begin transfers by itself. A voter with the priority NeverLeader
+// does not campaign, except as an interim leader (interim_leader.go). No vote depends on them.
 
-// merit is how well a member would lead. It is the one order among members: it says who campaigns
-// first, which of two rivals waits, to whom a leader hands over, and whether it does so unasked.
+// rank says how well a member would lead. It is the only ordering of members. It decides who campaigns first, which
+// of two candidates waits, which voter a leader transfers to, and whether the leader does so automatically.
 //
-// Merit only ever delays a member. It never keeps one from campaigning, and no vote depends on it,
-// only the answer to a rival's first request for a pre-vote.
+// A low rank only delays a member, and never keeps it from campaigning. No vote depends on rank, except the answer to
+// a competing candidate's first pre-vote request.
 type merit struct {
 	fitness  fitness
 	priority int
-	log      raft.Index // known to be stored; only a leader knows that of others
-	tieBreak uint64     // breaks ties; the lowest wins
+	// log is the member's match index. Only a leader knows it for other members.
+	log      raft.Index
+	tieBreak uint64 // the lowest value wins
 }
 
-// outranks reports whether a member is clearly the better leader, and not just the first of equals.
+// outranks reports whether m is strictly better than o in fitness or priority.
 func (m merit) outranks(o merit) bool {
 	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
 }
 
-// precedes orders all members of a group.
+// precedes is a total order on the members of a group. It extends outranks by log length and the tie-break.
 func (m merit) precedes(o merit) bool {
 	if m.outranks(o) || o.outranks(m) {
 		return m.outranks(o)
@@ -55,7 +55,7 @@ type ranking struct {
 
 func (c *Core) ranking() ranking { return ranking{c.configuration(), c.o.Group} }
 
-// merit returns the merit of a member, assuming that it is fit.
+// rank returns the rank of a member, assuming that it is fit to lead.
 func (l ranking) merit(id raft.PeerID) merit {
 	p, _ := l.Peer(id)
 	return merit{priority: l.priority(p), tieBreak: l.tieBreak(id)}
@@ -64,9 +64,9 @@ func (l ranking) merit(id raft.PeerID) merit {
 // DefaultGroup is the name of a group that was given none.
 const DefaultGroup raft.GroupID = "default"
 
-// tieBreak orders voters of equal merit. It depends on the group's name, so the leaderships of a
-// process that fails spread over the other processes. A group without a name is alone in its
-// process, and goes by its list of voters, as people expect.
+// tieBreak orders voters of otherwise equal rank. It depends on the group's name, so that the leaderships of a failed
+// process spread over the other processes. The default group is alone in its process, and uses the order of its voter
+// list, as people expect.
 func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	if l.group == DefaultGroup {
 		return uint64(slices.IndexFunc(l.Voters, func(p raft.Peer) bool { return p.ID == id }))
@@ -74,9 +74,8 @@ func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	return liveness.TieBreak(l.group, id)
 }
 
-// priority returns the priority that a member has now. One whose state has diverged does not lead,
-// because it can't send snapshots (member_metadata.go), unless the group has no other voter that
-// may. Nor does a witness.
+// priority returns a member's effective priority. It is NeverLeader for a witness. It is also NeverLeader for a
+// member whose state has diverged, which can't send snapshots (member_metadata.go), unless no other voter may lead.
 func (l ranking) priority(p raft.Peer) int {
 	diverged := l.Verification.Diverged
 	sound := func(v raft.Peer) bool {
@@ -99,7 +98,7 @@ func (l ranking) precedes(a, b raft.PeerID) bool {
 	return l.letsLead(a) && l.merit(a).precedes(l.merit(b))
 }
 
-// rank returns how many different priorities have a voter that outranks the given merit.
+// prioritiesAbove returns how many distinct priorities have a voter that outranks m.
 func (l ranking) rank(m merit) (above int) {
 	for i, v := range l.Voters {
 		same := func(p raft.Peer) bool { return l.priority(p) == l.priority(v) }
@@ -110,10 +109,10 @@ func (l ranking) rank(m merit) (above int) {
 	return above
 }
 
-// lastRank is the rank of a member that comes after all voters that may lead.
+// priorityCount returns the number of distinct priorities among the voters that may lead.
 func (l ranking) lastRank() int { return l.rank(merit{fitness: barred}) }
 
-// followerMerit returns a follower's merit, as this leader sees it.
+// followerRank returns a follower's rank, as this leader sees it.
 func (c *Core) followerMerit(p *follower) merit {
 	m := c.ranking().merit(p.ID)
 	m.log = p.Match
@@ -126,17 +125,17 @@ func (c *Core) followerMerit(p *follower) merit {
 	return m
 }
 
-// Fitness: whether a member could lead now.
+// Deciding whether a member could lead now.
 
 // fitness is the answer to "could this member lead now?", from the best to the worst.
 type fitness uint8
 
 const (
 	fit       fitness = iota
-	replaying         // its state machine works, but is far behind: every call would wait for it
-	readOnly          // it could replicate and hand over, but would take no commands
-	stalled           // its disk or its state machine does not answer
-	barred            // it may not campaign
+	replaying         // the state machine is far behind, and every call would wait for it
+	readOnly          // the member could replicate and transfer leadership, but would reject commands
+	stalled           // the disk or the state machine hangs
+	barred            // the member may not campaign
 )
 
 // fitness returns how fit this member is to lead now.
@@ -162,8 +161,8 @@ func (c *Core) applyStalled(d time.Duration) bool {
 	return c.applied < c.dispatched && c.now-c.appliedAt >= d
 }
 
-// replays reports whether a state machine with that applied index is far behind. That is judged in
-// time, because nobody knows how long an entry takes.
+// replays reports whether a state machine with the given applied index is far behind. Lag is measured in time,
+// because the cost of applying an entry is unknown.
 func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.applyTarget.overdue, c.box.Commit())
 }
@@ -172,9 +171,9 @@ func (c *Core) replays(applied raft.Index) bool {
 // does not know yet how much of the log is committed. The first entry is never a command.
 func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
-// peerReplays reports whether a follower's state machine is far behind. Only the follower knows
-// which log it was started with, and only the leader what it has yet to receive, so both are asked.
-// A follower that reports nothing counts as ready.
+// peerReplays reports whether a follower's state machine is far behind. Only the follower knows which log it started
+// with, and only the leader knows which entries the follower has yet to receive, so both views count. A follower that
+// reports no applied index counts as ready.
 func (c *Core) peerReplays(p *follower) bool {
 	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.restedSince(p)
 }
@@ -183,9 +182,11 @@ func (c *Core) peerReplays(p *follower) bool {
 // index by one to two election timeouts. It begins at the end of the log that a member starts with,
 // because the age of those entries is not known.
 type applyTarget struct {
-	overdue raft.Index // a state machine that keeps up has applied this, if it is committed
-	next    raft.Index // what is overdue from nextAt on
-	nextAt  time.Duration
+	// overdue is the index that a state machine that keeps up has applied, if it is committed.
+	overdue raft.Index
+	// next becomes overdue at nextAt.
+	next   raft.Index
+	nextAt time.Duration
 }
 
 func (c *Core) advanceApplyTarget() {
@@ -204,20 +205,24 @@ func (c *Core) writeStalled(d time.Duration) bool {
 	return len(c.writes) > 0 && c.now-c.writes[0].at >= d
 }
 
-// Handing over to a better leader.
+// Automatic transfer to a better leader.
 
-// yieldEntries is how many entries the target may lack: commands wait while it receives them.
+// maxTransferLag is how many entries the target of an automatic transfer may lack. Commands wait while it receives
+// them.
 const yieldEntries = 4096
 
-// yielding is what a member remembers of its attempts to hand over to a better leader.
+// autoTransfer records this member's attempts to transfer leadership to a better voter.
 type yielding struct {
-	to       raft.PeerID   // the last target; empty: the outcome of that attempt is known
-	ledAt    time.Duration // when the target began to lead; 0: not yet
-	pauses   backoff
-	notUntil time.Duration // when the next attempt may begin
+	// to is the last target. It is cleared once the outcome of that attempt is known.
+	to raft.PeerID
+	// ledAt is when the target began to lead, or 0.
+	ledAt  time.Duration
+	pauses backoff
+	// notUntil is the earliest time for the next attempt.
+	notUntil time.Duration
 }
 
-// yield hands leadership to a voter that can take it at once and is the better leader.
+// transferToBetterVoter starts a transfer if another voter would be the better leader, and can take over at once.
 func (c *Core) yield() {
 	l := c.leading
 	if l.transfer.until != 0 || l.change != nil || c.configuration().Joint() ||
@@ -247,8 +252,8 @@ func (c *Core) leadsBetter(p *follower) bool {
 		p.Match+yieldEntries >= c.tail.Last().Index
 }
 
-// noteSuccessor learns from each new leader whether handing over has worked: the target must have
-// begun to lead, and led for a while.
+// noteSuccessor is called for each new leader, and checks whether the last automatic transfer worked. It worked if
+// the target became the leader, and stayed so for a while.
 func (c *Core) noteSuccessor(leader raft.PeerID) {
 	switch y := &c.yielding; {
 	case y.to == "" || leader == "":
@@ -261,8 +266,8 @@ func (c *Core) noteSuccessor(leader raft.PeerID) {
 	}
 }
 
-// triesAnother records that a voter did not take over. It reports whether this leader asks another
-// voter at once, which it does if it can't serve and has not asked all of them yet.
+// triesAnother records that a voter did not take over, and reports whether to try another voter at once. A leader
+// does so if it can't accept commands and has not yet tried every voter.
 func (c *Core) triesAnother(p *follower) bool {
 	if !c.takesNoCommands() {
 		return false
@@ -272,7 +277,7 @@ func (c *Core) triesAnother(p *follower) bool {
 	return next != "" && c.peer(next).Declined == 0
 }
 
-// postponeYield is called when handing over has failed.
+// postponeAutoTransfer backs off after a failed transfer.
 func (c *Core) postponeYield() {
 	y := &c.yielding
 	y.notUntil = c.now + y.pauses.scale(c.times.yieldPause)

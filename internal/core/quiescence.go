@@ -20,12 +20,11 @@ import (
 // Without it every group would send heartbeats all the time, so the cost of an idle process would
 // grow with the number of its groups.
 //
-// A leader and a follower in two Hosts agree to rely on those Host heartbeats for a term. That
-// agreement is called liveness support, or support for short. While it holds and the other process
-// is live, three decisions of the paper change: the follower runs no election timer, the leader
-// counts the follower for check-quorum, and the leader sends heartbeats only for what they carry.
-// They are rare while the group is in use (the leader rests), and stop when it is idle (the group
-// sleeps). Without support a member behaves like any other.
+// A leader and a follower in two Hosts agree to rely on those Host heartbeats for a term. That agreement is called
+// liveness support, or support for short. While it holds and the other process is live, three decisions of the paper
+// change: the follower runs no election timer, the leader counts the follower for check-quorum, and the leader sends
+// heartbeats only for the data that they carry. Heartbeats are then rare while the group is in use, and stop when it
+// is idle (the group sleeps). Without support a member behaves like any other.
 //
 // A Host heartbeat only ever says "that process is still there". It never raises a round, a match
 // index or a lease, so no read or commit depends on it.
@@ -33,17 +32,19 @@ import (
 // Never is the deadline of a member that needs no Tick.
 const Never = never
 
-// hosted is what a member of a Host keeps in every role. It stays zero in any other member.
+// hosted is the state that a member of a Host keeps in every role. It stays zero outside a Host.
 type hosted struct {
-	// lag is how long work has lately waited in this process, or in that of a voter.
-	lag     time.Duration
-	stalled bool // the shards or the disk of this process make no progress
-	cutOff  bool // there is no leader, and the processes of too many voters are down to elect one
-	begun   bool // ReadLinks has been called
+	// lag is the recent queueing delay in this process or in a voter's, whichever is longer.
+	lag time.Duration
+	// stalled is set if the shards or the disk of this process make no progress.
+	stalled bool
+	// cutOff is set if there is no leader, and too many voters' processes are down to elect one.
+	cutOff bool
+	// begun is set once ReadLinks has been called.
+	begun bool
 }
 
-// ReadLinks learns from package liveness which processes are live. The owner calls it before the
-// other inputs of a turn.
+// ReadLinks reads from package liveness which processes are live. Call it before the other inputs of a turn.
 func (c *Core) ReadLinks(now time.Duration) {
 	links := c.o.Links
 	if links == nil {
@@ -53,7 +54,7 @@ func (c *Core) ReadLinks(now time.Duration) {
 	h, self := &c.hosted, links.Self()
 	h.lag, h.stalled = self.Lag, self.Stalled
 	if h.stalled {
-		h.lag = 0 // patience would not help
+		h.lag = 0 // longer timeouts would not help
 	}
 	for _, v := range c.configuration().Voters {
 		if link := links.To(v.ID); link.Up {
@@ -70,8 +71,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	c.updateLiveness(links.TakeRecheck())
 }
 
-// updateLiveness applies what package liveness knows to this member's role. Recheck means that a
-// peer's Host seems not to know of its support with this member, which must then be confirmed.
+// updateLiveness applies the state of the Host links to this member's role. recheck is true if a peer's Host seems to
+// have no record of its liveness support with this member, which must then be confirmed.
 func (c *Core) updateLiveness(recheck bool) {
 	switch {
 	case c.leading != nil:
@@ -105,7 +106,7 @@ func (c *Core) flushLinks() {
 	var stack [8]liveness.Watch
 	if c.o.Links.SetWatches(c.appendWatches(stack[:0])) {
 		c.updateLiveness(false)
-		c.o.Links.SetWatches(c.appendWatches(stack[:0])) // that may have ended the support
+		c.o.Links.SetWatches(c.appendWatches(stack[:0])) // updateLiveness may have ended a support
 	}
 	if c.leading != nil {
 		c.paceRounds()
@@ -144,7 +145,7 @@ func (c *Core) linksDeadline() time.Duration {
 	if c.leading != nil && c.leading.sleep.asleep {
 		at = c.leading.sleep.until
 	}
-	for _, m := range c.mismatches { // the status changes
+	for _, m := range c.mismatches { // wake up when a mismatch expires, because the status changes then
 		if end := m.heardAt + c.times.mismatch; end > c.now {
 			at = min(at, end)
 		}
@@ -162,30 +163,37 @@ func (c *Core) keepRevision(id raft.PeerID) {
 	}
 }
 
-// The follower's side of the support.
+// The follower's side of liveness support.
 
-// leaderSupport is a follower's side of the support between it and its leader.
+// leaderSupport is a follower's record of its agreement with the leader to rely on Host heartbeats.
 type leaderSupport struct {
-	run     uint32 // identifies the start of the leader's Host; 0: there is no support
-	round   uint64 // the newest round of heartbeats that was heard
-	recheck bool   // since that round, the leader's Host has seemed not to know of the support
+	// run is the run ID of the leader's Host, or 0 if there is no agreement.
+	run uint32
+	// round is the newest heartbeat round received.
+	round uint64
+	// recheck is set if, since that round, the leader's Host has seemed to have no record of the agreement.
+	recheck bool
 
-	agreed   bool          // this member has agreed to sleep, in that round
-	last     raft.Index    // the end of its log at that time
-	promptAt time.Duration // see promptDeadline
+	// agreed is set if this member agreed to sleep in that round.
+	agreed bool
+	// last is the log's last index at that round.
+	last raft.Index
+	// requestAt is the base for heartbeatRequestDeadline.
+	promptAt time.Duration
 
-	// The events of the leader's stream that were handled, or came before this member followed it.
+	// brokenAt and resetAt are the last events of the leader's stream that need no more handling. They are valid once
+	// watching is set.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
 
-// answerSupport begins or confirms the support that a heartbeat offers, and returns the answer.
+// answerSupport accepts or confirms a heartbeat's offer to rely on Host heartbeats, and returns the reply.
 func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
 	}
 	b := &c.support
-	_, reaches := c.Address(c.leader) // else it could neither answer, nor ask for a heartbeat
+	_, reaches := c.Address(c.leader) // without the address, this member could neither reply nor request a heartbeat
 	if h.Support.Run != 0 && h.Round >= b.round && reaches {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
@@ -202,8 +210,8 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: b.agreed, LeaderLive: c.detector.hostLive}
 }
 
-// updateLeaderLiveness stops the failure detector while the leader's Host is live and supports this
-// member, and starts it again when that ends.
+// updateLeaderLiveness suspends the failure detector while this member can rely on the heartbeats of the leader's
+// Host, and resumes it afterwards.
 func (c *Core) updateLeaderLiveness(recheck bool) {
 	b, d, link := &c.support, &c.detector, c.o.Links.To(c.leader)
 	c.hosted.cutOff = false
@@ -249,8 +257,9 @@ func (c *Core) flushSupport() {
 	}
 }
 
-// promptDeadline returns when a follower asks its leader, which may sleep, for a heartbeat. Until
-// it has agreed to sleep it expects them: the leader may have taken an older answer for its last.
+// heartbeatRequestDeadline returns when a follower requests a heartbeat from a leader that may be asleep. The
+// follower expects heartbeats until it has agreed to sleep, because the leader may have gone to sleep on an older
+// reply.
 func (c *Core) promptDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
@@ -266,9 +275,8 @@ func (c *Core) promptDeadline() time.Duration {
 // next leader: once they are sent, their outcome would be unknown.
 func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }
 
-// promptVoters asks the voters for a heartbeat, on behalf of a member that has no leader and can't
-// ask for votes. Its leader may be asleep. The voters may be of any release, so it sends
-// AskMembers, which all of them understand.
+// requestHeartbeats asks the voters for a heartbeat, if this member has no leader and can't campaign. Its leader may
+// be asleep. The request is an AskMembers, which every release understands.
 func (c *Core) promptVoters() {
 	if c.o.Links == nil || c.removed() {
 		return
@@ -281,8 +289,8 @@ func (c *Core) promptVoters() {
 	})
 }
 
-// leftOut reports whether a voter has answered promptVoters with a newer configuration that lacks
-// this member. It has probably missed its removal, so it asks seldom.
+// leftOut reports whether a voter has answered promptVoters with a newer configuration that lacks this member. It has
+// probably missed its removal, so it requests votes and heartbeats rarely.
 func (c *Core) leftOut() bool {
 	newest, _ := c.newestKnown()
 	if c.o.Links == nil || newest == c.configuration() {
@@ -292,36 +300,48 @@ func (c *Core) leftOut() bool {
 	return !member && !c.electable()
 }
 
-// The leader's side of the support.
+// The leader's side of liveness support.
 
-// followerSupport is a leader's side of the support between it and a follower.
+// followerSupport is a leader's record of its agreement with a follower to rely on Host heartbeats.
 type followerSupport struct {
-	run uint32 // identifies the start of the follower's Host; 0: there is no support
+	// run is the run ID of the follower's Host, or 0 if there is no agreement.
+	run uint32
 
-	// As of its last reply:
-	repliedAt       time.Duration
-	standalone      bool // it is in no Host
-	needsHeartbeats bool // it runs its failure detector on this leader's heartbeats
+	// repliedAt is the time of the follower's last reply, which also set standalone and needsHeartbeats.
+	repliedAt time.Duration
+	// standalone is set if the follower does not run in a Host.
+	standalone bool
+	// needsHeartbeats is set if the follower's failure detector runs on this leader's heartbeats.
+	needsHeartbeats bool
 
-	unoffered uint64        // the last round in which it was offered no support
-	askedAt   time.Duration // when the first heartbeat since its last reply was sent; 0: none
-	agreed    uint64        // the round in which it has agreed to sleep; 0: it has not
-	voidUpTo  uint64        // an agreement to sleep counts only in a later round than this
-	settled   bool          // it has answered a later round than voidUpTo
+	// unoffered is the last round whose heartbeat offered the follower no liveness support.
+	unoffered uint64
+	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
+	askedAt time.Duration
+	// agreed is the round in which the follower agreed to sleep, or 0.
+	agreed uint64
+	// An agreement to sleep counts only in a round after voidUpTo.
+	voidUpTo uint64
+	// settled is set once the follower has answered a round after voidUpTo.
+	settled bool
 
-	live         bool          // its Host is live, and has not restarted since the support began
-	absent       bool          // it is down or silent, so the group sleeps without it
-	probedAt     time.Duration // when it was last sent a heartbeat
-	deliveringAt time.Duration // the last progress of a large message to it that was counted
+	// live is set if the follower's Host is up, and has not restarted since the agreement.
+	live bool
+	// absent is set if the follower is down or silent, so that the group may sleep without it.
+	absent bool
+	// probedAt is when the follower was last sent a heartbeat.
+	probedAt time.Duration
+	// deliveringAt is the time of the last counted progress of a large message to the follower.
+	deliveringAt time.Duration
 }
 
-// voidAgreement makes the follower agree to sleep again, in a later round than the given one.
+// voidAgreement discards the follower's agreement to sleep. A new agreement must come from a round after the given
+// one.
 func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
 
-// offerSupport returns what a heartbeat to a follower offers: support, and sleep if the group is
-// idle.
+// offerSupport returns a heartbeat's offer to rely on Host heartbeats and, if the group is idle, to sleep.
 func (c *Core) offerSupport(p *follower) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -353,8 +373,8 @@ func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	c.updateFollowerLiveness(p, false)
 }
 
-// updateFollowerLiveness records, from the heartbeats between Hosts, whether a follower's process
-// is live or absent. While it is live, those heartbeats count as its replies for check-quorum.
+// updateFollowerLiveness records, from the Host heartbeats, whether a follower's process is live or down. While the
+// process is live, those heartbeats count as the follower's replies for check-quorum.
 func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	b, link := &p.support, c.o.Links.To(p.ID)
 	c.hosted.cutOff = false
@@ -365,12 +385,13 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// Only its own replies show that a voter keeps answering from a new data directory.
+	// Host heartbeats can't replace the replies of a voter with a new data directory, whose incarnation the leader
+	// must see.
 	standsIn := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && standsIn && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
-	changed := link.Since >= b.repliedAt // else the reply is the later word
+	changed := link.Since >= b.repliedAt // otherwise the reply is more recent than the link's state
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
 	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
 		b.run, b.absent = 0, !b.standalone
@@ -378,22 +399,22 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	b.live = link.Live(b.run)
 	b.absent = !b.live && (b.absent || link.Stalled || link.Down() && changed && !b.standalone)
 	if b.absent || !link.Up && link.BrokenAt > p.LastReply {
-		p.seen = nil // it has to show again that it works
+		p.seen = nil // the follower must show again that it makes progress
 		b.voidAgreement(c.leading.round)
 	}
 	if !b.live {
 		return
 	}
 	c.keepRevision(p.ID)
-	c.observeLink(p) // also while awake: this turn may be the last one before it sleeps
+	c.observeLink(p) // do this while awake too, because this may be the last turn before sleep
 	if standsIn {
 		p.LastReply = c.now
 	}
-	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // what replies would have told
+	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // take the data that heartbeat replies would have carried
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	if p.DiskFull != link.DiskFull { // no Host heartbeat would correct its last reply
+	if p.DiskFull != link.DiskFull { // a sleeping leader would never correct the follower's last reply
 		b.voidAgreement(c.leading.round)
 	}
 }
@@ -418,8 +439,8 @@ func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	}
 }
 
-// allRelyOnHosts reports whether every follower that is there relies on the Host heartbeats, so
-// that none needs frequent heartbeats from this leader.
+// allRelyOnHosts reports whether every running follower relies on Host heartbeats, so that none needs frequent
+// heartbeats from this leader.
 func (c *Core) allRelyOnHosts() bool {
 	return !slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		b := &p.support
@@ -428,14 +449,14 @@ func (c *Core) allRelyOnHosts() bool {
 	})
 }
 
-// answerPrompt sends a heartbeat to an absent follower that has asked for one with promptVoters.
+// answerHeartbeatRequest sends a heartbeat to a follower that was considered down, and has called requestHeartbeats.
 func (c *Core) answerPrompt(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil && p.support.absent {
 		c.planHeartbeat(from)
 	}
 }
 
-// onPrompt handles a sign that a follower is there, and waits for this leader.
+// onHeartbeatRequest discards a follower's agreement to sleep, because the follower is waiting for this leader.
 func (c *Core) onPrompt(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil {
 		p.support.voidAgreement(c.leading.round)
@@ -454,17 +475,20 @@ func (c *Core) planHeartbeat(id raft.PeerID) {
 // heartbeats. Once every follower has agreed or is absent, and a quorum is live, it stops its
 // timers.
 //
-// No input has to wake it. After every turn, paceRounds asks anew whether it may sleep. And the
-// followers need not be told that it is awake, because their trust never depended on its
-// heartbeats.
+// No input has to wake the leader explicitly, because paceRounds decides after every turn whether it may sleep.
+// Followers need not be told that it is awake, because their failure detectors don't depend on its heartbeats.
 
-// sleep is what a leader in a Host keeps.
+// sleep is the quiescence state of a leader in a Host.
 type sleep struct {
-	usedAt  time.Duration // when it last had something to do
-	offered uint64        // the first round since then that offered sleep; 0: none
+	// usedAt is when the leader last had work.
+	usedAt time.Duration
+	// offered is the first round since usedAt that offered sleep, or 0.
+	offered uint64
 	asleep  bool
-	until   time.Duration // when it needs a turn while it sleeps
-	sleptAt time.Duration // when it last slept or rested
+	// until is when the sleeping leader needs its next turn.
+	until time.Duration
+	// sleptAt is when the leader last slept or deferred a round.
+	sleptAt time.Duration
 }
 
 // Asleep reports whether this member is idle, and neither sends nor expects heartbeats.
@@ -482,7 +506,7 @@ func (c *Core) idle() bool {
 		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && !c.needsRounds()
 }
 
-// needsRounds reports whether this member waits for something that goes with heartbeats.
+// needsRounds reports whether this member needs heartbeats in order to request a snapshot or to report metadata.
 func (c *Core) needsRounds() bool {
 	conf := c.configuration()
 	return c.lacksState() || conf.Life != 0 && c.metadata.Waits(c.now, conf) || c.schemaNews() != ""
@@ -506,8 +530,8 @@ func (c *Core) groupNeedsRounds() bool {
 // quiet reports whether this leader has nothing to do.
 func (c *Core) quiet() bool { return c.idle() && !c.busyLeading() && !c.groupNeedsRounds() }
 
-// offerSleep is called when a regular round has begun. It offers sleep once the next write is
-// overdue. That is soon after a lone one, because waking costs nothing.
+// offerSleep is called when a regular heartbeat round begins. It offers sleep once the next write is overdue. After
+// an isolated write that is soon, because waking is cheap.
 func (c *Core) offerSleep() {
 	if c.o.Links == nil {
 		return
@@ -523,7 +547,8 @@ func (c *Core) relaxed() bool {
 	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
 }
 
-// relaxedInterval returns the time between rare rounds. A lease must survive the loss of one.
+// relaxedInterval returns the heartbeat interval while followers rely on Host heartbeats. With leases it is shorter,
+// because a lease must survive one lost round.
 func (c *Core) relaxedInterval() time.Duration {
 	if c.o.LeaseReads {
 		return max(c.times.relaxed/2, c.o.HeartbeatInterval)
@@ -539,7 +564,7 @@ func (c *Core) needsHeartbeats(p *follower) bool {
 		c.voteStatus(p.ID).suspended()
 }
 
-// maySleep reports whether the followers let a quiet leader sleep.
+// maySleep reports whether the followers' state allows an idle leader to sleep.
 func (c *Core) maySleep() bool {
 	offered := c.leading.sleep.offered
 	objects := func(p *follower) bool {
@@ -550,7 +575,7 @@ func (c *Core) maySleep() bool {
 		c.now < c.yieldAt()
 }
 
-// yieldAt returns from when on this leader wants to hand over to a better one.
+// autoTransferAt returns when this leader wants to transfer leadership to a better voter, or never.
 func (c *Core) yieldAt() time.Duration {
 	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
 		return c.yielding.notUntil
@@ -558,7 +583,8 @@ func (c *Core) yieldAt() time.Duration {
 	return never
 }
 
-// paceRounds puts this leader to sleep, lets it rest or wakes it, and plans its next round.
+// paceRounds decides whether this leader sleeps, defers its next heartbeat round or is awake, and schedules that
+// round.
 func (c *Core) paceRounds() {
 	l := c.leading
 	s := &l.sleep
@@ -574,7 +600,7 @@ func (c *Core) paceRounds() {
 	}
 	if slept {
 		c.planRest()
-		if s.offered != 0 { // it is not in use, so a follower is the reason
+		if s.offered != 0 { // the group is idle, so a follower caused the wake-up
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
 	}
@@ -589,8 +615,8 @@ func (c *Core) paceRounds() {
 	l.checkAt = l.heartbeatAt
 }
 
-// verificationAt returns when the schedule of comparisons wakes this leader. After that it sleeps
-// only while it waits for its Host's permission, which wakes it.
+// verificationAt returns when a scheduled state comparison wakes this leader. After that time the leader sleeps only
+// while it waits for its Host's permission to compare, which wakes it.
 func (c *Core) verificationAt() time.Duration {
 	if at := c.scheduledComparison(); at > c.now && c.configuration().Life != 0 {
 		return at
@@ -610,9 +636,9 @@ func (c *Core) clockReviewAt() time.Duration {
 	return never
 }
 
-// probeAbsent sends a heartbeat to absent followers now and then, and returns when the next is due.
-// Most speak up when they are back, or are announced, but not one that is no longer in a Host and
-// has lost its data.
+// probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. Most
+// followers make contact when they return, or their Host announces them. A follower that has lost its data and no
+// longer runs in a Host does neither.
 func (c *Core) probeAbsent() time.Duration {
 	next := never
 	for _, p := range c.leading.peers {
@@ -623,14 +649,15 @@ func (c *Core) probeAbsent() time.Duration {
 			}
 			next = min(next, c.probeAt(p))
 			if at := p.LastReply + SilentAfter*c.o.ElectionTimeout + 1; at > c.now {
-				next = min(next, at) // the status changes
+				next = min(next, at) // wake up then, because the status changes
 			}
 		}
 	}
 	return next
 }
 
-// probeAt doubles the pause with each probe, and begins anew when the follower's process is back.
+// probeAt returns when to probe a follower that is down. The interval doubles with each probe, and resets when the
+// follower's process returns.
 func (c *Core) probeAt(p *follower) time.Duration {
 	b := &p.support
 	switch link := c.o.Links.To(p.ID); {
@@ -644,27 +671,30 @@ func (c *Core) probeAt(p *follower) time.Duration {
 	}
 }
 
-// Rest. A group in a Host should cost by the write, not by the second. Once every entry is
-// acknowledged, a round repairs nothing: it only asks how far the followers have applied, and
-// offers sleep. So the leader rests, which means that it puts that round off until several writes
-// share its cost.
+// Deferring heartbeat rounds. The cost of a group in a Host should depend on its writes, not on time. Once every
+// entry is acknowledged, a round repairs nothing: it only asks how far the followers have applied, and offers sleep.
+// So the leader defers that round until several writes share its cost.
 //
-// Followers are not told, and need not be. They rely on the Host heartbeats, and the longest rest
-// ends before a follower of any release would ask for a heartbeat.
+// Followers need not be told. They rely on the Host heartbeats, and the longest deferral ends before a follower of
+// any release would request a heartbeat.
 
-// writesPerRound is how many writes a resting leader expects between two rounds. A group with more
-// than about eight writes in an election timeout never rests longer than times.relaxed.
+// writesPerRound is how many writes a leader expects between two deferred rounds. A group with more than about eight
+// writes per election timeout never defers a round by more than times.relaxed.
 const writesPerRound = 4
 
-// rest is what a leader in a Host keeps to decide how long it may put off its next round.
+// deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
 type rest struct {
-	pause  time.Duration // between the last two commits
-	pauses peak          // the recent peak of those pauses that were worth waiting for
-	until  time.Duration // when the next round is due if nothing else needs one
-	active bool          // the leader rests: nothing needed a round at the end of the last turn
+	// pause is the time between the last two commits.
+	pause time.Duration
+	// pauses is the recent peak of the pauses that were shorter than times.maxDeferral.
+	pauses peak
+	// until is when the next round is due if nothing needs one earlier.
+	until time.Duration
+	// active is set if the leader was deferring its round at the end of the last turn.
+	active bool
 
-	// The commit index at the last regular round, and at the one before. A member that keeps up has
-	// applied the older one.
+	// told is the commit index at the last regular round, and owed at the round before. A member that keeps up has
+	// applied owed.
 	told, owed raft.Index
 }
 
@@ -680,14 +710,14 @@ func (c *Core) notePause(pause time.Duration) {
 	}
 }
 
-// restInterval returns the time between the rounds of a resting leader. It is shortest for a group
-// that is very busy, and after a lone write: nothing is gained by waiting for the next one.
+// deferredInterval returns the time between deferred rounds. It is shortest for a very busy group, and after an
+// isolated write, when waiting for the next write gains nothing.
 func (c *Core) restInterval() time.Duration {
 	return max(min(writesPerRound*c.leading.rest.pauses.at(c.now), c.times.rest), c.times.relaxed)
 }
 
-// planRest is called with each regular round, and when this leader wakes. The rests of all groups
-// end at the same few moments, so that their heartbeats share packets and threads wake up less.
+// planDeferredRound is called with each regular round, and when this leader wakes. It aligns the deferred rounds of
+// all groups, so that their heartbeats share packets and threads wake less often.
 func (c *Core) planRest() {
 	end := c.now + c.restInterval() + min(c.hosted.lag, c.o.ElectionTimeout)
 	c.leading.rest.until = end.Truncate(c.o.HeartbeatInterval)
@@ -700,13 +730,13 @@ func (c *Core) noteRound() {
 	c.planRest()
 }
 
-// mayRest reports whether nothing waits for the next round.
+// mayDeferRound reports whether nothing waits for the next heartbeat round.
 func (c *Core) mayRest() bool {
 	l, last := c.leading, c.tail.Last().Index
 	needsRound := func(p *follower) bool {
 		b := &p.support
 		if b.absent {
-			return !c.o.Links.To(p.ID).Down() // it may be back
+			return !c.o.Links.To(p.ID).Down() // the follower may be back
 		}
 		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.rest.owed ||
 			p.State != replicator.Replicate || p.DiskFull || c.voteStatus(p.ID).suspended()
@@ -716,8 +746,8 @@ func (c *Core) mayRest() bool {
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
-// restedSince reports whether this leader has left out rounds since a follower's last reply. The
-// follower kept up then, and the applied index in that reply says nothing about the present.
+// skippedRoundsSince reports whether this leader has slept or deferred a round since a follower's last reply. The
+// follower was keeping up then, and the applied index in that reply is out of date.
 func (c *Core) restedSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
@@ -729,7 +759,7 @@ func (c *Core) restedSince(p *follower) bool {
 // lagMargin is how many queues an answer may wait in: a shard and a disk on either side.
 const lagMargin = 4
 
-// slack returns how much longer than usual an answer may take now.
+// slack returns how much longer than usual a reply may take under the current load.
 func (c *Core) slack() time.Duration { return lagMargin * c.hosted.lag }
 
 // timerSlack is slack for a timer. It is bounded, because the timer may outlast the lag.
@@ -737,9 +767,8 @@ func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// sparesHeartbeat reports whether a regular round leaves out a follower: nothing waits for the
-// round, and the follower's process is down, or it sleeps already, or the last heartbeat is
-// probably still in a queue.
+// sparesHeartbeat reports whether a regular round can skip a follower. It can if nothing waits for the round, and the
+// follower is down, is already asleep, or probably still has the last heartbeat in a queue.
 func (c *Core) sparesHeartbeat(p *follower) bool {
 	if c.o.Links == nil || c.pendingReads() > 0 || c.busyLeading() {
 		return false

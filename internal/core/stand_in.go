@@ -8,32 +8,32 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A stand-in is a member that normally may not lead, and leads just long enough to bring another
-// voter up to date. It campaigns, replicates its log, and hands over.
+// An interim leader is a member that normally may not lead, but leads just long enough to bring another voter up to
+// date. It campaigns, replicates its log, and transfers leadership.
 //
 // Without it a group could stay leaderless forever although a majority is up: the only voter that
 // may lead needs entries, or its vote back, and only a leader can give it those.
 //
-// It changes who may campaign ([Core.electable]), by lifting limits that other extensions have
-// added to the paper. A member stands in after one of two signs:
+// It changes who may campaign ([Core.electable]), by lifting limits that other extensions have added to the paper. A
+// member campaigns as an interim leader after one of two signs:
 //
 //   - A voter that may lead campaigns, and this member refuses it because its own log is longer.
 //   - That voter would vote for this member, but does not campaign. It may lack the entry that lets
 //     it lead, or have no entry at all.
 //
-// A voter that is down gives neither sign. The second must recur, because a voter that lacks only a
-// quorum gives it, too, between two of its campaigns.
+// A voter that is down gives neither sign. The second sign must recur, because a voter that merely lacks a quorum
+// also gives it between two campaigns.
 
-// grants is a series of pre-votes from voters that may lead, during which none of them campaigned.
-type grants struct{ first, last time.Duration } // 0: there is none
+// grants is the period in which voters that may lead have granted this member pre-votes without campaigning
+// themselves. It is zero if there is no such period.
+type grants struct{ first, last time.Duration }
 
-// noteRefusedCandidate is called when this member refuses a candidate because its own log is
-// longer. That is the first sign, if the candidate may lead and this member may not: it has the
-// priority NeverLeader, or lacks its state.
+// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. That is a sign that an
+// interim leader is needed, if the candidate may lead but this member has priority NeverLeader or lacks its state.
 func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	conf := c.configuration()
 	self, member := conf.Peer(c.o.ID)
-	if !member { // it is being removed, and its vote may still be needed
+	if !member { // this member is being removed, and its vote may still be needed
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
 	led := c.leader != "" && c.candidacy.reason != leaderBlocked && (!c.o.Witness || c.hearsLeader())
@@ -47,11 +47,10 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 }
 
-// mustStandIn reports whether this member campaigns although it normally may not lead, because it
-// has seen one of the two signs long enough ago. A voter that has not campaigned may just have been
-// started, and still wait for higher priorities. A witness does not wait after the first sign:
-// under load either follower may be ahead, so this is an ordinary failover.
-// A member that has given way lets the others go first.
+// mustLeadInterim reports whether this member campaigns although it normally may not lead, because it saw one of the
+// two signs (see the top of this file) long enough ago. A voter that has not campaigned may have just started, and
+// still be waiting for higher priorities. A witness does not wait after the first sign: under load either follower
+// may be ahead, so this is an ordinary failover. A member that has stepped aside lets the others go first.
 func (c *Core) mustStandIn() bool {
 	l, wait := &c.leaderless, c.times.standIn
 	if l.standsBack {
@@ -64,18 +63,18 @@ func (c *Core) mustStandIn() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife is how long a granted pre-vote counts as a sign: beyond the next election timer, which
-// lag makes longer.
+// grantLife is how long a granted pre-vote counts as a sign that an interim leader is needed. It outlasts the next
+// election timer, which overload lengthens.
 func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSlack() }
 
-// lastPriorityDelay is how long the voters of the lowest rank wait for all others.
+// lastPriorityDelay is how long the voters of the lowest priority wait for all others.
 func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().lastRank()) * c.o.ElectionTimeout
 }
 
-// isLeaderlessNeverLeader reports whether this member has no leader, and only the priority
-// NeverLeader keeps it from campaigning. A voter that has diverged does not offer its state
-// unasked. Members of other libraries have their own timers, so their silence says nothing.
+// isLeaderlessNeverLeader reports whether this member has no leader, and only the priority NeverLeader keeps it from
+// campaigning. It is false for a voter that has merely diverged, which must not volunteer its state. It is also false
+// among members of another library, which have their own timers, so that their silence proves nothing.
 func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -101,8 +100,8 @@ func (c *Core) lookForIdleVoters() {
 	})
 }
 
-// noteIdleVoter is called when a voter grants a pre-vote. So it is up, has no leader either, and
-// has no entry that this member lacks. The series goes on while this member stands in.
+// noteIdleVoter is called when a voter grants a pre-vote. That voter is up, has no leader, and has no entry that this
+// member lacks. Grants are still recorded while this member campaigns as an interim leader.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
 	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
@@ -114,19 +113,19 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g.last = c.now
 }
 
-// noteGrantedCandidate forgets the second sign when a voter that may lead campaigns after all, with
-// this member's pre-vote. If that voter does not win, this member would do no better.
+// noteGrantedCandidate clears the recorded grants when this member grants a pre-vote to a voter that may lead. If
+// that voter does not win, an interim leader would do no better.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
 
-// askForStandIn is for a voter that may lead, but whose vote does not count because its data
-// directory was replaced. Only a leader can give it its vote back, and if all others have priority
-// NeverLeader, nobody campaigns. So it asks for pre-votes as a candidate with an empty log. It is
-// refused, and that makes one of the others campaign: see noteRefusedCandidate. A voter that is
-// noted as diverged asks, too: the others may have a later result that clears it.
+// askForInterimLeader runs on a voter that may lead, but whose vote does not count because its data directory was
+// replaced. Only a leader can restore its vote, and if all other voters have priority NeverLeader, nobody campaigns.
+// So the voter requests pre-votes with an empty log. Refusing that request makes another voter campaign; see
+// noteRefusedCandidate. A voter that is recorded as diverged does the same, because the others may have a later
+// comparison that clears it.
 func (c *Core) askForStandIn() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)

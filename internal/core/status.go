@@ -21,74 +21,114 @@ import (
 // Status is a copy of what a member knows of itself and, while it leads, of the others.
 type Status struct {
 	Situation
-	Vote              raft.PeerID
-	Incarnation       uint64      // of this member's data directory
-	WasCurrent        bool        // since its start, the log has reached what a leader had committed
-	ChecksUnknownPeer bool        // since it last heard a leader, an unknown peer has asked to lead
-	AcceptedUnknown   raft.PeerID // the last such peer that was accepted without confirmation
-	Superseded        bool        // it has founded its group a second time, and met the first one
-	Relocated         []raft.Peer // members that answer at these addresses, not at the listed ones
-	RolledBack        bool        // since its start, the log has lacked what it had acknowledged
-	First             raft.Index  // of the log
-	Last              raft.LogID
-	Durable           raft.Index // the log is on disk up to here
-	Committed         raft.Index
-	LeaderCommit      raft.Index    // the highest that the leader has named, at least Committed
-	LeaderHeardAt     time.Duration // when another member that led was last heard; 0: never
-	Applied           raft.Index
-	Configuration     raft.Configuration // shared: read only
-	Snapshot          raft.SnapshotMeta  // the newest one on this member
-	Installing        raft.SnapshotMeta  // being received from the leader; zero: none
-	InstalledBytes    int64              // of it, received so far
-	LacksState        bool               // the newest snapshot was damaged, see [Core.lacksState]
-	Peers             []PeerStatus       // while leading: every other member, joiners and leavers
-	PendingBytes      int64              // of commands not yet durable and applied
-	PendingReads      int
-	Changing          *raft.Configuration // while leading: what the membership is being changed to
-	Transferring      raft.PeerID         // while leading: who is to take over; empty: nobody
-	NoVote            []raft.PeerID       // voters whose votes don't count now, see disk_identity.go
-	Awaited           []raft.PeerID       // voters that the group's first election waits for
-	// ConfigurationLost: Configuration may be outdated, see [Core.knowsConfiguration].
+	Vote raft.PeerID
+	// Incarnation identifies this member's data directory.
+	Incarnation uint64
+	// WasCurrent is set once the log has reached a leader's commit index since this member started.
+	WasCurrent bool
+	// ChecksUnknownPeer is set if an unknown peer has tried to lead since this member last heard from a leader.
+	ChecksUnknownPeer bool
+	// AcceptedUnknown is the last unknown peer that was accepted without confirmation.
+	AcceptedUnknown raft.PeerID
+	// Superseded is set if this member bootstrapped its group a second time, and then met the original group.
+	Superseded bool
+	// Relocated lists the members that answer at addresses other than the configured ones.
+	Relocated []raft.Peer
+	// RolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
+	RolledBack bool
+	First      raft.Index // first index of the log
+	Last       raft.LogID
+	Durable    raft.Index // last index that is on disk
+	Committed  raft.Index
+	// LeaderCommit is the highest commit index that the leader has sent, and at least Committed.
+	LeaderCommit raft.Index
+	// LeaderHeardAt is when this member last heard from another leader, or 0.
+	LeaderHeardAt time.Duration
+	Applied       raft.Index
+	// Configuration is shared, and must not be modified.
+	Configuration raft.Configuration
+	// Snapshot is this member's newest snapshot.
+	Snapshot raft.SnapshotMeta
+	// Installing is the snapshot being received from the leader, or zero. InstalledBytes of it have arrived.
+	Installing     raft.SnapshotMeta
+	InstalledBytes int64
+	// LacksState is set if the newest snapshot was damaged; see [Core.lacksState].
+	LacksState bool
+	// Peers lists, on a leader, every peer that receives the log.
+	Peers []PeerStatus
+	// PendingBytes is the size of the commands that are not yet durable and applied.
+	PendingBytes int64
+	PendingReads int
+	// Changing is the target of this leader's membership change, or nil.
+	Changing *raft.Configuration
+	// Transferring is the target of this leader's transfer, or empty.
+	Transferring raft.PeerID
+	// NoVote lists the voters whose votes don't count now; see disk_identity.go.
+	NoVote []raft.PeerID
+	// Awaited lists the voters that the bootstrap election waits for.
+	Awaited []raft.PeerID
+	// ConfigurationLost is set if Configuration may be outdated; see [Core.knowsConfiguration].
 	ConfigurationLost bool
-	// AwaitsAll: no majority will do without them, because too many of the others are blank.
-	AwaitsAll       bool
-	MismatchedPeers []raft.PeerID // peers of another group of the same name, see group_identity.go
-	Refused         []Refused     // the first peers that asked for more than they may; shared
-	Refusals        uint64        // how many messages were refused for that reason
-	Removed         bool          // this member was removed from the group
-	Blocked         error         // while leading: why it makes no progress; nil: it does
-	CachedBytes     int           // of entries in memory
-	DiskFull        bool          // this member's log has no room for commands
-	Backlogged      bool          // the reason is the backlog, not the disk: see full_disk.go
-	Asleep          bool          // see [Core.Asleep]
-	LeaderLive      bool          // the leader's Host is live, so there is no election timer
+	// AwaitsAll is set if the bootstrap election needs all of Awaited, because too many other voters have no data.
+	AwaitsAll bool
+	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
+	MismatchedPeers []raft.PeerID
+	// Refused lists the first peers whose messages were refused. It must not be modified.
+	Refused []Refused
+	// Refusals counts all refused messages.
+	Refusals uint64
+	Removed  bool
+	// Blocked is why this leader makes no progress, or nil.
+	Blocked error
+	// CachedBytes is the size of the entries in memory.
+	CachedBytes int
+	// DiskFull is set if the log has no space for commands.
+	DiskFull bool
+	// Backlogged is set if DiskFull is due to entries that can't be compacted, not to the disk; see full_disk.go.
+	Backlogged bool
+	Asleep     bool // see [Core.Asleep]
+	// LeaderLive is set if the leader's Host is live, so that no election timer runs.
+	LeaderLive bool
 
-	Witness message.WitnessLog // zero: this member is not a witness
+	// Witness is zero unless this member is a witness.
+	Witness message.WitnessLog
 
-	GivenUp          bool        // it has stopped for good, see forced_recovery.go
-	RecoveredWithout raft.PeerID // this voter says that the group was recovered without it
+	// GivenUp is set if a forced recovery has stopped this member for good; see forced_recovery.go.
+	GivenUp bool
+	// RecoveredWithout is a voter that reports a forced recovery which excluded this member.
+	RecoveredWithout raft.PeerID
 }
 
 // PeerStatus is what a leader knows of another member.
 type PeerStatus struct {
-	ID            raft.PeerID
-	State         string        // probe, replicate or snapshot
-	Match         raft.Index    // its durable log agrees up to here
-	Next          raft.Index    // the next entry to send
-	Inflight      int           // messages with entries, sent and not answered
-	InflightBytes int           // of entries in them
-	LastHeard     time.Duration // since its last answer
-	DiskFull      bool          // it takes no commands
-	Incarnation   uint64        // of the data directory that it answers from; 0: not known
-	NoVote        bool          // its vote does not count now
-	LostLog       bool          // it lacks what it had acknowledged, and has not been told yet
+	ID    raft.PeerID
+	State string // "probe", "replicate" or "snapshot"
+	// Match is the index up to which the peer's durable log matches the leader's.
+	Match raft.Index
+	// Next is the next index to send.
+	Next raft.Index
+	// Inflight counts the unanswered messages with entries, and InflightBytes is the size of those entries.
+	Inflight      int
+	InflightBytes int
+	// LastHeard is the time since the peer's last reply.
+	LastHeard time.Duration
+	DiskFull  bool
+	// Incarnation identifies the peer's data directory. It is 0 if unknown.
+	Incarnation uint64
+	// NoVote is set if the peer's vote does not count now.
+	NoVote bool
+	// LostLog is set if the peer lacks entries that it acknowledged, and has no new incarnation yet.
+	LostLog bool
 
-	Snapshot      raft.SnapshotMeta // what it is installing, in state snapshot
-	SnapshotBytes int64             // of it, received so far
+	// Snapshot is the snapshot that the peer is installing. SnapshotBytes of it have arrived.
+	Snapshot      raft.SnapshotMeta
+	SnapshotBytes int64
 	Hindrance     Hindrance
 
-	Witness message.WitnessLog // by its last reply; zero: it is not a witness
-	Misfit  bool               // it is of the wrong kind or release, as Hindrance says
+	// Witness comes from the peer's last reply. It is zero unless the peer is a witness.
+	Witness message.WitnessLog
+	// Misfit is set if the peer is of the wrong kind or release. Hindrance has the details.
+	Misfit bool
 }
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
@@ -148,23 +188,24 @@ func (c *Core) Status() Status {
 
 // The summary, which tells whether a new status is worth building.
 
-// Summary is the part of a [Status] that somebody must be told of, and takes no allocation. While
-// it is stable and stays the same, only indexes, times and counts change in the status: nothing is
-// worth an event or a line in the log.
+// Summary is the part of a [Status] whose changes must be reported, and takes no allocation to build. While it is
+// stable and unchanged, only indexes, times and counts change in the status, so no event or log line is due.
 type Summary struct {
-	// Stable: there is a leader, and nothing is wrong or under way that the other fields don't show.
-	// Without it they are zero.
+	// Stable is set if there is a leader, and the other fields show everything that is wrong or in progress.
+	// Otherwise all fields are zero.
 	Stable bool
 
 	Situation
-	LeaderAddr      string
-	Configuration   raft.Index
-	Committed       bool // that configuration is committed
+	LeaderAddr    string
+	Configuration raft.Index
+	// Committed is set if the configuration is committed.
+	Committed       bool
 	Snapshot        raft.Index
 	Refused         int
 	AcceptedUnknown raft.PeerID
 	RolledBack      bool
-	// A bit for each of Status.Peers: it was not heard for an election timeout; it is absent.
+	// Silent and Absent have one bit for each of Status.Peers. Silent marks peers that have not replied for an
+	// election timeout, and Absent marks peers that are down, without which the group may sleep.
 	Silent, Absent uint64
 }
 
@@ -213,11 +254,11 @@ func (c *Core) stable() bool {
 			return false
 		}
 	}
-	const bits = 64 // of Summary.Silent
+	const bits = 64 // the width of Summary.Silent
 	return len(l.peers) <= bits && l.change == nil && l.transfer.until == 0 && !c.blocked()
 }
 
-// SeesWrongClock reports whether [Core.Observations] has a skew, or a time that is ahead.
+// SeesWrongClock reports whether [Core.Observations] would show a clock skew, or entry timestamps in the future.
 func (c *Core) SeesWrongClock() bool {
 	if c.leading == nil {
 		return false
@@ -233,39 +274,50 @@ func (c *Core) SeesWrongClock() bool {
 
 // Progress.
 
-// SilentAfter is after how many election timeouts without an answer a follower counts as down.
+// SilentAfter is the number of election timeouts without a reply after which a follower counts as down.
 const SilentAfter = 2
 
 // Observations is the progress that a member has seen under its present leader.
 type Observations struct {
-	Apply   observe.Lag   // of this member's state machine, behind the commit index
-	Writing time.Duration // for how long its oldest write has been in flight
+	// Apply is how far this member's state machine lags behind the commit index.
+	Apply observe.Lag
+	// Writing is how long the oldest write has been in flight.
+	Writing time.Duration
 
-	// Only a leader knows the rest.
-	Commit    observe.Lag        // of the commit index, behind the log
-	Peers     []PeerObservations // in the order of [Status].Peers
-	Skew      time.Duration      // how far its own wall clock is ahead; 0: it is right
-	TimeAhead time.Duration      // how far the time of entries is ahead of the clocks; 0: it is not
+	// The remaining fields are set only on a leader. Commit is how far the commit index lags behind the log.
+	Commit observe.Lag
+	Peers  []PeerObservations // in the same order as Status.Peers
+	// Skew is how far this member's wall clock is ahead, or 0 if it is right.
+	Skew time.Duration
+	// TimeAhead is how far the entries' timestamps are ahead of the clocks, or 0.
+	TimeAhead time.Duration
 }
 
-// PeerObservations is what a leader has seen of a follower since that was last silent.
+// PeerObservations is the progress that a leader has seen of a follower since the follower was last silent.
 type PeerObservations struct {
-	Applied raft.Index  // 0: it reports none, and Apply and Forwards are unknown
-	Log     observe.Lag // of its durable log, behind the leader's
-	Apply   observe.Lag // of its state machine, behind the commit index
-	// Entries works when the follower acknowledges more of the log, or a ping for all of it. Forwards
-	// works when commands or a ping arrive from it.
+	// Applied is 0 if the follower reports no applied index. Apply and Forwards are then unknown.
+	Applied raft.Index
+	// Log is how far the follower's durable log lags behind the leader's.
+	Log observe.Lag
+	// Apply is how far the follower's state machine lags behind the commit index.
+	Apply observe.Lag
+	// Entries and Forwards describe the streams to and from the follower. Entries counts as working when the follower
+	// acknowledges new entries or a ping, and Forwards when commands or a ping arrive from the follower.
 	Entries, Forwards observe.Stream
-	Skew              time.Duration // how far its wall clock is ahead; 0: it is right, or unknown
-	Absent            bool          // a group in a Host sleeps without it
-	HostStalled       bool          // the shards or the disk of its Host make no progress
-	HostHasRoom       bool          // its Host says that the disk is not full
+	// Skew is how far the follower's wall clock is ahead. It is 0 if the clock is right or unknown.
+	Skew time.Duration
+	// Absent is set if the follower is down, so that its group may sleep without it.
+	Absent bool
+	// HostStalled is set if the shards or the disk of the follower's Host make no progress.
+	HostStalled bool
+	// HostHasRoom is set if the follower's Host reports that its disk is not full.
+	HostHasRoom bool
 }
 
-// isPing reports whether a batch only shows that the stream from its sender works.
+// isPing reports whether b is an empty batch that only tests the stream from its sender.
 func isPing(b *message.Propose) bool { return b.Sender == 0 && b.Seq == 0 && len(b.Commands) == 0 }
 
-// observed returns what this leader has seen of a follower since that was last silent.
+// observed returns the follower's progress measurements, and starts new ones if there are none.
 func (p *follower) observed(now time.Duration) *observe.Follower {
 	if p.seen == nil {
 		p.seen = observe.NewFollower(now)
@@ -319,7 +371,7 @@ func (c *Core) observeFollower(p *follower) {
 	}
 }
 
-// observeLink takes the pings between Hosts for those of a follower, and reports whether it did.
+// observeLink counts the pings between two Hosts as pings to and from a follower, and reports whether it did.
 func (c *Core) observeLink(p *follower) bool {
 	if c.o.Links == nil || p.seen == nil || !p.support.live {
 		return false
@@ -332,7 +384,7 @@ func (c *Core) observeLink(p *follower) bool {
 	return true
 }
 
-// observeSleep is called when a turn finds this member asleep. Nothing has lagged meanwhile.
+// observeSleep is called when a turn finds this member asleep. It excludes the sleep from the lag measurements.
 func (c *Core) observeSleep() {
 	c.observer.In(c.term()).Skip(c.now)
 	for _, p := range c.peers() {
@@ -389,12 +441,12 @@ func (c *Core) Observations() Observations {
 
 // Sizes.
 
-// Sizes counts what a member remembers of others and for them. Each count has a bound that depends
-// neither on how long the member runs nor on what others send. The simulator checks that.
+// Sizes counts the records that a member keeps about or for its peers. Each count has a bound that depends neither on
+// uptime nor on what peers send. The simulator checks those bounds.
 type Sizes struct {
-	HeldMessages int // messages that are held until a write is durable
-	Senders      int // while leading: members that have forwarded commands
-	Addresses    int // that peers gave for themselves
+	HeldMessages int // messages that wait for a write to become durable
+	Senders      int // members that have forwarded commands to this leader
+	Addresses    int // addresses that peers gave for themselves
 	Handovers    int
 	Leavers      int
 	Fetches      int

@@ -26,10 +26,9 @@ import (
 // member may be behind, and not know the present voters. The second half of this file handles that
 // case.
 //
-// A member that never had a leader has nothing to lose, and follows any leader. It waits to be
-// added, or its disk was replaced and its list of first peers is out of date. So does a former only
-// voter that has lost its disk, until the log names another voter: it has nobody to ask, and no
-// vote yet.
+// A member that never had a leader has nothing to lose, and follows any leader. It is waiting to be added, or its
+// disk was replaced and its initial peer list is out of date. A former sole voter that has lost its disk also follows
+// any leader until the log names another voter, because it has nobody to ask and no vote yet.
 
 // authorize reports whether the sender of a message may send it in its term. If not, the message is
 // refused. A message of an earlier term passes: it changes nothing, and is answered with the
@@ -40,13 +39,13 @@ func (c *Core) authorize(m *raft.Message) bool {
 	}
 	reach := max(c.term(), enoughTerms) + maxTermStep
 	switch m.Body.(type) {
-	case *message.RequestVote: // onRequestVote decides, because it tells removed members so
+	case *message.RequestVote: // onRequestVote checks the sender, so that it can tell a removed member of its removal
 		return m.Term <= reach || c.dropMessage(m.From, "its term is too far above the current one")
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.TimeoutNow:
 		switch leads := c.leader == m.From; {
 		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
 			return c.dropMessage(m.From, "it claims to lead a term that has another leader")
-		case m.Term == c.term() && leads: // even once its own removal is committed: it hands over
+		case m.Term == c.term() && leads: // the leader may finish its transfer even after its own removal is committed
 		default:
 			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
 				return c.dropMessage(m.From, "it claims to lead, but is not a voter of the group")
@@ -63,7 +62,7 @@ func (c *Core) authorize(m *raft.Message) bool {
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {
-		c.becomeFollower(reach, "", errHigherTerm) // the next message takes it further
+		c.becomeFollower(reach, "", errHigherTerm) // the next message raises the term further
 		return c.dropMessage(m.From, "its term is too far above the current one")
 	}
 	return true
@@ -79,19 +78,17 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 }
 
 const (
-	// No message may use up the terms, of which package transport carries those up to 1<<62. So one
-	// message raises the term to enoughTerms at most, or by maxTermStep if the term is higher already
-	// or the sender has no vote. [Core.ResetPeers] skips fewer terms. A member that was away catches
-	// up with any number of terms in this way; a limit to how far it may be behind would keep it out
-	// for good.
+	// These limits keep a message from exhausting the terms, which package transport carries up to 1<<62. One message
+	// may raise the term by maxTermStep, or to enoughTerms+maxTermStep if its sender is a voter. [Core.ResetPeers]
+	// skips fewer terms. A member that is further behind catches up over several messages, whereas a fixed limit
+	// would lock it out for good.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
-// knownVoter reports whether a peer is a voter as far as this member knows: by the newest
-// configuration or, until that is known to be committed, by the one before it, which may come into
-// force again. After a restart the last configuration that is known to be committed may be much
-// older, and name voters that were removed since. Then it does not count.
+// knownVoter reports whether a peer is a voter in the newest known configuration. Until that configuration is known
+// to be committed, the previous one counts too, because it may take effect again. After a restart, the last
+// configuration known to be committed may be much older and name removed voters, so it does not count.
 func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
 	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
@@ -99,7 +96,7 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	}
 	before, committed := conf, c.tail.ConfigurationAt(c.box.Commit())
 	for before.Index > committed.Index && before.SameMembers(conf) {
-		before = c.tail.ConfigurationAt(before.Index - 1) // new leaders may have repeated the newest
+		before = c.tail.ConfigurationAt(before.Index - 1) // skip the copies that new leaders appended
 	}
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
@@ -117,7 +114,7 @@ func (c *Core) acceptsAsVoter(id raft.PeerID) bool {
 	return !c.isUnknownPeer(id) || c.acceptsUnknownPeer(id)
 }
 
-// Refused describes a peer that asked for more than it may.
+// Refused describes a peer whose message was refused, and why.
 type Refused struct {
 	From raft.PeerID
 	Why  string
@@ -148,16 +145,17 @@ func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 //     candidate: it and this member may be the only majority that is left. Fewer than a quorum
 //     disprove nothing, because they may all have missed the same change.
 //
-// A recovered group never accepts an unknown peer from before the recovery: see forced_recovery.go.
-// With Options.StrictMembership the last case needs an operator, unless this member has nothing to
-// lose.
+// After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
+// With Options.StrictMembership the last case needs an operator, unless this member has nothing to lose.
 
-// peerCheck is the state of this member's questions about unknown peers. It starts over when a
-// leader is heard, and when their claims are disproved.
+// peerCheck tracks this member's inquiry about unknown peers. It is reset when a leader is heard, or when the unknown
+// peers' claims are disproved.
 type peerCheck struct {
-	asked    bool
-	waited   time.Duration // for answers, while unknown peers kept trying
-	answered []raft.PeerID // voters that have their data, and have sent their configuration
+	asked bool
+	// waited is how long this member has waited for answers while unknown peers kept trying.
+	waited time.Duration
+	// answered lists the voters that have their data, and have sent their configuration.
+	answered []raft.PeerID
 }
 
 // toldConfiguration is the newest configuration that a voter has sent, and the term of its entry.
@@ -166,15 +164,14 @@ type toldConfiguration struct {
 	term raft.Term
 }
 
-// configurationID names the entry of the configuration in force. Every term begins with a
+// configurationID returns the term and index of the current configuration's entry. Every term begins with a
 // configuration, so the newest one has the term of the last entry.
 func (c *Core) configurationID() raft.LogID {
 	return raft.LogID{Term: c.tail.Last().Term, Index: c.configuration().Index}
 }
 
-// newestKnown returns the configuration in force, or the one that a voter has sent if that is
-// newer. The term comes first, as with logs (§5.4.1): a deposed leader may have appended one at any
-// index.
+// newestKnown returns the current configuration, or a newer one that a voter has sent. Terms are compared first, as
+// for logs (§5.4.1), because a deposed leader may have appended a configuration at any index.
 func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
 	own, told := c.configurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
 	if own.Less(told) {
@@ -195,8 +192,8 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
 }
 
-// neverVoted reports whether no configuration that this member holds lists its incarnation. Such a
-// member may still be replaying the log, so its configuration may name the voters of long ago.
+// neverVoted reports whether none of this member's configurations records its incarnation. Such a member may still be
+// replaying the log, so its configuration may be long out of date.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
 		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
@@ -236,8 +233,8 @@ func (c *Core) checkUnknownPeer(m *raft.Message) {
 	}
 }
 
-// askMembers asks the voters that this member knows for their configurations. While it hears a
-// leader, only a newer one is of use.
+// askMembers asks the known voters for their configurations. While this member has a leader, it asks only for a newer
+// configuration.
 func (c *Core) askMembers() {
 	question := &message.AskMembers{Addr: c.o.Addr}
 	if c.isMember() {
@@ -254,7 +251,7 @@ func (c *Core) askMembers() {
 	c.askedAt = max(c.now, 1)
 	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
 	newest, _ := c.newestKnown()
-	for _, p := range newest.Voters { // they may know more
+	for _, p := range newest.Voters { // voters of a newer configuration may know more
 		if p.ID != c.o.ID && !c.configuration().IsVoter(p.ID) {
 			c.send(p.ID, question)
 		}
@@ -273,7 +270,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	}
 }
 
-// onMembers takes a peer's answer to askMembers.
+// onMembers handles a peer's answer to askMembers.
 func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	if c.learnConfiguration(m.From, b) {
 		return
@@ -284,7 +281,7 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	}
 	_, known := c.newestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
-	if b.Last.Index == 0 { // an older release does not say the term, so a lower index means nothing
+	if b.Last.Index == 0 { // an older release sends no term, so a lower index proves nothing
 		if sent.Term = known.Term; sent.Less(known) {
 			return
 		}

@@ -19,8 +19,8 @@ import (
 // It changes no decision of the paper, which has no wall clocks. A jump of the clock ends the
 // lease.
 
-// SetWallClock reports what the wall clock shows at the monotonic time now. The owner calls it
-// before the other inputs of a turn. After a jump, no lease or freshness from before counts.
+// SetWallClock reports the wall clock time at the monotonic time now. Call it before the other inputs of a turn. If
+// the wall clock has jumped, the lease and the staleness bound are discarded.
 func (c *Core) SetWallClock(now time.Duration, wall time.Time) {
 	c.advance(now)
 	if !c.wall.Set(now, wall) {
@@ -46,8 +46,8 @@ func (c *Core) agreedTime() clock.Agreement {
 	return c.clocks.Agreement(c.now, c.wall.Shows(c.now), c.configuration(), c.o.ElectionTimeout)
 }
 
-// entryTime returns the time of the entries that this leader appends now. In a group with foreign
-// members entries have none, because it would not reach those members.
+// entryTime returns the timestamp for the entries that this leader appends now. In a group with members of another
+// library entries have no timestamp, because it would not reach those members.
 func (c *Core) entryTime() time.Time {
 	if c.o.Foreign {
 		return time.Time{}
@@ -71,8 +71,8 @@ func (c *Core) reportWallClock(body raft.Body) {
 	}
 }
 
-// learnWallClock keeps the clock that a message reports. It is called before a vote is counted,
-// because the first entry of a term has a time, too.
+// learnWallClock stores the wall clock reading in m. It runs before a vote is counted, because the first entry of a
+// term needs a timestamp too.
 func (c *Core) learnWallClock(m *raft.Message) {
 	switch b := m.Body.(type) {
 	case *message.RequestVoteReply:
@@ -87,8 +87,8 @@ func (c *Core) learnWallClock(m *raft.Message) {
 	}
 }
 
-// keepReading replaces a peer's reading. Old ones are only dropped when a voter gives a new one: a
-// leader that was paused must not be left alone with its own clock.
+// keepReading replaces a peer's clock reading. Expired readings are dropped only when a voter sends a new one, so
+// that a leader that was paused is not left with only its own clock.
 func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	if c.alone() || c.configuration().IsVoter(from) {
 		c.clocks.Forget(c.now - c.times.clockMemory)

@@ -12,20 +12,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness is a voter that keeps the log and no state. Its snapshots only name an entry and a
-// configuration, and it makes one of those in place of each snapshot that it is told to install.
-// The other voters are full voters.
+// A witness is a voter that stores the log but has no state machine. Its snapshots contain only an entry ID and a
+// configuration, and it creates such a snapshot whenever it is told to install one. The other voters are called full
+// voters.
 //
-// Without it two machines could not bear the loss of either, and a third would have to hold the
-// whole state.
+// Without a witness, two machines could not survive the loss of either, and a third would have to store the whole
+// state.
 //
 // Votes and commits are the paper's. But where the paper lets any voter bring another up to date,
 // a witness can only send entries. So this has to hold:
 //
 //	Every majority has a full voter whose log reaches the beginning of the witness's.
 //
-// Then a majority whose longest log is the witness's elects it as a stand-in (stand_in.go), and it
-// sends the rest and hands over. Four decisions keep that true:
+// Then a majority whose longest log is the witness's elects it as an interim leader (interim_leader.go), and it sends
+// the missing entries and transfers leadership. Four decisions keep that true:
 //
 //   - The witness compacts only what is droppable: stored by a full voter of every majority.
 //   - When it keeps more than its limit, the leader takes no commands.
@@ -35,8 +35,8 @@ import (
 //
 // Docs: docs/internals/decisions/0026-witnesses.md.
 
-// defaultWitnessBytes is the limit of a witness's log unless Options.CatchUpBytes was chosen. It
-// does not know the size of the state, with which that option scales elsewhere.
+// defaultWitnessBytes limits a witness's log unless the user has set Options.CatchUpBytes. That option normally
+// scales with the size of the state, which a witness does not know.
 const defaultWitnessBytes = 4 << 30
 
 var (
@@ -68,14 +68,13 @@ func (c *Core) checkKind() error {
 	return nil
 }
 
-// mistakenForFull reports whether this member is a witness, and its leader may not know. Then it
-// takes no entries. So it never catches up, and not even a leader of an earlier release, which
-// knows no witnesses, makes it a full voter.
+// mistakenForFull reports whether this member is a witness whose leader may not know that. The witness then accepts
+// no entries, so it never catches up. Thus not even a leader of a release without witnesses makes it a full voter.
 func (c *Core) mistakenForFull() bool {
 	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
 }
 
-// learnDroppable lets a witness compact the entries before the one that a heartbeat names.
+// learnDroppable lets a witness compact the entries before keepFrom, which comes from the leader's heartbeat.
 func (c *Core) learnDroppable(keepFrom raft.Index) {
 	if !c.o.Witness || keepFrom == 0 {
 		return
@@ -87,7 +86,8 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 	}
 }
 
-// compactable returns the last entry that no other member may need from this one.
+// compactable returns the highest index that this member may compact without stranding another member. Only a witness
+// has such a limit.
 func (c *Core) compactable() raft.Index {
 	if c.o.Witness {
 		return c.droppable
@@ -95,7 +95,7 @@ func (c *Core) compactable() raft.Index {
 	return math.MaxUint64
 }
 
-// witnessLog returns how much this member keeps for full voters; zero: it is not a witness.
+// witnessLog returns the size and limit of the log that a witness keeps for full voters. It is zero on other members.
 func (c *Core) witnessLog() (log message.WitnessLog) {
 	switch {
 	case !c.o.Witness:
@@ -111,9 +111,9 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	return log
 }
 
-// advanceWitness lets a witness hand over as soon as a full voter can take over. If none can, and
-// one needs more than this log has, a leader without state gives way to a voter of the other kind:
-// a witness keeps a longer log, and a full voter has a snapshot even if it may not lead.
+// advanceWitness makes a witness transfer leadership as soon as a full voter can take over. If none can, and a voter
+// needs entries that this log no longer has, a leader without state steps down for a voter of the other kind: a
+// witness keeps a longer log, and a full voter has a snapshot even if it may not lead.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.tail.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
@@ -138,8 +138,7 @@ func (c *Core) advanceWitness() {
 
 // The leader's side.
 
-// inEveryMajority returns the highest index that a full voter of every majority has reached: the
-// lowest one that some majority does not exceed.
+// inEveryMajority returns the highest index such that every majority has a full voter that has reached it.
 func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) raft.Index {
 	conf := raft.Configuration{Voters: voters}
 	return ^ballotbox.Reached(&conf, func(id raft.PeerID) raft.Index {
@@ -150,7 +149,7 @@ func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) r
 	})
 }
 
-// stored returns up to where a full voter is known to have the log.
+// stored returns the index up to which a full voter is known to have stored the log.
 func (c *Core) stored(id raft.PeerID) raft.Index {
 	switch p := c.peer(id); {
 	case c.voteStatus(id).suspended():
@@ -163,7 +162,7 @@ func (c *Core) stored(id raft.PeerID) raft.Index {
 	return 0
 }
 
-// keepFrom returns the first entry that a peer must keep; 0: it is not meant to be a witness.
+// keepFrom returns the first entry that a witness must keep, or 0 if the peer is not configured as a witness.
 func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	if p, _ := c.intended(id); p.Priority != raft.Witness {
 		return 0
@@ -176,7 +175,7 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	return i + 1
 }
 
-// intended returns a peer as the configuration lists it, or the change in progress.
+// intended looks up a peer in the configuration, or else in the target of the change in progress.
 func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 	p, member := c.configuration().Peer(id)
 	if ch := c.leading.change; !member && ch != nil {
@@ -185,16 +184,16 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 	return p, member
 }
 
-// noteWitnessLog records what a peer says that it keeps. A witness that gets no entries can't learn
-// what is committed, and so counts droppable ones. That must not stop the full voters.
+// noteWitnessLog records the log size that a witness reports. A witness that receives no entries can't learn the
+// commit index, and so also counts entries that it could discard. Those entries must not block the full voters.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
 	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
 		p.witness.Bytes = 0
 	}
 }
 
-// witnessFull reports whether a witness says that it has reached its limit. It still takes what is
-// in flight, and configurations, so the voter that it waits for can be replaced.
+// witnessFull reports whether a witness has reported reaching its log limit. The witness still accepts entries in
+// flight, and configurations, so the voter that it waits for can be replaced.
 func (c *Core) witnessFull() bool {
 	return slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		return p.witness.Full() && c.configuration().IsVoter(p.ID) &&
@@ -202,14 +201,14 @@ func (c *Core) witnessFull() bool {
 	})
 }
 
-// abortsRestore reports whether a command does that. It is taken at the limit, too: the voter that
-// the witness waits for may need a snapshot, and none is taken during a restore.
+// abortsRestore reports whether a command aborts the restore of a backup. Such a command is accepted even at the
+// witness's limit, because the lagging voter may need a snapshot, and none is taken during a restore.
 func abortsRestore(kind raft.EntryKind, data []byte) bool {
 	if kind != raft.EntryRestore {
 		return false
 	}
 	chunk, err := message.DecodeRestoreChunk(data)
-	return err == nil && chunk.Abandon && chunk.Number == 0 // else it is padding, or a trial
+	return err == nil && chunk.Abandon && chunk.Number == 0 // other chunks with Abandon are padding, or belong to a trial restore
 }
 
 // Changes of the membership.
@@ -239,15 +238,14 @@ func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 	return nil
 }
 
-// runsAsIntended reports whether a peer has said that it is a witness if it is meant to be one, and
-// has not otherwise.
+// runsAsIntended reports whether a peer runs as a witness exactly if it is configured as one.
 func (c *Core) runsAsIntended(p *follower) bool {
 	meant, member := c.intended(p.ID)
 	return !member || isWitness(meant) == (p.witness.Limit > 0)
 }
 
-// misfit returns why a peer can't be the member that it is meant to be; empty: it can, or has not
-// answered yet.
+// memberMismatch returns why a peer's kind or release does not suit the configuration. It returns "" if they do, or
+// if the peer has not replied yet.
 func (c *Core) misfit(p *follower) Hindrance {
 	switch {
 	case p.AnsweredRound == 0:
@@ -270,7 +268,7 @@ func (c *Core) drains() bool {
 	return c.leading != nil && c.leading.change != nil && c.leading.change.drains
 }
 
-// resumeCommands takes the commands that have waited, once they no longer need to.
+// resumeCommands accepts the commands that awaitFullVoters delayed, once that delay ends.
 func (c *Core) resumeCommands() {
 	if l := c.leading; l != nil {
 		drained := l.drained
@@ -281,9 +279,10 @@ func (c *Core) resumeCommands() {
 	}
 }
 
-// awaitFullVoters reports whether the whole log is droppable among the new voters, if one of them
-// is a witness. It may have skipped or dropped any entry. Under load that moment might never come,
-// so commands wait while enough full voters keep pace. An error means that they make no progress.
+// awaitFullVoters reports whether every majority of the new voters has a full voter with the whole log. That is
+// required if the new voters include a witness, which may have skipped or discarded any entry. Under load this might
+// never become true, so commands are delayed while enough full voters keep up. It returns an error if those voters
+// make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 	voters, last := ch.target.Voters, c.tail.Last().Index
 	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {

@@ -17,7 +17,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Book has the addresses that peers gave for themselves, and those at which they were found.
+// Book stores the addresses that peers gave for themselves, and the addresses at which they answered.
 type Book struct {
 	learned     []learned
 	relocations []relocation
@@ -40,9 +40,9 @@ type relocation struct {
 // MaxLearned bounds the addresses that are remembered. The oldest one goes first.
 const MaxLearned = 16
 
-// Learn remembers the address that a peer gave for itself. If the peer's log was at least as new as
-// this member's, current is the index of the configuration in force here. The address is then newer
-// than that configuration, but not newer than a later one. Otherwise current is 0.
+// Learn stores the address that a peer gave for itself. If the peer's log was at least as new as this member's,
+// current is the index of the local configuration, and the address takes precedence over that configuration but not
+// over later ones. Otherwise current is 0.
 func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	if addr == "" {
 		return
@@ -54,8 +54,8 @@ func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	b.learned = append(b.learned, learned{peer, addr, current})
 }
 
-// Learned returns the address that a peer gave; empty: none. It also reports whether that is newer
-// than the configuration with the given index.
+// Learned returns the address that a peer gave for itself, or "". It also reports whether that address is newer than
+// the configuration at index than.
 func (b *Book) Learned(peer raft.PeerID, than raft.Index) (addr string, newer bool) {
 	for _, l := range b.learned {
 		if l.peer == peer {
@@ -71,8 +71,8 @@ func (b *Book) Len() int { return len(b.learned) }
 // SetHints replaces the addresses at which members, this one included, have said that they are.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
-// Relocate records that a member has answered at an address. It was known at another one, perhaps,
-// and the configuration may list a third.
+// Relocate records that a member has answered at address at. That address replaces known, which was in use, and
+// listed, which the configuration has.
 func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool { return r.id == id })
 	if known != at {
@@ -80,7 +80,7 @@ func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	}
 }
 
-// Relocated returns where a member answers instead of at an address, or else that address.
+// Relocated returns the address that replaces addr for a member, or addr itself if there is none.
 func (b *Book) Relocated(id raft.PeerID, addr string) (at string, elsewhere bool) {
 	for _, r := range b.relocations {
 		if r.id == id && r.instead == addr {
@@ -104,8 +104,8 @@ func (b *Book) RelocatedIn(conf *raft.Configuration) (list []raft.Peer) {
 	return list
 }
 
-// Choices returns the addresses at which a member may answer: its hint, and the given ones. Each
-// stands once, in its last place.
+// Choices returns the addresses at which a member may answer: its hint, followed by others. Of duplicates, only the
+// last is kept.
 func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
 	add := func(addr string) {
 		if addr != "" {
@@ -121,7 +121,7 @@ func (b *Book) Choices(id raft.PeerID, others ...string) (list []string) {
 	return list
 }
 
-// Route is a way to a peer and back.
+// Route is a peer's address, and the return address for its reply.
 type Route struct{ There, Back string }
 
 // ID names a route in a message. It is never 0.
@@ -129,7 +129,7 @@ func (r Route) ID(salt uint64) uint64 {
 	return salt<<33 | 1<<32 | uint64(raft.Checksum([]byte(r.There+" "+r.Back)))
 }
 
-// Routes returns all ways there and back, if there is a choice.
+// Routes returns every combination of an address and a return address, or nil if there is only one.
 func Routes(there, back []string) (list []Route) {
 	if len(there) == 1 && len(back) == 1 {
 		return nil

@@ -20,13 +20,15 @@ import (
 //
 // Both only change what a leader writes, so members of every release apply the same times.
 type Group struct {
-	// peers are taken as read on arrival, so a slow message makes no clock seem ahead.
+	// peers holds each peer's clock reading, dated by its arrival, so that a slow message never makes a clock seem
+	// ahead.
 	peers map[raft.PeerID]reading
-	log   reading // the time that the state machine has seen; zero: none
+	// log is the latest time that the state machine has seen, or zero.
+	log reading
 }
 
-// slewShare: while the log is ahead, its time loses one part in so many. What expires is then late
-// by a ninth, never early, and an error of an hour is gone after ten.
+// While the log's time is ahead of the clocks, it runs slower by 1/slewShare. Expiry is then late by a ninth, but
+// never early, and an error of one hour is gone after ten hours.
 const slewShare = 10
 
 // reading is what a clock showed at a monotonic time of this member.
@@ -45,7 +47,7 @@ func (g *Group) Applied(now time.Duration, t time.Time) {
 	}
 }
 
-// earliest returns the time that a new entry has at least; zero: any.
+// earliest returns the lowest timestamp that a new entry may have, or zero if there is no limit.
 func (g *Group) earliest(now time.Duration) time.Time {
 	if g.log.shown.IsZero() {
 		return time.Time{}
@@ -59,7 +61,7 @@ func (g *Group) Knows(peer raft.PeerID) bool {
 	return known
 }
 
-// Read replaces the reading of a peer's clock, which is encoded as in a message; 0: it gave none.
+// Read replaces the reading of a peer's clock. wall is encoded as in a message, and is ignored if it is 0.
 func (g *Group) Read(now time.Duration, peer raft.PeerID, wall uint64) {
 	if shown, _ := raft.DecodeTime(wall); !shown.IsZero() {
 		if g.peers == nil {
@@ -79,12 +81,13 @@ type Agreement struct {
 	group       *Group
 	now         time.Duration
 	own, agreed time.Time
-	maxSkew     time.Duration // how far apart two clocks may seem and both be right
+	// maxSkew is how far apart two correct clocks may appear.
+	maxSkew time.Duration
 }
 
-// Agreement takes the median of this member's clock and the other voters', as far as they are
-// known. Of two in the middle it takes the later only if that continues the time of the log: a time
-// that is too early can be corrected. Readings may have been on their way for up to maxDelay.
+// Agreement computes the median of this member's clock and the known clocks of the other voters. Of two middle values
+// it takes the later one only if that continues the log's time, because only a time that is too early can be
+// corrected. Readings may have been delayed by up to maxDelay.
 func (g *Group) Agreement(
 	now time.Duration, own time.Time, conf *raft.Configuration, maxDelay time.Duration,
 ) Agreement {
@@ -103,7 +106,7 @@ func (g *Group) Agreement(
 	return a
 }
 
-// OwnSkew returns how far this member's clock is ahead of the agreed time; 0: it is close.
+// OwnSkew returns how far this member's clock is ahead of the agreed time, or 0 if it is within the tolerance.
 func (a *Agreement) OwnSkew() time.Duration { return a.skew(a.own) }
 
 // Skew is OwnSkew for a peer. It is also 0 if the peer's clock is not known.
@@ -121,7 +124,8 @@ func (a *Agreement) skew(shown time.Time) time.Duration {
 	return 0
 }
 
-// LogAhead returns how far the time of entries is ahead of the agreed time; 0: it is close.
+// LogAhead returns how far the entries' timestamps are ahead of the agreed time, or 0 if they are within the
+// tolerance.
 func (a *Agreement) LogAhead() time.Duration {
 	if d := a.group.earliest(a.now).Sub(a.agreed); d > a.maxSkew {
 		return d
@@ -129,8 +133,8 @@ func (a *Agreement) LogAhead() time.Duration {
 	return 0
 }
 
-// EntryTime returns the time of the entries that a leader appends now. It always has an encoded
-// form, so that all their frames have a [raft.FrameHead].
+// EntryTime returns the timestamp for the entries that a leader appends now. Its encoding is never 0, so that every
+// frame's header has the size [raft.FrameHead].
 func (a *Agreement) EntryTime() time.Time {
 	at := a.own
 	if a.OwnSkew() != 0 {

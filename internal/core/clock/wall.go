@@ -13,10 +13,13 @@ type Wall struct {
 	// close to steady since steadySince.
 	offset, steady int64
 	steadySince    time.Duration
-	driftedAt      time.Duration // when steady last followed a drift
+	// driftedAt is when followDrift last adjusted steady.
+	driftedAt time.Duration
 
-	shortestTimeout time.Duration // of all election timeouts since the start
-	drift           float64       // the share of a lease that clocks may be wrong by
+	// shortestTimeout is the shortest election timeout since the start.
+	shortestTimeout time.Duration
+	// drift is the fraction of a lease by which clocks may be wrong.
+	drift float64
 }
 
 // NewWall returns a clock that was never set.
@@ -43,9 +46,8 @@ func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 	return true
 }
 
-// driftSteps is over how many election timeouts the two clocks may drift apart by the whole
-// tolerance, again and again: by default 1,500 ppm, three times what NTP corrects. One lease sees
-// one step at most.
+// driftSteps limits the tolerated drift between the two clocks to one Tolerance per driftSteps election timeouts. By
+// default that is 1,500 ppm, three times what NTP corrects. One lease sees at most one adjustment.
 const driftSteps = 16
 
 // followDrift keeps a small difference between the rates of the two clocks from adding up to what
@@ -64,18 +66,17 @@ func (w *Wall) Tolerance() time.Duration {
 	return time.Duration(float64(w.shortestTimeout) * w.drift / 4)
 }
 
-// OffsetSinceJump returns how far the wall clock has been ahead since its last jump, in
-// nanoseconds; 0: it was never set.
+// OffsetSinceJump returns how far the wall clock has been ahead of the monotonic clock since its last jump, in
+// nanoseconds. It is 0 before the first Set.
 func (w *Wall) OffsetSinceJump() int64 { return w.steady }
 
-// LastJump returns the time of the last jump; 0: there was none.
+// LastJump returns the time of the last jump, or 0.
 func (w *Wall) LastJump() time.Duration { return w.steadySince }
 
 // Shows returns what the wall clock shows now.
 func (w *Wall) Shows(now time.Duration) time.Time { return time.Unix(0, w.offset+int64(now)) }
 
-// Agree reports whether the monotonic clock and the wall clock have advanced alike since their
-// difference was steady.
+// Agree reports whether two offsets between the wall clock and the monotonic clock differ by at most tolerance.
 func Agree(steady, offset int64, tolerance time.Duration) bool {
 	apart := time.Duration(offset - steady)
 	return -tolerance <= apart && apart <= tolerance

@@ -8,18 +8,17 @@ import (
 	"time"
 )
 
-// Forwarded batches, rounds of reads and a follower's requests for a read index are pipelined
-// alike. If none is in flight, the next one leaves at once. Otherwise it leaves when all are
-// answered, or after a pause that is a small part of the round trip. So on a fast link a request
-// takes all that came during the last one, and on a slow link nobody waits for another's round
-// trip.
+// Forwarded batches, heartbeat rounds for reads, and read index requests are all pipelined in the same way. If none
+// is in flight, the next is sent at once. Otherwise it is sent when all are answered, or after a pause that is a
+// small fraction of the round trip. So on a fast link a request batches everything that arrived during the previous
+// one, and on a slow link no caller waits for another's round trip.
 
 const (
 	// MinPause is longer than a round trip in a data center, where larger batches gain more than a
 	// second request in flight does.
 	MinPause = 2 * time.Millisecond
-	// pausesPerTrip is how many requests share a round trip: a caller waits for a sixteenth of one at
-	// most.
+	// pausesPerTrip is how many requests may be sent per round trip, so a caller waits for at most a sixteenth of a
+	// round trip.
 	pausesPerTrip = 16
 	// MaxInFlight bounds the batches, and the requests for a read index, that a follower has in
 	// flight. It is part of the protocol: a leader remembers as many replies.
@@ -29,8 +28,8 @@ const (
 	notDue = time.Duration(math.MaxInt64)
 )
 
-// AfterPause returns when the next request may follow those in flight, which were sent from oldest
-// to newest. That span stands for the round trip, so the pauses also grow while a peer is silent.
+// AfterPause returns when the next request may be sent, given the send times of the oldest and newest requests in
+// flight. Their difference approximates the round trip, so the pauses also grow while a peer is silent.
 func AfterPause(oldest, newest time.Duration) time.Duration {
 	return newest + max(MinPause, (newest-oldest)/pausesPerTrip)
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Receiver has the batches that were forwarded to a leader in its term. It hands out each at most
-// once, and in the order of their numbers.
+// Receiver tracks the batches forwarded to a leader during its term. It appends each batch at most once, in sequence
+// order.
 type Receiver struct {
-	members []*member // the first has waited longest for room
+	// members is ordered by how long each has waited for capacity, longest first.
+	members []*member
 	past    pastSenders
 }
 
-// pastSenders has the last batch of each Sender whose replies are no longer kept. Copies of its
-// batches may still arrive, for as long as the term lasts.
+// pastSenders holds the last batch number of each Sender whose replies were discarded. Duplicates of its batches may
+// arrive until the term ends.
 type pastSenders map[senderID]uint64
 
 type senderID struct {
@@ -25,7 +26,7 @@ type senderID struct {
 	sender uint64
 }
 
-// maxPastSenders bounds them, at a few megabytes. A leader that has reached it ends its term.
+// maxPastSenders limits pastSenders to a few megabytes. A leader that reaches the limit steps down.
 const maxPastSenders = 1 << 16
 
 // Why a batch is not received.
@@ -34,7 +35,7 @@ var (
 	ErrTooManySenders = errors.New("too many processes have forwarded commands in this term")
 )
 
-// add keeps the numbers of some starts of a member.
+// add records the last batch number of each of the given senders of a member.
 func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 	if *p == nil {
 		*p = pastSenders{}
@@ -49,9 +50,8 @@ func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 // returns nil if the batch has to wait.
 type Append func(from raft.PeerID, b *message.Propose) *message.ProposeReply
 
-// Receive takes a batch from a member of the configuration, or a question about one. It returns the
-// reply if the batch was answered before, or is lost. A new batch is appended in the order of its
-// number.
+// Receive handles a member's batch, or a query about a batch, which has no commands. It returns a reply if the batch
+// was answered before, or was lost. New batches are appended in sequence order.
 func (r *Receiver) Receive(
 	from raft.PeerID, b *message.Propose, conf *raft.Configuration, windowBytes int, log Append,
 ) (*message.ProposeReply, error) {
@@ -60,7 +60,7 @@ func (r *Receiver) Receive(
 	}
 	m := r.member(from, conf)
 	switch at, taken := m.start(b.Sender); {
-	case b.Seq <= r.past[senderID{from, b.Sender}]: // taken long ago; nobody waits for the reply
+	case b.Seq <= r.past[senderID{from, b.Sender}]: // the batch was appended long ago, and nobody waits for the reply
 	case at < 0 && len(r.past) >= maxPastSenders:
 		return nil, ErrTooManySenders
 	case at >= 0 && b.Seq <= taken:
@@ -73,7 +73,7 @@ func (r *Receiver) Receive(
 		m.hold(b, windowBytes)
 		r.take(m, log)
 	case !m.holds(b):
-		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq}, nil // it was lost
+		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq}, nil // report that the batch was lost
 	}
 	return nil, nil
 }
@@ -90,7 +90,7 @@ func (r *Receiver) take(m *member, log Append) (took bool) {
 		if reply == nil {
 			return took
 		}
-		m.waiting = slices.Delete(m.waiting, 0, at+1) // the sender has given up those before it
+		m.waiting = slices.Delete(m.waiting, 0, at+1) // the sender has abandoned the earlier batches
 		m.remember(b, reply, &r.past)
 		took = true
 	}
@@ -111,7 +111,7 @@ func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 	}
 }
 
-// Waiting reports whether a batch waits for nothing but room.
+// Waiting reports whether a batch is next in sequence, and waits only for capacity.
 func (r *Receiver) Waiting(conf *raft.Configuration) bool {
 	return slices.ContainsFunc(r.members, func(m *member) bool {
 		_, listed := conf.Peer(m.id)
@@ -124,8 +124,8 @@ func (r *Receiver) Idle() bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return len(m.waiting) > 0 })
 }
 
-// member returns what is known of a member's batches. The replies to removed members are dropped
-// only when there are as many as members: one may come back, and ask for them.
+// member returns the record of a member's batches, and creates it if necessary. Records of removed members are
+// dropped only once they are as many as the members, because a removed member may return and ask for its replies.
 func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 	if at := slices.IndexFunc(r.members, func(m *member) bool { return m.id == id }); at >= 0 {
 		return r.members[at]
@@ -159,7 +159,7 @@ func (r *Receiver) Sizes() Sizes {
 	return s
 }
 
-// Shrink frees the spare room of its lists.
+// Shrink frees unused slice capacity.
 func (r *Receiver) Shrink() {
 	for _, m := range r.members {
 		m.waiting = slices.Concat(m.waiting)
@@ -169,25 +169,26 @@ func (r *Receiver) Shrink() {
 // member is what a leader knows of the batches that one member has forwarded in this term.
 type member struct {
 	id raft.PeerID
-	// After a restart a member forwards under another Sender. Batches of its earlier self may still be
-	// in flight, and arrive in any order, so each start is remembered. The last one heard is last.
+	// starts holds the replies for each start of the member, the most recently active last. A restarted member
+	// forwards under a new Sender, while batches from before the restart may still arrive in any order.
 	starts []batchReplies
 	// waiting are batches of one Sender, by Seq, that wait for room or for the batch before them.
 	waiting []*message.Propose
 }
 
-// batchReplies answer the last batches of one Sender, by Seq: all that it may still ask for, and at
-// least one.
+// batchReplies holds the replies to one Sender's last batches, ordered by Seq. It has every reply that the sender may
+// still ask for, and is never empty.
 type batchReplies []keptReply
 
 // MaxStarts is for how many starts of a member the replies are kept.
 const MaxStarts = 64
 
-// maxUnanswered bounds the commands in the earlier replies to one Sender. It is twice what a member
-// accepts at a time, so only a sender that breaks the protocol loses any.
+// maxUnanswered bounds the commands in the earlier replies to one Sender. It is twice the number that a member
+// accepts at a time, so only a sender that breaks the protocol loses replies.
 const maxUnanswered = 1 << 16
 
-// start returns the place of a sender in starts, and the last batch taken from it; -1 and 0: none.
+// start returns a sender's position in starts, and the number of its last appended batch. It returns -1 and 0 for an
+// unknown sender.
 func (m *member) start(sender uint64) (at int, taken uint64) {
 	for i, list := range slices.Backward(m.starts) {
 		if last := list[len(list)-1]; last.Sender == sender {
@@ -203,8 +204,8 @@ func (m *member) isNext(b *message.Propose) bool {
 	return b.Unanswered == 0 || b.Seq == taken+1
 }
 
-// hold adds a batch to those that wait. Beyond a window the newest are dropped, and will be sent
-// again.
+// hold queues a batch. If the queue exceeds one window, the newest batches are dropped, and the follower resends
+// them.
 func (m *member) hold(b *message.Propose, windowBytes int) {
 	m.waiting = append(slices.DeleteFunc(m.waiting, func(w *message.Propose) bool {
 		return w.Sender != b.Sender || w.Seq == b.Seq || w.Seq < b.Oldest()
@@ -219,15 +220,15 @@ func (m *member) hold(b *message.Propose, windowBytes int) {
 	m.waiting = slices.Delete(m.waiting, n, len(m.waiting))
 }
 
-// holds reports whether the batch that a follower asks for will be answered without another copy.
-// It will not if it waits for one that the follower no longer has.
+// holds reports whether the queried batch is queued, and will be answered without being resent. It is false if the
+// batch waits for an earlier batch that the follower no longer has.
 func (m *member) holds(asked *message.Propose) bool {
 	return slices.ContainsFunc(m.waiting, func(w *message.Propose) bool {
 		return w.Sender == asked.Sender && w.Seq == asked.Seq && (asked.Unanswered > 0 || m.isNext(w))
 	})
 }
 
-// remember keeps the reply to a batch, and drops those that its sender had received by then.
+// remember stores the reply to b, and drops the replies that the sender had received when it sent b.
 func (m *member) remember(b *message.Propose, reply *message.ProposeReply, past *pastSenders) {
 	var list batchReplies
 	if at, _ := m.start(b.Sender); at >= 0 {

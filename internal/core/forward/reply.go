@@ -7,13 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// keptReply is a [message.ProposeReply] in a few bytes, because the last one to each member is kept
-// for the whole term. The commands that were not refused have consecutive places.
+// keptReply is a compact form of [message.ProposeReply], because the last reply to each member is kept for the whole
+// term. The accepted commands have consecutive indexes.
 type keptReply struct {
 	Sender, Seq uint64
 	commands    int
 	first       raft.LogID
-	refused     []message.Refusal // nil: none was
+	refused     []message.Refusal // nil if no command was refused
 }
 
 func keepReply(r *message.ProposeReply) keptReply {
@@ -27,7 +27,7 @@ func keepReply(r *message.ProposeReply) keptReply {
 	return k
 }
 
-// expand returns the reply as it was.
+// expand reconstructs the original reply.
 func (k *keptReply) expand() *message.ProposeReply {
 	r := &message.ProposeReply{
 		Sender: k.Sender, Seq: k.Seq,

@@ -10,19 +10,22 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Sender has the commands that a follower sends on to one leader. Several batches are in flight,
-// unless the leader is of a release that remembers only one.
+// Sender holds the commands that a follower forwards to one leader. Several batches may be in flight, unless the
+// leader's release remembers only one.
 //
-// While there is no answer, the follower asks the leader whether it has a batch, with a message
-// that has no commands and keeps its place behind the batch. Only if the leader does not have it is
-// the batch sent again: on a slow link each copy would take as long as the first.
+// If a reply is overdue, the follower asks whether the leader has the batch. That query has no commands, and travels
+// behind the batch on the same stream. The batch is resent only if the leader lacks it, because on a slow link each
+// copy would take as long as the first.
 type Sender struct {
-	queue                  []queued // not sent yet
-	sent                   []batch  // with consecutive numbers; the first one has no reply
+	// queue holds the commands that are not sent yet.
+	queue []queued
+	// sent holds the batches in flight, with consecutive numbers. The first has no reply yet.
+	sent                   []batch
 	queuedBytes, sentBytes int
-	roundTrip              time.Duration // of the last batch that was answered
-	repeatAt               time.Duration
-	// lossy: since the leader was last asked, a batch or a reply has turned out to be missing.
+	// roundTrip is how long the last answered batch took.
+	roundTrip time.Duration
+	repeatAt  time.Duration
+	// lossy is set if a batch or a reply has turned out to be missing since the last query.
 	lossy bool
 }
 
@@ -35,29 +38,36 @@ type queued struct {
 type batch struct {
 	seq      uint64
 	commands []message.Command
-	ids      []uint64 // of the commands
+	ids      []uint64
 	bytes    int
 	sentAt   time.Duration
-	asked    bool                  // the leader was asked whether it has it
-	reply    *message.ProposeReply // that came before the reply to an earlier batch
+	// asked is set if the last message about this batch was a query.
+	asked bool
+	// reply is kept here until all earlier batches are answered.
+	reply *message.ProposeReply
 }
 
-// Link is the way to the leader at one moment.
+// Link describes the connection to the leader at one moment.
 type Link struct {
-	Now       time.Duration
-	OverdueAt time.Duration // when a message that is sent now should have been answered
-	Process   uint64        // drawn anew at each start of the follower
-	Limits    *replicator.Limits
-	Pipelines bool // the leader keeps several batches in order
-	Gone      bool // the leader is probably dead, so nothing new is sent
+	Now time.Duration
+	// OverdueAt is when the reply to a message that is sent now becomes overdue.
+	OverdueAt time.Duration
+	// Process is a random number that identifies this start of the follower.
+	Process uint64
+	Limits  *replicator.Limits
+	// Pipelines is set if the leader can keep several batches in order.
+	Pipelines bool
+	// Gone is set if the leader is probably dead, so that nothing new is sent.
+	Gone bool
 }
 
 // Outcome is where a command is in the log or, with Err, why it is not.
 type Outcome struct {
-	ID      uint64
-	At      raft.LogID
-	Err     error
-	Unknown bool // it may be in the log all the same
+	ID  uint64
+	At  raft.LogID
+	Err error
+	// Unknown is set if the command may be in the log despite Err.
+	Unknown bool
 }
 
 // Add queues a command, and keeps its data.
@@ -86,17 +96,17 @@ func (s *Sender) nextAt(l *Link) time.Duration {
 		s.sentBytes >= l.Limits.WindowBytes, !l.Pipelines:
 		return notDue
 	case s.queuedBytes >= l.Limits.BatchBytes:
-		return l.Now // it is full, so a pause would not make it larger
+		return l.Now // the batch is full, so a pause would not make it larger
 	}
 	oldest := s.sent[0].sentAt
 	at := max(l.Now, AfterPause(oldest, s.sent[len(s.sent)-1].sentAt))
 	if at-oldest > 2*s.roundTrip {
-		return notDue // the leader may be dead, and only what it was not sent is safe to retry
+		return notDue // the leader may be dead, and only unsent commands are safe to retry
 	}
 	return at
 }
 
-// Next returns the batch that is due, under the given number; nil: none is.
+// Next returns the batch that is due, numbered seq, or nil if none is due.
 func (s *Sender) Next(l *Link, seq uint64) *message.Propose {
 	if l.Now < s.nextAt(l) {
 		return nil
@@ -129,8 +139,8 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	return b
 }
 
-// message carries batch i of those in flight or, without commands, asks for it. It is nil if it
-// could not say that other batches come first.
+// message builds the message for s.sent[i], which is a query if commands is nil. It returns nil if the leader's
+// release could not be told that other batches come first.
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
 	if i > 0 && !l.Pipelines {
 		return nil
@@ -140,8 +150,8 @@ func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Pr
 	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands}
 }
 
-// Repeat returns the questions for a leader that has not answered for long. The link may only be
-// slow, so it asks for all batches only after a loss. The oldest and the newest one reveal that.
+// Repeat returns the queries to send when the leader's replies are overdue. The link may only be slow, so it asks
+// about every batch only after a loss. Queries about the oldest and the newest batch reveal a loss.
 func (s *Sender) Repeat(l *Link) (questions []*message.Propose) {
 	if len(s.sent) == 0 || l.Now < s.repeatAt {
 		return nil
@@ -159,8 +169,8 @@ func (s *Sender) Repeat(l *Link) (questions []*message.Propose) {
 
 var errContradiction = errors.New("its reply to forwarded commands contradicts itself")
 
-// Receive takes the leader's reply, and reports the outcomes that are known now, in the order in
-// which the commands were added. If the leader does not have the batch, it returns that again.
+// Receive handles the leader's reply, and reports the outcomes that are now known, in the order in which the commands
+// were added. If the leader lacks the batch, Receive returns it for resending.
 func (s *Sender) Receive(
 	l *Link, r *message.ProposeReply, report func(Outcome),
 ) (again *message.Propose, err error) {
@@ -217,5 +227,5 @@ func (s *Sender) Fail(report func(Outcome)) {
 	}
 }
 
-// Shrink frees the spare room of its lists.
+// Shrink frees unused slice capacity.
 func (s *Sender) Shrink() { s.queue, s.sent = slices.Concat(s.queue), slices.Concat(s.sent) }

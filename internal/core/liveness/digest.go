@@ -8,33 +8,34 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file finds out whether two Hosts agree on the support between them. Each side hashes every
-// support, by its group and term, and sends the XOR of the hashes: the digest. If the digests
-// differ, they also send one for each of 256 buckets of groups, to narrow down which group it is.
+// This file checks whether two Hosts agree on which groups have liveness support between them. Each side hashes the
+// group and term of every support, and sends the XOR of the hashes as a digest. If the digests differ, the Hosts also
+// send one digest for each of 256 buckets of groups, to narrow down the group.
 
-// Support begins and ends on one side first, so digests often differ for a moment. If a bucket
-// keeps differing by the hash of one group's support, that group rechecks it. If the bucket differs
-// for long in any way, all its groups do. A recheck costs a healthy group one round of heartbeats.
+// Liveness support begins and ends on one side first, so digests often differ for a moment. If a bucket keeps
+// differing by the hash of one group's support, that group rechecks it. If the bucket differs for long in any way,
+// all its groups do. A recheck costs a healthy group one round of heartbeats.
 const (
-	singleAfter = 2 // heartbeat intervals
+	singleAfter = 2 // in heartbeat intervals
 	// bucketAfter is in election timeouts. By then the recheck of a single group has ended its
 	// support.
 	bucketAfter = 3
 )
 
-// digest sums up the support between this Host and one peer, over all groups.
+// digest summarizes the liveness support between this Host and one peer, over all groups.
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
-	differs *[message.DigestBuckets]difference // nil: the peer's is the same
+	differs *[message.DigestBuckets]difference // nil while the peer's digest is equal
 }
 
-// difference is how a bucket differs from the peer's; zero: it does not.
+// difference records how a bucket's digest differs from the peer's. It is zero if they are equal.
 type difference struct {
 	by uint32
-	// since when it has differed without a recheck of all its groups
-	since   time.Duration
-	bySince time.Duration // since when it has differed by this much without any recheck
+	// since is when the bucket began to differ, or when all its groups were last rechecked.
+	since time.Duration
+	// bySince is when by last changed, or when a recheck was last due.
+	bySince time.Duration
 }
 
 // toggle adds a group's support to the digest, or removes it.
@@ -43,7 +44,8 @@ func (d *digest) toggle(l *Links, term raft.Term) {
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare has the groups recheck whose support a peer does not seem to know of.
+// compare checks a peer's digest, and requests a recheck from the groups whose liveness support the peer seems to
+// lack.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -51,13 +53,13 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 		return
 	}
 	if b.Buckets == nil {
-		return // they come once the peer has seen the difference, too
+		return // the peer sends its buckets once it has seen the difference too
 	}
 	if d.differs == nil {
 		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
-	if !t.Self().Stalled { // else patience would not help
+	if !t.Self().Stalled { // waiting longer would not help a stalled process
 		queues += 2 * t.lag
 	}
 	for i := range d.differs {
@@ -81,7 +83,7 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck makes those of the groups that have support with a peer confirm it.
+// requestRecheck asks each of the given groups that has liveness support with p to confirm it.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Links is one member's view of the [Table]. Any goroutine may call Self and To; the rest is for
-// the one that owns the member. It takes no lock unless the member's watches change.
+// Links is one member's view of the [Table]. Any goroutine may call Self and To, but only the member's goroutine may
+// call the other methods. Links takes no lock unless the member's watches change.
 type Links struct {
 	table   *Table
 	group   raft.GroupID
@@ -24,8 +24,8 @@ type Links struct {
 // Watch says that a member wants a turn when the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
-	// Term is that of the support between the two; 0: there is none. Support implies that the peer is
-	// a Host at Addr.
+	// Term is the term of the liveness support between the two members, or 0 if there is none. Support implies that
+	// the peer is a Host at Addr.
 	Term raft.Term
 	Addr string
 }
@@ -39,7 +39,7 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close ends the member's support, which its peers then notice. It may be repeated.
+// Close ends the member's liveness support, which its peers then notice. It is idempotent.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -49,8 +49,8 @@ func (l *Links) Close() {
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
 
-// Announce tells all peers that a member has started which knows nobody. Leaders that sleep without
-// their member in this process then look for it.
+// Announce tells all peers that a member has started without knowing its group's members. Sleeping leaders that
+// consider their follower in this process down then probe it.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
 // Greet sends Host heartbeats to a peer that has sent none, so that the link comes up if it runs.
@@ -67,7 +67,7 @@ func (l *Links) Greet(peer raft.Peer) {
 // Self returns the state of the member's own process.
 func (l *Links) Self() *Self { return l.table.Self() }
 
-// To returns the link to a peer, which is never nil, and never changes.
+// To returns an immutable snapshot of the link to a peer. It never returns nil.
 func (l *Links) To(id raft.PeerID) *Link {
 	if p := l.table.peer(id); p != nil {
 		return p.published.Load()
@@ -75,8 +75,8 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether, since the last call, a peer has seemed not to know of its support
-// with this member.
+// TakeRecheck reports whether, since the last call, a peer has seemed to have no record of its liveness support with
+// this member.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
 // SetWatches replaces the member's watches, one for each peer, and reports whether they have
@@ -111,7 +111,7 @@ func (l *Links) SetWatches(watches []Watch) bool {
 	return true
 }
 
-// watch returns the member's watch of a peer; nil: it has none.
+// watch returns the member's watch of a peer, or nil.
 func (l *Links) watch(id raft.PeerID) *Watch {
 	for i := range l.watches {
 		if l.watches[i].Peer == id {

@@ -12,38 +12,42 @@ import (
 // This file keeps what is known of one peer process, and decides whether the link to it is up.
 
 const (
-	// silentHeartbeats and latenessMargin are those of a single follower's failure detector.
+	// silentHeartbeats and latenessMargin have the same meaning as in the failure detector of package core.
 	silentHeartbeats = 3
 	latenessMargin   = 4
-	// latenessDecay: each heartbeat takes one part in so many from the worst lateness. By default that
-	// halves it in about a minute.
+	// Each heartbeat reduces the recorded lateness by 1/latenessDecay. By default that halves it in about a minute.
 	latenessDecay = 1024
-	// The groups are told after pingStep election timeouts without a ping, and after twice that: once
-	// before the verdict on their health loses patience, and once after.
+	// The groups are woken after pingStep election timeouts without a ping, and again after twice that time: once
+	// before the health check would report the stream, and once after.
 	pingStep = 4
-	// clockStep is by how much a peer's wall clock must move until the groups are told.
+	// clockStep is how far a peer's wall clock must shift before the groups are woken.
 	clockStep = time.Second
 )
 
 // Link is what members know of a peer process. Times are 0 for what has not happened.
 type Link struct {
-	Run      uint32        // identifies its start; 0: it was never heard, so it may be no Host
-	Up       bool          // the two hear each other, and it is not stalled
-	Since    time.Duration // when Run or Up last changed
-	JoinedAt time.Duration // when it last announced members, see [Links.Announce]
+	// Run is a random ID of the peer's current start. It is 0 if no Host heartbeat has arrived, so the peer may not
+	// be a Host.
+	Run uint32
+	// Up is set if both processes receive each other's heartbeats, and the peer is not stalled.
+	Up bool
+	// Since is when Run or Up last changed.
+	Since time.Duration
+	// JoinedAt is when the peer last announced new members; see [Links.Announce].
+	JoinedAt time.Duration
 
-	// As of its last heartbeat:
+	// These fields come from the peer's last heartbeat.
 	HeardAt  time.Duration
 	Wall     uint64
 	Lag      time.Duration
-	Stalled  bool // and it is still heard
+	Stalled  bool // cleared when the peer goes silent
 	DiskFull bool
 
-	// When the streams for entries and commands last carried a ping, after Since:
-	// to the peer, and from it.
+	// PingedAt is when the peer last confirmed a ping from this process, and PingAt is when its last ping arrived.
+	// Both are reset at Since.
 	PingedAt, PingAt time.Duration
 
-	// The last events of its streams, whether or not it is a Host.
+	// These are the times of the last events on the peer's streams, whether or not it is a Host.
 	BrokenAt, ResetAt, DeliveringAt time.Duration
 }
 
@@ -52,39 +56,48 @@ var unknown Link
 // Down reports whether the peer is a Host that is silent, stalled, or does not hear this one.
 func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
 
-// Live reports whether the peer is up, and has not restarted since a member answered from the given
-// run.
+// Live reports whether the peer is up, and still has the given run ID, so that it has not restarted.
 func (k *Link) Live(run uint32) bool { return k.Up && k.Run == run }
 
 // peer is another process.
 type peer struct {
-	id        raft.PeerID
-	addr      string
-	selfNamed bool // addr is from its own heartbeat, and may not be valid here
-	isHost    bool // it has shown that it understands Host heartbeats
+	id   raft.PeerID
+	addr string
+	// selfNamed is set if addr comes from the peer's own heartbeat, and may not be reachable from here.
+	selfNamed bool
+	// isHost is set once the peer is known to understand Host heartbeats.
+	isHost    bool
 	link      Link
 	published atomic.Pointer[Link]
 
-	told      news      // what the groups were last woken for
-	toldClock time.Time // what its wall clock showed at time 0, when the groups were last woken
+	// told is the link state for which the groups were last woken.
+	told news
+	// toldClock is the peer's wall clock at monotonic time 0, as of when the groups were last woken.
+	toldClock time.Time
 
 	last      message.HostHeartbeat
 	formerRun uint32
 	heard     bool
-	silentAt  time.Duration // when it counts as silent, unless a heartbeat arrives before
-	extended  bool          // the present silence was given more time
-	lateness  time.Duration // the worst of its recent heartbeats
-	urgent    bool          // it is sent a heartbeat at once
+	// silentAt is when the peer counts as silent, unless a heartbeat arrives first.
+	silentAt time.Duration
+	// extended is set if silentAt was already extended during the current silence.
+	extended bool
+	// lateness is the worst delay of the peer's recent heartbeats.
+	lateness time.Duration
+	// urgent is set if the peer needs a heartbeat at once.
+	urgent bool
 
-	pings  uint64        // that have arrived
-	pingAt time.Duration // when it is sent the next one
+	// pings counts the pings received from the peer.
+	pings uint64
+	// pingAt is when the next ping to the peer is due.
+	pingAt time.Duration
 
 	watches     int
 	unwatchedAt time.Duration
 	digest      digest
 }
 
-// news is the part of a link whose change the groups must learn.
+// news is the part of a link's state whose changes wake the groups.
 type news struct {
 	run                   uint32
 	up, stalled, diskFull bool
@@ -94,7 +107,7 @@ type news struct {
 
 type pingNews struct {
 	worked bool
-	steps  time.Duration // of silence, see pingStep
+	steps  time.Duration // the time without a ping, in units of pingStep
 }
 
 func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
@@ -128,9 +141,9 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	interval := min(b.Interval, election)
 	switch {
 	case b.Run == k.Run && b.Seq <= p.last.Seq, b.Run == p.formerRun && p.heard:
-		return // it was overtaken
+		return // a newer heartbeat has already arrived
 	case b.Addr == "" && p.addr == "":
-		return // a link that can't be answered would stay down; the peer soon sends its address
+		return // the link can't come up without an address to reply to, which the peer will send soon
 	case b.Run != k.Run:
 		p.formerRun, p.heard, p.last = k.Run, false, message.HostHeartbeat{}
 	default:
@@ -143,7 +156,7 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 		k.JoinedAt = t.now
 		t.wakeIf(func(l *Links) bool { return slices.Contains(l.watches, Watch{Peer: p.id}) })
 	}
-	if b.Addr != "" && (p.addr == "" || p.watches == 0) { // else the groups know better
+	if b.Addr != "" && (p.addr == "" || p.watches == 0) { // otherwise prefer the address from the groups' configurations
 		p.addr, p.selfNamed = b.Addr, true
 	}
 	p.urgent = p.urgent || !p.heard
@@ -156,7 +169,7 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	t.compare(p, b)
 }
 
-// learnLateness gives a peer whose heartbeats come late more time. An outage teaches nothing.
+// learnLateness extends the timeout of a peer whose heartbeats arrive late. It ignores outages.
 func (t *Table) learnLateness(p *peer, late time.Duration) {
 	p.lateness -= p.lateness / latenessDecay
 	if late < 2*t.o.ElectionTimeout {
@@ -202,7 +215,8 @@ func (t *Table) streamEvent(now time.Duration, id raft.PeerID, note func(*peer))
 	}
 }
 
-// publish shows a link to the members, and wakes those for which it has news.
+// publish makes a link's state visible to the members, and wakes the members that watch it if it has changed
+// significantly.
 func (t *Table) publish(p *peer) {
 	k := &p.link
 	k.Stalled = p.heard && p.last.Stalled

@@ -19,13 +19,13 @@ import (
 const Group raft.GroupID = "jraft.beat"
 
 const (
-	// stalledAfter is for how many election timeouts work may wait before a process is stalled: as
-	// long as it takes until a single leader is blocked.
+	// stalledAfter is how many election timeouts work may wait before a process counts as stalled. It equals the time
+	// after which a single leader counts as blocked.
 	stalledAfter = 5
-	// forgetAfter is after how many election timeouts a silent peer that no group needs is dropped.
+	// forgetAfter is the number of election timeouts after which a silent peer that no group needs is dropped.
 	forgetAfter = 60
-	// maxPeers is the size of the table from which on a heartbeat adds no peer. The groups' own peers
-	// are always added: their configurations bound them.
+	// maxPeers is the table size at which heartbeats from unknown peers are ignored. The groups' own peers are always
+	// added, because their configurations limit their number.
 	maxPeers = 1024
 )
 
@@ -34,22 +34,25 @@ type Options struct {
 	Cluster string
 	ID      raft.PeerID
 	Addr    string
-	Run     uint32 // drawn anew at each start; not 0
+	// Run is a nonzero random ID, drawn at each start.
+	Run uint32
 
 	ElectionTimeout, HeartbeatInterval time.Duration
-	SuspicionTimeout                   time.Duration // 0: the election timeout
+	SuspicionTimeout                   time.Duration // defaults to ElectionTimeout
 }
 
 // Levels is the state of this process that its heartbeats report.
 type Levels struct {
-	Lag      time.Duration // the age of the oldest work that a shard or the disk has not finished
+	// Lag is the age of the oldest work that a shard or the disk has not finished.
+	Lag      time.Duration
 	DiskFull bool
 }
 
 // Output is what must be done. The next Tick reuses the slices.
 type Output struct {
 	Messages []Outgoing
-	Wake     []raft.GroupID // to be given a turn
+	// Wake lists the groups that need a turn.
+	Wake []raft.GroupID
 }
 
 // Outgoing is a message, and where it goes.
@@ -63,19 +66,20 @@ type Outgoing struct {
 type Table struct {
 	o Options
 
-	// Members read these without the lock. What they point to never changes.
+	// Members read self and byID without the lock. The values that they point to are immutable.
 	self atomic.Pointer[Self]
 	byID atomic.Pointer[map[raft.PeerID]*peer]
 
 	mu     sync.Mutex
 	now    time.Duration
 	peers  []*peer                         // sorted by id
-	groups [message.DigestBuckets][]*Links // by bucket
+	groups [message.DigestBuckets][]*Links // indexed by digest bucket
 	waker  waker
 	seq    uint64
-	lag    time.Duration // the recent peak
+	// lag is the recent peak of Levels.Lag.
+	lag time.Duration
 
-	// The oldest unfinished work has dated from oldest since advancedAt.
+	// oldest is when the oldest unfinished work was queued, and advancedAt is when oldest last moved forward.
 	oldest, advancedAt time.Duration
 
 	joined atomic.Bool // see [Links.Announce]
@@ -184,7 +188,7 @@ func (t *Table) publishSelf(l Levels) {
 	if oldest := t.now - l.Lag; oldest > t.oldest+t.o.HeartbeatInterval {
 		t.oldest, t.advancedAt = oldest, t.now
 	}
-	// Work that waits for long, but gets done, is overload. Moving all leaders would add to it.
+	// Work that waits long but gets done means overload, not a stall. Moving all leaders would add to the load.
 	stalled := min(l.Lag, t.now-t.advancedAt) >= stalledAfter*t.o.ElectionTimeout
 	self := &Self{Run: t.o.Run, Lag: t.lag, Stalled: stalled, DiskFull: l.DiskFull}
 	t.lag = min(t.lag, stalledAfter*t.o.ElectionTimeout) * 3 / 4
@@ -231,7 +235,7 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	}
 	send(b)
 	if p.link.Up && t.now >= p.pingAt {
-		if t.now-p.link.Since >= t.o.ElectionTimeout { // the first ones may come too early to count
+		if t.now-p.link.Since >= t.o.ElectionTimeout { // ping with every heartbeat at first, because early pings may not count
 			p.pingAt = t.now + t.o.ElectionTimeout
 		}
 		send(&message.Propose{})

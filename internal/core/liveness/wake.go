@@ -4,12 +4,13 @@ import (
 	"time"
 )
 
-// News about a peer concerns thousands of groups, and a turn may start an election. So they are
-// woken in batches, as fast as the processes get the work done, and callers don't wait behind it.
+// A change in a peer's state concerns thousands of groups, and each group's turn may start an election. So groups are
+// woken in batches, as fast as the processes keep up, and callers don't have to wait behind them.
 const (
-	wakeSteps = 10 // batches in a heartbeat interval
-	// wakeBatch is the first batch, by default 6,400 groups a second. Each further one may be larger
-	// by as much, up to wakeBatchMost: the lag shows only some steps later what a batch has cost.
+	wakeSteps = 10 // batches per heartbeat interval
+	// wakeBatch is the size of the first batch, which by default wakes 6,400 groups per second. Each later batch may
+	// grow by wakeBatch, up to wakeBatchMost. Growth is gradual because a batch's cost shows in the lag only several
+	// steps later.
 	wakeBatch     = 64
 	wakeBatchMost = 10 * wakeBatch
 	// wakeBatchLagging is the batch at a lag of one heartbeat interval. It falls as the lag rises.
@@ -20,7 +21,8 @@ const (
 type waker struct {
 	queue []*Links // oldest first; each at most once
 	at    time.Duration
-	batch int // the last one; 0: the queue was empty after it
+	// batch is the size of the last batch, or 0 if that batch emptied the queue.
+	batch int
 }
 
 // wake queues a group for a turn.

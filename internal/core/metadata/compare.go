@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// States are compared with two configuration entries. The first names its own index as pending:
-// each member pins its state when it applies that entry, and reports the digest when it has it. The
-// second has the result. Commands go on in between, and any leader can finish what another began.
+// A comparison of the members' states uses two configuration entries. The first names its own index as pending. Each
+// member captures its state when it applies that entry, and reports the digest once it is computed. The second entry
+// has the result. Commands continue in between, and any leader can finish a comparison that another began.
 
 // slowDigest is how many times longer than a majority the other members may take for their digests.
 const slowDigest = 10
 
-// LastComparison returns the time from which a leader's schedule counts. That includes its own part
-// in the last comparison, so that changes of the leader don't postpone the next one.
+// LastComparison returns the time from which a leader schedules the next comparison. It includes the leader's own
+// last digest as a follower, so that leader changes don't postpone the next comparison.
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
 // verify begins or finishes a comparison, and reports whether it did.
@@ -69,8 +69,8 @@ func (r *Review) collectDigests(
 	return digests, len(awaited) == 0 || r.until != 0 && h.Now >= r.until
 }
 
-// compare returns the result of the pending comparison. Digests of different versions may be equal,
-// but if they are not, that proves nothing. What is not decided now stays as it was.
+// compare returns the result of the pending comparison. Equal digests count across versions, but different digests
+// from different versions prove nothing. A member for which nothing is proven keeps its diverged or disputed mark.
 func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) raft.Verification {
 	right := majorityDigest(conf, digests)
 	before := &conf.Verification
@@ -94,10 +94,10 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 	return v
 }
 
-// majorityDigest returns the digest that a majority of the voters has; zero: there is none.
+// majorityDigest returns the digest that a majority of the voters has, or zero if there is none.
 //
-// A member that is known to have diverged confirms no digest: another one may agree with it because
-// it has a copy of its state. It counts only if all voters agree, so that no voter is outvoted.
+// A member that is known to have diverged confirms no digest, because another member may have copied its state. Its
+// digest counts only if all voters agree, so that no voter is outvoted.
 func majorityDigest(
 	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
 ) message.Digest {

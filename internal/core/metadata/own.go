@@ -17,19 +17,24 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Own is what a member has to say about itself.
+// Own is the metadata that a member reports about itself.
 type Own struct {
 	self raft.Description
 
-	withheld  uint32        // by how much it keeps its group below the version that it runs
-	tellUntil time.Duration // withheld has fallen: until then it wakes a sleeping leader to say so
+	// withheld is how far the member keeps the group's version below its own.
+	withheld uint32
+	// tellUntil is how long the member keeps waking a sleeping leader to report that withheld has decreased.
+	tellUntil time.Duration
 
-	digest           message.Digest // the newest one
-	digestedAt       time.Duration  // when the digest was ready, or the schedule began
-	wantedAfter      raft.Index     // see [Own.VerifyAfter]
-	waits            bool           // see [Own.Defer]
-	recheckRequested bool           // see [Own.RequestRecheck]
-	flagged          bool           // it was named as diverged or disputed at the last heartbeat
+	// digest is the newest digest of the member's state.
+	digest message.Digest
+	// digestedAt is when digest was computed, or else when the comparison schedule began.
+	digestedAt       time.Duration
+	wantedAfter      raft.Index // see [Own.VerifyAfter]
+	waits            bool       // see [Own.Defer]
+	recheckRequested bool       // see [Own.RequestRecheck]
+	// flagged is set if the member was marked as diverged or disputed at the last heartbeat.
+	flagged bool
 }
 
 // NewOwn returns the metadata of a member whose schedule of comparisons begins at the given time.
@@ -66,8 +71,8 @@ func sameDescription(a, b raft.Description) bool {
 	return a.ID == b.ID && a.Version == b.Version && maps.Equal(a.Labels, b.Labels)
 }
 
-// Withhold keeps the group's version that far below the member's. If that allows more than before,
-// the member keeps saying so until the given time.
+// Withhold keeps the group's version at least the given number below the member's. If that allows a higher version
+// than before, the member keeps reporting so until tellUntil.
 func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	if versions < o.withheld {
 		o.tellUntil = tellUntil
@@ -84,18 +89,18 @@ func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digest
 // VerifyAfter asks for a comparison of the states at a later index than i.
 func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) }
 
-// Defer keeps the member from asking for a comparison, or lets it again.
+// Defer sets whether the member postpones its requests for a comparison.
 func (o *Own) Defer(waits bool) { o.waits = waits }
 
 // Deferred reports whether the member may not ask for a comparison now.
 func (o *Own) Deferred() bool { return o.waits }
 
-// WantsComparison reports whether the member would ask for one, if it were not deferred.
+// WantsComparison reports whether the member would ask for a comparison, if it were not deferred.
 func (o *Own) WantsComparison(conf *raft.Configuration) bool {
 	return unmet(o.wantedAfter, &conf.Verification)
 }
 
-// asksAfter returns the index after which the member asks for a comparison now; 0: for none.
+// asksAfter returns the index after which the member requests a comparison now, or 0 if it requests none.
 func (o *Own) asksAfter() raft.Index {
 	if o.waits {
 		return 0
@@ -108,10 +113,9 @@ func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. The
-// member may have been rebuilt since it was named as diverged, or have lost that mark by being
-// removed and added. It asks when it has caught up: once after its start, and once whenever the
-// mark goes.
+// RequestRecheck asks for a comparison if the last one has not confirmed the member's state. The member may have been
+// rebuilt since it was named as diverged, or have lost that mark by being removed and added. The member asks once it
+// has caught up after its start, and again whenever the mark is cleared.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

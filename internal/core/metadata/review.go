@@ -8,27 +8,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Review is a leader's part: it turns reports into metadata.
+// Review is the leader's state for turning the members' reports into configuration metadata.
 type Review struct {
-	// The pending comparison.
+	// index identifies the pending comparison, and since is when this leader first saw it.
 	index raft.Index
 	since time.Duration
-	until time.Duration // when it stops waiting for the rest; 0: no majority has answered yet
+	// until is when the leader stops waiting for the remaining digests. It is 0 until a majority has answered.
+	until time.Duration
 }
 
 // Evidence is what a leader knows when it reviews the metadata.
 type Evidence struct {
 	Now time.Duration
-	// Reports are the recent ones of the leader and of every peer that it sends the log; nil for a
+	// Reports holds the recent report of the leader, and of every peer that receives the log. The value is nil for a
 	// peer that has sent none.
 	Reports map[raft.PeerID]*message.Report
-	// Expected are the members that are there and understand comparisons, as far as it knows.
+	// Expected lists the members that are believed to be up and to support comparisons.
 	Expected []raft.PeerID
 
-	Commit, Last  raft.Index
-	ComparisonDue bool          // by the leader's schedule
-	Patience      time.Duration // the least that a comparison waits for a minority
-	MaxBytes      int           // see [MaxBytes]
+	Commit, Last raft.Index
+	// ComparisonDue is set if the leader's schedule calls for a comparison.
+	ComparisonDue bool
+	// Patience is the minimum time that a comparison waits for a minority.
+	Patience time.Duration
+	MaxBytes int // see [MaxBytes]
 }
 
 // Revise brings the metadata of a configuration up to date, and reports whether it has changed.
@@ -37,10 +40,10 @@ func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 	return described || raised || verified
 }
 
-// describe brings the descriptions up to date, and reports whether one has changed. They may fill a
-// configuration by half, so that members can still be added; beyond that, new labels are left out.
+// describe updates the members' descriptions, and reports whether any has changed. Descriptions may fill half of a
+// configuration, so that members can still be added. Beyond that, new labels are left out.
 func describe(next *raft.Configuration, h *Evidence) (changed bool) {
-	schemas := next.Schemas // they have their own share
+	schemas := next.Schemas // schemas have their own size budget
 	next.Schemas = nil
 	defer func() { next.Schemas = schemas }()
 	for _, p := range next.Members() {
@@ -74,8 +77,8 @@ func setDescription(conf *raft.Configuration, d raft.Description) {
 // message.
 const maxConfigurationBytes = 60 << 10
 
-// MaxBytes returns how large metadata may make a configuration, given the largest entry that a
-// message can carry; 0: any.
+// MaxBytes returns the size limit of a configuration with metadata. maxEntryBytes is the largest entry that a message
+// can carry, or 0 if there is no limit.
 func MaxBytes(maxEntryBytes int) int {
 	if maxEntryBytes > 0 {
 		return min(maxConfigurationBytes, maxEntryBytes/2)
@@ -83,7 +86,7 @@ func MaxBytes(maxEntryBytes int) int {
 	return maxConfigurationBytes
 }
 
-// Trim drops the metadata of former members, and that for which there is no room.
+// Trim drops the metadata of former members, and any metadata that makes the configuration exceed maxBytes.
 func Trim(next *raft.Configuration, maxBytes int) {
 	message.CopyMetadata(next, next)
 	v := &next.Verification

@@ -8,11 +8,11 @@ import (
 
 // This file records in a configuration which commands each member's program can decode: its schema.
 //
-// A configuration has each schema once, the earliest program first. That is the order in which they
-// were recorded, except that members who report for the first time bring no newer program: among
-// the founders of a group, the majority comes before a canary that happens to lead.
+// A configuration stores each schema once, the oldest program's first. That is the order in which they were recorded,
+// except that a member's first report does not imply a newer program. So among a new group's voters, the majority's
+// schema precedes that of a canary that happens to lead.
 
-// SchemaOf returns the schema that a configuration has for a member; empty: none.
+// SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	for _, s := range conf.Schemas {
 		if slices.Contains(s.Members, id) {
@@ -22,8 +22,8 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	return ""
 }
 
-// SchemaFits reports whether a schema is small enough to be made known, see [MaxBytes]. Three of
-// that size fit beside the descriptions.
+// SchemaFits reports whether a schema is small enough to be recorded; see [MaxBytes]. Three schemas of the maximum
+// size fit beside the descriptions.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
 
 // SetSchema replaces the schema of a member, and reports whether that has changed the

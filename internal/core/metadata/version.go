@@ -12,13 +12,13 @@ import (
 // that knows a version to be committed may propose commands that need it, without asking anybody:
 // they follow that configuration in the log, and a program that is too old stops there.
 
-// raiseVersion raises the version to the lowest that the members allow, and reports whether it did.
-// Each has to have said so lately. Its description is not enough: a member that is down may be on
-// its way back to the earlier program.
+// raiseVersion raises the group's version to the lowest that any member allows, and reports whether it did. Every
+// member must have reported recently. Its recorded description is not enough, because a member that is down may be in
+// the middle of a downgrade.
 func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 	lowest := uint32(math.MaxUint32)
 	for id, r := range h.Reports { // order: it takes the minimum
-		if next.IsWitness(id) { // it has no state machine
+		if next.IsWitness(id) { // a witness has no state machine
 			continue
 		}
 		if r == nil {

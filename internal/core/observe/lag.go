@@ -9,9 +9,12 @@ import (
 // Lag says how well one index keeps up with another, such as a member's applied index with the
 // commit index. It is measured in time, because a number of entries means nothing without the load.
 type Lag struct {
-	CaughtUp bool          // it has reached the other index, as that was at some time
-	Behind   time.Duration // how long it needs to reach a value of the other, at least
-	Stalled  time.Duration // for how long it has been behind without moving
+	// CaughtUp is set once the index has reached some earlier value of its goal.
+	CaughtUp bool
+	// Behind is a lower bound on how long the index takes to reach a value of its goal.
+	Behind time.Duration
+	// Stalled is how long the index has been behind without advancing.
+	Stalled time.Duration
 }
 
 // lagMeter measures a [Lag] in laps. A lap ends when the index reaches the value that its goal had
@@ -20,11 +23,11 @@ type Lag struct {
 type lagMeter struct {
 	Lag
 	begun       bool
-	index, goal raft.Index // as last noted
+	index, goal raft.Index // the last measurement
 	movedAt     time.Duration
 
 	lapEnd           raft.Index
-	lapBegan, lapped time.Duration // lapped: how long the last lap took
+	lapBegan, lapped time.Duration // lapped is the duration of the last lap
 }
 
 // skip leaves out the time since the last measurement, in which there was nothing to do.

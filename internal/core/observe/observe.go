@@ -18,18 +18,20 @@ import (
 // Log is how far a leader's log has come.
 type Log struct {
 	Last, Commit raft.Index
-	// Current: an entry of its term is committed. Before that, the commit index may be far too low.
+	// Current is set once an entry of the leader's term is committed. Before then, the commit index may be far too
+	// low.
 	Current bool
 }
 
-// Self is what a member has seen of itself in one term.
+// Self holds a member's measurements of its own progress in one term.
 type Self struct {
 	term          raft.Term
 	apply, commit lagMeter
-	pingAt        time.Duration // when a follower's next ping is due
+	// pingAt is when a follower's next ping is due.
+	pingAt time.Duration
 }
 
-// In returns s, after forgetting what it has seen in other terms.
+// In returns s, after resetting it if its measurements are from another term.
 func (s *Self) In(term raft.Term) *Self {
 	if s.term != term {
 		*s = Self{term: term}
@@ -42,7 +44,7 @@ func (s *Self) Follow(now time.Duration, applied, commit raft.Index) {
 	s.apply.note(now, applied, commit)
 }
 
-// Lead measures a leader.
+// Lead measures a leader's commit index against its log, and its state machine against the commit index.
 func (s *Self) Lead(now time.Duration, applied raft.Index, log Log) {
 	s.commit.note(now, log.Commit, log.Last)
 	if log.Current {
@@ -65,8 +67,8 @@ func (s *Self) Skip(now time.Duration) {
 	s.commit.skip(now)
 }
 
-// Lags returns that of the state machine behind the commit index, and that of a leader's commit
-// index behind its log. Both are zero unless they were measured in the given term.
+// Lags returns how far the state machine lags behind the commit index, and a leader's commit index behind its log.
+// Both are zero unless they were measured in the given term.
 func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 	if s.term != term {
 		return Lag{}, Lag{}
@@ -74,12 +76,14 @@ func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 	return s.apply.Lag, s.commit.Lag
 }
 
-// Follower is what a leader has seen of a follower.
+// Follower holds a leader's measurements of one follower.
 type Follower struct {
-	installed         raft.Index // up to here its log may have come with a snapshot
+	// installed is the index up to which the follower may have received the log through a snapshot.
+	installed         raft.Index
 	log, apply        lagMeter
 	entries, forwards stream
-	pingAt            time.Duration // when the next ping to it is due
+	// pingAt is when the next ping to the follower is due.
+	pingAt time.Duration
 }
 
 // NewFollower begins to observe a follower.
@@ -87,11 +91,11 @@ func NewFollower(now time.Duration) *Follower {
 	return &Follower{entries: stream{at: now}, forwards: stream{at: now}}
 }
 
-// Acknowledged records when the follower has answered an append or a ping for all of the log; 0:
-// never.
+// Acknowledged records when the follower acknowledged the whole log, in reply to entries or a ping. It ignores a time
+// of 0.
 func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
 
-// Forwarded records when commands or a ping arrived from the follower; 0: never.
+// Forwarded records when commands or a ping arrived from the follower. It ignores a time of 0.
 func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 
 // Installs records that the follower gets the log up to i with a snapshot, and not as entries.
@@ -125,10 +129,10 @@ func (f *Follower) Skip(now time.Duration) {
 	f.apply.skip(now)
 }
 
-// Lags returns that of the follower's durable log, and that of its state machine.
+// Lags returns the lag of the follower's durable log, and of its state machine.
 func (f *Follower) Lags() (log, apply Lag) { return f.log.Lag, f.apply.Lag }
 
-// Streams returns the one to the follower, and the one from it.
+// Streams returns the state of the streams to and from the follower.
 func (f *Follower) Streams(now time.Duration) (entries, forwards Stream) {
 	return Stream{f.entries.worked, now - f.entries.at}, Stream{f.forwards.worked, now - f.forwards.at}
 }
@@ -136,7 +140,8 @@ func (f *Follower) Streams(now time.Duration) (entries, forwards Stream) {
 // Stream is what is known of one direction between a leader and a follower.
 type Stream struct {
 	Worked bool
-	Quiet  time.Duration // since it last worked, or else since it has been observed
+	// Quiet is the time since the stream last worked or, if it never has, since observation began.
+	Quiet time.Duration
 }
 
 type stream struct {
