@@ -43,8 +43,8 @@ type catchUp struct {
 	probeBase uint32
 
 	// roundEnd is the index that ends the current catch-up round.
-	lapEnd   raft.Index
-	lapBegan time.Duration
+	roundEnd   raft.Index
+	roundBegan time.Duration
 	// fast is set if the last catch-up round took at most an election timeout.
 	fast bool
 
@@ -104,9 +104,9 @@ func (c *Core) trackCatchUp() {
 		if p.Match >= k.large.index {
 			k.large = largeEntry{}
 		}
-		if p.Match >= k.lapEnd {
-			k.fast = p.Match >= commit || c.now-k.lapBegan <= c.o.ElectionTimeout
-			k.lapEnd, k.lapBegan = commit, c.now
+		if p.Match >= k.roundEnd {
+			k.fast = p.Match >= commit || c.now-k.roundBegan <= c.o.ElectionTimeout
+			k.roundEnd, k.roundBegan = commit, c.now
 		}
 		if c.keepsPace(k) {
 			k.outruns, k.slipped, k.gap, k.gapAt = 0, false, 0, c.now
@@ -121,7 +121,7 @@ func (c *Core) trackCatchUp() {
 // keepsPace reports whether a peer's last catch-up round took at most an election timeout, and the current round has
 // not exceeded one.
 func (c *Core) keepsPace(k *catchUp) bool {
-	return k.fast && c.now-k.lapBegan <= c.o.ElectionTimeout
+	return k.fast && c.now-k.roundBegan <= c.o.ElectionTimeout
 }
 
 // stuck reports whether a peer has made no progress for times.catchUp, and nobody is working on its snapshot.
@@ -196,23 +196,23 @@ const (
 	hinderedByRoom Hindrance = "its disk is full"
 	hinderedByLoad Hindrance = "entries are committed faster than it receives them; check its disk " +
 		"and its link, or raise Options.Replication.WindowBytes, which is sent in one round trip"
-	hinderedByCut Hindrance = "more than Options.Snapshot.CatchUpBytes was written while it " +
+	hinderedByCompaction Hindrance = "more than Options.Snapshot.CatchUpBytes was written while it " +
 		"installed a snapshot, so it needs another one; raise CatchUpBytes or BytesPerSecond"
 )
 
 // catchUpBlocker returns what keeps a responding peer from catching up, or "".
-func (c *Core) hindrance(p *follower) Hindrance {
+func (c *Core) catchUpBlocker(p *follower) Hindrance {
 	k := &p.catchUp
 	idle := c.now-k.movedAt >= c.times.catchUp
 	switch {
 	case !p.HasReplied || c.now-p.LastReply > c.o.ElectionTimeout:
 		return ""
-	case c.misfit(p) != "":
-		return c.misfit(p)
+	case c.memberMismatch(p) != "":
+		return c.memberMismatch(p)
 	case c.withholdsSnapshot(p):
 		return hinderedByDivergence
 	case k.outruns > 0:
-		return hinderedByCut
+		return hinderedByCompaction
 	case p.NoRoom:
 		return hinderedByRoom
 	case c.undeliverable(&k.large):
@@ -241,7 +241,7 @@ func (c *Core) describeCatchUp(peer raft.Peer) string {
 	case p.State == replicator.Snapshot && !p.catchUp.awaitsSave:
 		how = fmt.Sprintf("has %d of %d bytes of a snapshot", p.InstalledBytes, p.Installing.Bytes)
 	}
-	if h := c.hindrance(p); h != "" {
+	if h := c.catchUpBlocker(p); h != "" {
 		how += " (" + string(h) + ")"
 	}
 	return fmt.Sprintf("%s at %s %s, was last heard %v ago", peer.ID, peer.Addr, how,

@@ -11,7 +11,7 @@ import (
 )
 
 func TestLogKeptForAnInstallScalesWithTheSnapshot(t *testing.T) {
-	for scales, want := range map[bool]Hindrance{true: "", false: hinderedByCut} {
+	for scales, want := range map[bool]Hindrance{true: "", false: hinderedByCompaction} {
 		c := newClusterOf(t, func(o *Options) { o.CatchUpBytes, o.CatchUpScales = 1<<20, scales }, "a")
 		a := c.elect("a")
 		a.snapBytes = 4 << 20

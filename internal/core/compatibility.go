@@ -183,7 +183,7 @@ func (c *Core) checkForeign(from, to *raft.Configuration) error {
 	return c.checkPortable(from, to)
 }
 
-// Portable groups. Such a group keeps its data in the format of another Raft library, which may
+// Data in another library's format. A portable group stores its data in the format of another Raft library, which may
 // take it back at any moment (contrib/hashicorp). Its members speak our protocol, but nothing may
 // depend on what that library would drop or misread:
 //

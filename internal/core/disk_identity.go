@@ -50,24 +50,24 @@ func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
 // has not replied yet is assumed to have the incarnation that the configuration records.
 func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	conf, p := c.configuration(), c.peer(id)
-	directory := conf.Incarnation(id)
+	incarnation := conf.Incarnation(id)
 	switch {
 	case p != nil && p.LostLog():
 		return mustRenew
 	case !conf.IsVoter(id):
 		return nonVoter
 	case id == c.o.ID:
-		directory = c.incarnation()
+		incarnation = c.incarnation()
 	case p != nil && p.Incarnation != 0:
-		directory = p.Incarnation
+		incarnation = p.Incarnation
 	case c.role == PreCandidate:
 		for _, b := range [...]*ballotbox.Ballot{&c.previousBallot, &c.ballot} {
 			if n, _ := b.Answer(id); n != 0 {
-				directory = n
+				incarnation = n
 			}
 		}
 	}
-	if conf.Counts(id, directory) {
+	if conf.Counts(id, incarnation) {
 		return counts
 	}
 	return unlisted

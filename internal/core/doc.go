@@ -5,7 +5,7 @@
 // The files named figure2_* are Figure 2 of the paper (Ongaro and Ousterhout, 2014), and those
 // named paper_* are the rest of the paper and of the thesis. Most other files are one extension
 // each, and begin with what it is for, what fails without it, and which of the paper's decisions it
-// changes. docs/internals/ARCHITECTURE.md explains the few words that are our own.
+// changes. docs/internals/ARCHITECTURE.md explains the terms that are specific to this library.
 //
 // # Figure 2
 //
@@ -34,7 +34,7 @@
 //	  commit with a majority         figure2_replication.go:Core.countCommit
 //
 // Three files frame all of it: options.go has the settings and durations, output.go everything that
-// a member can ask its owner for, and hooks.go the places where the extensions attach.
+// a member can ask its caller for, and hooks.go the places where the extensions attach.
 //
 // # The rest of the paper
 //
@@ -50,7 +50,7 @@
 //	election_timer.go     when a member campaigns, and why
 //	fast_failover.go      a failure detector, and an order among candidates
 //	priorities.go         the best voter leads
-//	stand_in.go           a member that may not lead does so until another can
+//	interim_leader.go     a member that may not lead does so until another can
 //	blocked_leader.go     a leader that makes no progress is replaced
 //
 // Who belongs to the group:
@@ -66,7 +66,7 @@
 //
 // Serving callers:
 //
-//	forwarding.go         followers take commands
+//	forwarding.go         followers accept commands
 //	lease_reads.go        reads without a message: leases, and bounded staleness
 //	wall_clock.go         the time of entries, and clocks that jump
 //	member_metadata.go    versions, labels, schemas, and comparisons of the states
@@ -88,12 +88,12 @@
 //
 // # Contract
 //
-// The owner runs a member in turns. In a turn it gives any number of inputs, and then takes outputs
+// The caller runs a member in turns. In a turn it passes any number of inputs, and then takes outputs
 // until there is none. The parts of an [Output] may be carried out in any order and concurrently:
 // whatever depends on a write stays inside the core until [Core.Written] reports that write. A Core
 // is owned by one goroutine, and only package member calls it. Time is a monotonic duration that
-// the owner supplies; it must never go back.
+// the caller supplies; it must never go back.
 //
-// A broken invariant is a panic with an *invariant.Violation. The owner recovers it and stops this
+// A broken invariant is a panic with an *invariant.Violation. The caller recovers it and stops this
 // member alone.
 package core

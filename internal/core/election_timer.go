@@ -62,7 +62,7 @@ type leaderless struct {
 	// wasBlocked is set if this member was blocked when its own leadership ended.
 	wasBlocked bool
 	// steppedAside is set if this member stepped down for a voter that can send what it can't; see witness.go.
-	standsBack bool
+	steppedAside bool
 	// removed is set if a voter has reported that this member was removed.
 	removed  bool
 	recovery recoveryNews // see forced_recovery.go
@@ -127,8 +127,8 @@ func (c *Core) candidacyDue() {
 func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
 		// This member may not lead, so it tries to get another member to; see interim_leader.go and quiescence.go.
-		c.askForStandIn()
-		c.promptVoters()
+		c.askForInterimLeader()
+		c.requestHeartbeats()
 		c.setRole(Follower, "", nil)
 		c.lookForIdleVoters()
 		c.restartElectionTimer()
@@ -200,7 +200,7 @@ func (c *Core) hearLeader(entries bool) {
 	default:
 		c.leaderless = leaderless{}
 	}
-	c.detector.hear(c.now, c.drawTimeout())
+	c.detector.recordLeaderContact(c.now, c.drawTimeout())
 	if !c.candidacy.wantedByLeader() {
 		c.dropCandidacy()
 	}
@@ -254,7 +254,7 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	if from != c.leader || c.fitness() >= stalled {
 		return
 	}
-	c.detector.trust(c.now)
+	c.detector.clearSuspicion(c.now)
 	k := &c.candidacy
 	if k.reason != leaderBlocked {
 		c.plan(leaderInvites, c.now+c.o.ElectionTimeout)

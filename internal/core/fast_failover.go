@@ -37,8 +37,8 @@ const (
 // No detector can tell a pause from a death. But on a busy machine short pauses come before long
 // ones, and each makes the detector more patient, whether or not it caused a false alarm.
 type detector struct {
-	least    time.Duration
-	election time.Duration
+	suspicionTimeout time.Duration
+	electionTimeout  time.Duration
 	// lateness tracks how late heartbeats arrive. It is kept across leaders, which run on similar machines.
 	lateness peak
 
@@ -74,16 +74,16 @@ const (
 
 func newDetector(o *Options, t *times) detector {
 	return detector{
-		least: o.SuspicionTimeout, election: o.ElectionTimeout, lateness: peak{halfLife: t.lateness},
+		suspicionTimeout: o.SuspicionTimeout, electionTimeout: o.ElectionTimeout, lateness: peak{halfLife: t.lateness},
 	}
 }
 
 // retime changes the timeouts. The leader's silence counts from now.
 func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.Duration) {
-	d.least, d.election, d.lateness.halfLife = o.SuspicionTimeout, o.ElectionTimeout, t.lateness
+	d.suspicionTimeout, d.electionTimeout, d.lateness.halfLife = o.SuspicionTimeout, o.ElectionTimeout, t.lateness
 	d.lostAt = now + timeout
 	if d.suspectAt != never {
-		d.trust(now)
+		d.clearSuspicion(now)
 	}
 }
 
@@ -104,47 +104,47 @@ func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, 
 
 // recordLeaderContact records a message from the leader. The leader counts as lost unless another message follows
 // within timeout.
-func (d *detector) hear(now, timeout time.Duration) {
+func (d *detector) recordLeaderContact(now, timeout time.Duration) {
 	if d.suspectAt != never {
-		d.learn(now, d.heardAt+d.pace.Interval)
+		d.recordLateness(now, d.heardAt+d.pace.Interval)
 	}
 	d.heardAt, d.lostAt = now, now+timeout
-	d.trust(now)
+	d.clearSuspicion(now)
 }
 
 // setPace stores the heartbeat timing that the leader has announced.
-func (d *detector) expect(pace message.Pace) {
-	bound := func(t time.Duration) time.Duration { return min(max(t, 0), d.election) }
+func (d *detector) setPace(pace message.Pace) {
+	bound := func(t time.Duration) time.Duration { return min(max(t, 0), d.electionTimeout) }
 	d.pace = message.Pace{
 		Interval: bound(pace.Interval), RoundTrip: bound(pace.RoundTrip), Lateness: bound(pace.Lateness),
 	}
-	d.trust(d.heardAt)
+	d.clearSuspicion(d.heardAt)
 }
 
 // clearSuspicion marks the leader as trusted because its process has answered. That alone does not prove that it
 // still leads, so lostAt stays unchanged.
-func (d *detector) trust(now time.Duration) {
+func (d *detector) clearSuspicion(now time.Duration) {
 	d.state, d.suspectAt = trusted, never
-	if d.pace.Interval > 0 && d.least > 0 && d.least < d.election && !d.hostLive {
-		d.suspectAt = now + max(d.least, silentHeartbeats*d.pace.Interval) +
+	if d.pace.Interval > 0 && d.suspicionTimeout > 0 && d.suspicionTimeout < d.electionTimeout && !d.hostLive {
+		d.suspectAt = now + max(d.suspicionTimeout, silentHeartbeats*d.pace.Interval) +
 			roundTripMargin*d.pace.RoundTrip + latenessMargin*max(d.lateness.at(now), d.pace.Lateness)
 	}
 }
 
 // recordPeerContact records a message from any peer. A message from the last suspected leader reveals a false alarm,
 // even if that peer no longer leads.
-func (d *detector) hearAny(now time.Duration, from raft.PeerID) {
+func (d *detector) recordPeerContact(now time.Duration, from raft.PeerID) {
 	if from == d.lastSuspect {
 		d.lastSuspect = ""
-		d.learn(now, d.lastSuspectDueAt)
+		d.recordLateness(now, d.lastSuspectDueAt)
 	}
 }
 
 // recordLateness records how late a message is. It ignores a silence longer than any election timer, which was an
 // outage. Lateness extends the suspicion timeout by one election timeout at most.
-func (d *detector) learn(now, dueAt time.Duration) {
-	if late := now - dueAt; late > 0 && late < 2*d.election {
-		d.lateness.note(now, min(late, d.election/latenessMargin))
+func (d *detector) recordLateness(now, dueAt time.Duration) {
+	if late := now - dueAt; late > 0 && late < 2*d.electionTimeout {
+		d.lateness.note(now, min(late, d.electionTimeout/latenessMargin))
 	}
 }
 
@@ -170,7 +170,7 @@ func (d *detector) tick(now time.Duration) bool {
 	case now >= d.lostAt:
 		d.state = lost
 	case now-d.suspectAt > d.pace.Interval/2:
-		d.trust(now) // this process was paused itself, so the heartbeats may wait in its socket
+		d.clearSuspicion(now) // this process was paused itself, so the heartbeats may wait in its socket
 		return false
 	default:
 		d.state, d.suspectAt = suspected, never
@@ -286,13 +286,13 @@ func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()
 // was just blocked as the leader, because its log is the longest and it would win again.
 func (c *Core) priorityDelay() time.Duration {
 	line := c.ranking()
-	own := line.merit(c.o.ID)
-	if !c.alone() && !c.mustStandIn() {
+	own := line.rank(c.o.ID)
+	if !c.alone() && !c.mustLeadInterim() {
 		own.fitness = c.fitness()
 	}
-	n := line.rank(own)
+	n := line.prioritiesAbove(own)
 	if c.leaderless.wasBlocked {
-		n = max(n+1, line.lastRank())
+		n = max(n+1, line.priorityCount())
 	}
 	return time.Duration(n) * c.o.ElectionTimeout
 }

@@ -28,8 +28,8 @@ func watching() *detector {
 
 // heartbeat is a heartbeat. It returns how long the leader may be silent after it.
 func (d *detector) heartbeat(now time.Duration) time.Duration {
-	d.hear(now, 1500*ms)
-	d.expect(message.Pace{Interval: 100 * ms})
+	d.recordLeaderContact(now, 1500*ms)
+	d.setPace(message.Pace{Interval: 100 * ms})
 	return d.deadline() - now
 }
 
@@ -53,14 +53,14 @@ func TestDetectorGoesByTheLeadersPace(t *testing.T) {
 		"huge":                {math.MaxInt64, math.MaxInt64, 1500 * ms},
 	} {
 		d := watching()
-		d.expect(message.Pace{Interval: k.interval, RoundTrip: k.roundTrip})
+		d.setPace(message.Pace{Interval: k.interval, RoundTrip: k.roundTrip})
 		require.Equal(t, k.want, d.deadline(), name)
 	}
 }
 
 func TestSuspicionOfSilenceCanBeTurnedOff(t *testing.T) {
 	d := watching()
-	d.least = d.election
+	d.suspicionTimeout = d.electionTimeout
 	require.Equal(t, 1500*ms, d.heartbeat(100*ms))
 }
 
@@ -79,9 +79,9 @@ func TestDeposedLeaderThatSpeaksSoonWasAFalseAlarm(t *testing.T) {
 	} {
 		d := watching()
 		d.tick(300 * ms)
-		d.hearAny(320*ms, "b")
+		d.recordPeerContact(320*ms, "b")
 		d.watch("b")
-		d.hearAny(back, "a")
+		d.recordPeerContact(back, "a")
 		require.Equal(t, want, d.heartbeat(back))
 	}
 }
@@ -106,7 +106,7 @@ func TestResetExplainsOneSilence(t *testing.T) {
 func TestAnswerOfAFormerLeaderDoesNotPutOffTheElection(t *testing.T) {
 	d := watching()
 	for now := 300 * ms; d.tick(now) && d.state == suspected; now += 300 * ms {
-		d.trust(now)
+		d.clearSuspicion(now)
 		require.Less(t, now, 1500*ms)
 	}
 	require.Equal(t, lost, d.state)
@@ -129,7 +129,7 @@ func (m *member) dies() {
 	m.c.breakFrom(m.id)
 }
 
-// inLine returns members in the order of their merit.
+// inLine returns members in the order of their rank.
 func (c *cluster) inLine(ids ...raft.PeerID) (line []*member) {
 	for _, id := range ids {
 		line = append(line, c.member(id))

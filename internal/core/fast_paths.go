@@ -47,7 +47,7 @@ func (c *Core) planAnnouncement() {
 // announceCommit tells followers the commit index, unless entries have done so.
 func (c *Core) announceCommit() {
 	l, commit := c.leading, c.box.Commit()
-	if l.announce.commit != 0 && l.rest.pause >= sparseAfter && commit == c.tail.Last().Index &&
+	if l.announce.commit != 0 && l.deferral.pause >= sparseAfter && commit == c.tail.Last().Index &&
 		c.allRelyOnHosts() {
 		c.announceAtOnce()
 	}
@@ -292,7 +292,7 @@ func (c *Core) Shrink() {
 	c.forwards.Shrink()
 	trim(&c.reads.waiting)
 	trim(&c.reads.inRound)
-	for _, q := range []*questions{&c.reads.byQuorum, &c.reads.byLease} {
+	for _, q := range []*readRequests{&c.reads.byQuorum, &c.reads.byLease} {
 		trim(&q.ids)
 		trim(&q.sent)
 	}

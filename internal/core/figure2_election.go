@@ -59,14 +59,14 @@ var (
 // Until the newest configuration is committed, a voter of the previous configuration is also electable. Such a voter
 // may be needed, because a voter that lacks the newest configuration can't win without it (thesis §4.2.2).
 func (c *Core) electable() bool {
-	switch standsIn := c.mustStandIn(); {
+	switch interim := c.mustLeadInterim(); {
 	case !c.knowsConfiguration(): // it could not count the votes
 		return false
 	case c.foundedElsewhere(): // this member has lost its disk, and has received only the start of the log
 		return false
-	case c.stateless() && !standsIn:
+	case c.stateless() && !interim:
 		return false
-	case standsIn && c.blocksFounding(): // the only case in which its own vote need not count
+	case interim && c.blocksFounding(): // the only case in which its own vote need not count
 		return true
 	}
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
@@ -87,7 +87,7 @@ func (c *Core) previousConfiguration() *raft.Configuration {
 func (c *Core) electableIn(conf *raft.Configuration) bool {
 	p, _ := conf.Peer(c.o.ID)
 	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&
-		(c.ranking().priority(p) != raft.NeverLeader || c.mustStandIn())
+		(c.ranking().priority(p) != raft.NeverLeader || c.mustLeadInterim())
 }
 
 // requestPreVotes asks whether a campaign would succeed, without raising the term (thesis §9.6).
@@ -141,7 +141,7 @@ func (c *Core) challengeLeader() {
 		return
 	}
 	if k.reason == leaderBlocked { // don't transfer leadership straight back to the blocked leader
-		c.yielding.to, c.yielding.ledAt = c.leader, c.now
+		c.autoTransfer.to, c.autoTransfer.ledAt = c.leader, c.now
 	}
 	c.setRole(PreCandidate, "", nil)
 	c.campaign(k.wantedByLeader(), k.released)
@@ -187,7 +187,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	case c.isLeaderlessNeverLeader():
 		// This member asked only to find out which voters are up; see interim_leader.go.
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
-		c.detector.trust(c.now) // the leader itself says that it still leads
+		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
 	default:
 		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted

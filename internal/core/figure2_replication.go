@@ -60,9 +60,9 @@ func (c *Core) takeProposals(ps []Proposal) {
 		}
 		c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: next})
 		next.Index++
-		c.gather(&r, p.Data, p.Kind)
+		c.addToBatch(&r, p.Data, p.Kind)
 	}
-	c.place(&r)
+	c.appendBatch(&r)
 }
 
 // admit returns an error if a command can't be accepted now. expect, if nonzero, is the only term in which the
@@ -128,9 +128,9 @@ type entryBatch struct {
 
 // addToBatch adds an admitted command to the batch. If the batch holds another kind of entry, it is appended to the
 // log first.
-func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
+func (c *Core) addToBatch(r *entryBatch, data []byte, kind raft.EntryKind) {
 	if kind != r.kind {
-		c.place(r)
+		c.appendBatch(r)
 		r.kind = kind
 	}
 	r.data = append(r.data, data)
@@ -138,7 +138,7 @@ func (c *Core) gather(r *entryBatch, data []byte, kind raft.EntryKind) {
 }
 
 // appendBatch appends the batch to the log, and empties it.
-func (c *Core) place(r *entryBatch) {
+func (c *Core) appendBatch(r *entryBatch) {
 	if len(r.data) == 0 {
 		return
 	}
@@ -563,10 +563,10 @@ func (c *Core) tickLeader() {
 			c.becomeFollower(c.term(), "", errNoQuorum)
 			return
 		}
-		c.yield()
+		c.transferToBetterVoter()
 	}
 	if c.now >= l.heartbeatAt {
-		c.detector.learn(c.now, l.heartbeatAt)
+		c.detector.recordLateness(c.now, l.heartbeatAt)
 		c.broadcast()
 	}
 }

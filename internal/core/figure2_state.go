@@ -74,7 +74,7 @@ type Core struct {
 	installWorked bool
 
 	// lastReadIndexID is the ID of the last ReadIndex request. It begins at a random value after each start.
-	lastQuestion uint64
+	lastReadIndexID uint64
 	// handovers are the transfers whose callers wait to learn the next leader.
 	handovers []handover
 
@@ -126,7 +126,7 @@ func New(
 	c := &Core{
 		o: o, now: now, tail: tail, rand: rand.New(rand.NewPCG(o.Seed, o.StartNonce)),
 		dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
-		lastQuestion: o.StartNonce,
+		lastReadIndexID: o.StartNonce,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
 		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1) // older snapshots may exist on disk
@@ -272,7 +272,7 @@ type leadership struct {
 	// The first heartbeat round after reviewAt triggers a review of the members' metadata.
 	reviewAt time.Duration
 	review   metadata.Review
-	rest     rest
+	deferral deferral
 	sleep    sleep
 
 	// awaitsSchemas delays a new group's commands until the initial voters have reported their schemas.
@@ -417,7 +417,7 @@ func (c *Core) startOver(p *follower) {
 	p.Forgetful, p.Fetching, p.seen = forgetful, slices.Contains(c.fetching, p.ID), nil
 	p.toldAhead = 0
 	p.catchUp = catchUp{
-		lapEnd: max(c.box.Commit(), 1), lapBegan: c.now, gapAt: c.now, movedAt: c.now,
+		roundEnd: max(c.box.Commit(), 1), roundBegan: c.now, gapAt: c.now, movedAt: c.now,
 		probeBase: c.leading.lastProbe,
 	}
 }

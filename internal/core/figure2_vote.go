@@ -89,7 +89,7 @@ func (o objections) has(one objections) bool { return o&one != 0 }
 
 // objections returns all reasons to refuse r.
 func (v *voteFacts) objections(r *voteRequest) objections {
-	return v.byThePaper(r) | v.byOurRules(r)
+	return v.byThePaper(r) | v.byExtensions(r)
 }
 
 // byThePaper returns the objections of Figure 2.
@@ -110,7 +110,7 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 }
 
 // byExtensions returns the objections that the extensions add.
-func (v *voteFacts) byOurRules(r *voteRequest) (no objections) {
+func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
 	// A follower trusts the candidate's claim that the leader wants a successor. The leader itself grants such a
 	// pre-vote only to the target of its transfer.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)

@@ -75,8 +75,8 @@ func (c *Core) repeatForwards() {
 			c.send(c.leader, question)
 		}
 	}
-	c.repeatQuestion(&c.reads.byQuorum)
-	c.repeatQuestion(&c.reads.byLease)
+	c.repeatReadRequest(&c.reads.byQuorum)
+	c.repeatReadRequest(&c.reads.byLease)
 }
 
 // onProposeReply learns where the commands of a forwarded batch are in the log, or that it was
@@ -165,9 +165,9 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		}
 		reply.At[i] = next
 		next.Index++
-		c.gather(&r, cmd.Data, cmd.Kind)
+		c.addToBatch(&r, cmd.Data, cmd.Kind)
 	}
-	c.place(&r)
+	c.appendBatch(&r)
 	c.waiting.overtaken = len(c.waiting.proposals) > 0
 	c.send(from, reply)
 	return reply

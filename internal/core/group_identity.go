@@ -193,7 +193,7 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 // onHello schedules a heartbeat for a follower that has requested one. A follower does so after refusing a message
 // without the leader's life ID, and in a Host when its leader may be asleep.
 func (c *Core) onHello(from raft.PeerID) {
-	c.onPrompt(from)
+	c.onHeartbeatRequest(from)
 	if p := c.peer(from); p != nil {
 		p.waits = true
 	}

@@ -17,7 +17,7 @@ import (
 // calls within a hook matters.
 //
 // The decisions of elections and of the log have no hooks. There an extension changes a condition
-// on which safety depends, such as whose vote counts, so the call stands in the decision itself.
+// on which safety depends, such as whose vote counts, so the call is part of the decision itself.
 
 // extensions holds the extensions' state that outlasts a change of role. Their per-role state is in roleState,
 // leadership and follower.
@@ -29,9 +29,9 @@ type extensions struct {
 	leaderless leaderless
 
 	// See priorities.go and blocked_leader.go.
-	applyTarget applyTarget
-	yielding    yielding
-	blockage    blockage
+	applyTarget  applyTarget
+	autoTransfer autoTransfer
+	blockage     blockage
 
 	// See lease_reads.go.
 	promise leasePromise
@@ -233,7 +233,7 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 		return false
 	}
 	c.tellRecovery(m)
-	c.detector.hearAny(c.now, m.From)
+	c.detector.recordPeerContact(c.now, m.From)
 	if c.receiveInAnyTerm(m) {
 		return false
 	}
@@ -273,7 +273,7 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.AskMembers:
 		c.onAskMembers(m.From, b)
-		c.answerPrompt(m.From)
+		c.answerHeartbeatRequest(m.From)
 	case *message.Members:
 		c.confirmOldMove(m.From)
 		c.onMembers(m, b)
@@ -350,7 +350,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	c.renewAfterMove()
 	lacks := c.lostAcknowledged(b.Acked)
 	c.rolledBack = c.rolledBack || lacks
-	c.detector.expect(b.Pace)
+	c.detector.setPace(b.Pace)
 	c.noteLeaderBlocked(b.Blocked, b.Round)
 	c.learnFreshness(b.Fresh)
 	c.learnDroppable(b.KeepFrom)

@@ -379,7 +379,7 @@ func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// Divergence. A member whose state has diverged may have to lead (stand_in.go). Its log is sound,
+// Divergence. A member whose state has diverged may have to lead (interim_leader.go). Its log is sound,
 // so it sends entries. But it offers no snapshot: the receiver would get the wrong state, and the
 // two would outvote the member that is right. A peer that needs one waits for another leader. There
 // is a voter that could be that leader, because a majority has stored what any snapshot covers, and

@@ -180,7 +180,7 @@ type times struct {
 	removedPause time.Duration
 	// interimLeader is how long a member that normally may not lead waits before it campaigns as an interim leader.
 	// Every other voter has tried an election by then.
-	standIn time.Duration
+	interimLeader time.Duration
 	// founding is how long the bootstrap election waits for the remaining voters once a majority agrees. Each voter
 	// is asked at least twice in that time.
 	founding time.Duration
@@ -219,7 +219,7 @@ type times struct {
 	handover time.Duration
 	// autoTransferPause separates automatic transfers to a better leader. A failed transfer delays commands for an
 	// election timeout, so this keeps the group available 90% of the time.
-	yieldPause time.Duration
+	autoTransferPause time.Duration
 
 	// revision is how long a silent peer's reported protocol revision stays valid. A leader that has not heard from a
 	// majority for half that time has stepped down.
@@ -271,10 +271,10 @@ type times struct {
 	relaxed time.Duration
 	// maxDeferral is the longest that a leader in a Host defers a heartbeat round. It is less than missedHeartbeat,
 	// and half of the state machine stall that package health tolerates.
-	rest time.Duration
+	maxDeferral time.Duration
 	// missedHeartbeat is how long a follower that has not agreed to sleep waits for an overdue heartbeat before it
 	// requests one. A few heartbeats may be lost or late without causing more messages.
-	forgotten time.Duration
+	missedHeartbeat time.Duration
 	// probe is the longest interval between a sleeping leader's heartbeats to a follower that is down.
 	probe time.Duration
 }
@@ -282,11 +282,11 @@ type times struct {
 func newTimes(o *Options) times {
 	election, heartbeat := o.ElectionTimeout, o.HeartbeatInterval
 	return times{
-		slot:         election / 50,
-		headStart:    election / 2,
-		removedPause: 10 * election,
-		standIn:      3 * election,
-		founding:     4 * election,
+		slot:          election / 50,
+		headStart:     election / 2,
+		removedPause:  10 * election,
+		interimLeader: 3 * election,
+		founding:      4 * election,
 
 		lateness:  60 * election,
 		roundTrip: election,
@@ -297,11 +297,11 @@ func newTimes(o *Options) times {
 		blocked:        5 * election,
 		blockedInvited: 2 * election,
 
-		responsive:   3 * heartbeat,
-		replayNotice: 2 * heartbeat,
-		endOfWork:    election / 2,
-		handover:     2 * election,
-		yieldPause:   10 * election,
+		responsive:        3 * heartbeat,
+		replayNotice:      2 * heartbeat,
+		endOfWork:         election / 2,
+		handover:          2 * election,
+		autoTransferPause: 10 * election,
 
 		revision:     2 * election,
 		clockMemory:  10 * election,
@@ -321,10 +321,10 @@ func newTimes(o *Options) times {
 		report:       heartbeat / 2,
 		joinerReport: 5 * election,
 
-		relaxed:   max(election/2, heartbeat),
-		rest:      5 * election / 2,
-		forgotten: 3 * election,
-		probe:     60 * election,
+		relaxed:         max(election/2, heartbeat),
+		maxDeferral:     5 * election / 2,
+		missedHeartbeat: 3 * election,
+		probe:           60 * election,
 	}
 }
 

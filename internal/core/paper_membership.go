@@ -287,7 +287,7 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 		j := &ch.joiners[i]
 		p := c.peer(j.peer.ID)
 		invariant.Check(p != nil, "a joining voter is sent the log", uint64(i))
-		if why := c.misfit(p); why != "" {
+		if why := c.memberMismatch(p); why != "" {
 			return false, fmt.Errorf("%w: %s: %s; nothing was changed", raft.ErrBadConfiguration, p.ID, why)
 		}
 		known, err := c.checkJoinerVersion(j)

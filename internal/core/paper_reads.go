@@ -24,7 +24,7 @@ type reads struct {
 	bareQuorum bareQuorum
 
 	// A follower keeps quorum reads and lease reads apart, so that only lease reads depend on clocks.
-	byQuorum, byLease questions
+	byQuorum, byLease readRequests
 }
 
 type read struct {
@@ -56,7 +56,7 @@ func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	}
 }
 
-func (c *Core) addRead(id uint64, q *questions) {
+func (c *Core) addRead(id uint64, q *readRequests) {
 	switch {
 	case c.leader == "":
 		c.readReady(id, 0, raft.ErrNoLeader)
@@ -84,8 +84,8 @@ func (c *Core) startReads() {
 		c.sendReadRound()
 	}
 	c.askSkippedVoters() // see fast_paths.go
-	c.ask(&c.reads.byQuorum, false)
-	c.ask(&c.reads.byLease, true)
+	c.requestReadIndex(&c.reads.byQuorum, false)
+	c.requestReadIndex(&c.reads.byLease, true)
 }
 
 // failReads answers the reads that still wait when a role ends. Followers that have asked this
@@ -188,7 +188,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 		return
 	}
 	leased := b.Lease && c.now < c.leaseEnd() // c.now is later than the start of the follower's read
-	if leased || c.confirmedByQuestion(c.peer(from), b) {
+	if leased || c.confirmedByRequest(c.peer(from), b) {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
 		return
 	}
@@ -215,7 +215,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 // disk_identity.go).
 //
 // The request proves nothing about other reads, so it is not recorded.
-func (c *Core) confirmedByQuestion(p *follower, b *message.ReadIndex) bool {
+func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
 	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
 		return false
 	}
@@ -232,17 +232,17 @@ func (c *Core) confirmedByQuestion(p *follower, b *message.ReadIndex) bool {
 
 // readRequests tracks a follower's requests for a read index. An index is valid for every read that began before it
 // was requested, so one reply also settles all earlier requests.
-type questions struct {
+type readRequests struct {
 	// ids identifies the pending reads, oldest first.
 	ids []uint64
 	// asked is how many of the pending reads are covered by requests in flight.
 	asked int
 	// sent holds the requests in flight, oldest first.
-	sent     []question
+	sent     []readRequest
 	repeatAt time.Duration
 }
 
-type question struct {
+type readRequest struct {
 	*message.ReadIndex
 	// askedAt is when the request was first sent.
 	askedAt time.Duration
@@ -251,7 +251,7 @@ type question struct {
 }
 
 // nextAt returns when the next request may be sent.
-func (q *questions) nextAt() time.Duration {
+func (q *readRequests) nextAt() time.Duration {
 	switch {
 	case q.asked == len(q.ids) || len(q.sent) == forward.MaxInFlight:
 		return notDue
@@ -261,7 +261,7 @@ func (q *questions) nextAt() time.Duration {
 	return forward.AfterPause(q.sent[0].askedAt, q.sent[len(q.sent)-1].askedAt)
 }
 
-func (q *questions) deadline() time.Duration {
+func (q *readRequests) deadline() time.Duration {
 	if len(q.sent) == 0 {
 		return notDue
 	}
@@ -269,13 +269,13 @@ func (q *questions) deadline() time.Duration {
 }
 
 // requestReadIndex sends the next read index request, if it is due.
-func (c *Core) ask(q *questions, lease bool) {
+func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 	if c.now < q.nextAt() {
 		return
 	}
-	c.lastQuestion++
-	next := question{&message.ReadIndex{ID: c.lastQuestion, Lease: lease}, c.now, len(q.ids) - q.asked}
-	if c.understands(c.leader, envelope.Revision3) { // see confirmedByQuestion
+	c.lastReadIndexID++
+	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked}
+	if c.understands(c.leader, envelope.Revision3) { // see confirmedByRequest
 		next.Incarnation, next.Received = c.incarnation(), c.verified
 	}
 	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()
@@ -283,7 +283,7 @@ func (c *Core) ask(q *questions, lease bool) {
 }
 
 // repeatReadRequest resends the newest read index request, if its reply is overdue.
-func (c *Core) repeatQuestion(q *questions) {
+func (c *Core) repeatReadRequest(q *readRequests) {
 	if len(q.sent) > 0 && c.now >= q.repeatAt {
 		q.repeatAt = c.repeatTime()
 		c.send(c.leader, q.sent[len(q.sent)-1].ReadIndex)
@@ -291,8 +291,8 @@ func (c *Core) repeatQuestion(q *questions) {
 }
 
 func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
-	for _, q := range [...]*questions{&c.reads.byQuorum, &c.reads.byLease} {
-		at := slices.IndexFunc(q.sent, func(sent question) bool { return sent.ID == b.ID })
+	for _, q := range [...]*readRequests{&c.reads.byQuorum, &c.reads.byLease} {
+		at := slices.IndexFunc(q.sent, func(sent readRequest) bool { return sent.ID == b.ID })
 		switch {
 		case at < 0 || from != c.leader:
 		case b.Refused:
@@ -301,7 +301,7 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 			c.dropMessage(from, contradiction)
 		default:
 			c.learnReadIndex(b.Index)
-			c.settleQuestions(q, at, b.Index)
+			c.settleReadRequests(q, at, b.Index)
 		}
 	}
 }
@@ -323,7 +323,7 @@ func (c *Core) contradictsReadIndex(i raft.Index) bool {
 }
 
 // settleReadRequests answers the reads of the requests up to q.sent[last] with index i.
-func (c *Core) settleQuestions(q *questions, last int, i raft.Index) {
+func (c *Core) settleReadRequests(q *readRequests, last int, i raft.Index) {
 	if r := q.sent[last]; !r.Lease {
 		c.learnFresh(Fresh{r.askedAt, i})
 	}

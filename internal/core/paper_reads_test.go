@@ -333,7 +333,7 @@ func TestForeignReadIndexCommitsNothing(t *testing.T) {
 	a.propose("lost")
 	b.Read(c.now, 1)
 	c.settle()
-	b.from("a", a.term(), &message.ReadIndexReply{ID: b.lastQuestion, Index: b.index() + 1})
+	b.from("a", a.term(), &message.ReadIndexReply{ID: b.lastReadIndexID, Index: b.index() + 1})
 	require.Len(t, b.reads, 1)
 	require.Empty(t, b.commands())
 }

@@ -225,7 +225,7 @@ func (c *Core) abortTransfer(p *follower) {
 			c.tail.Last().Index, (c.now - p.LastReply).Round(time.Millisecond))
 	}
 	if t.to != "" && (p == nil || !c.triesAnother(p)) {
-		c.postponeYield()
+		c.postponeAutoTransfer()
 	}
 	c.failTransfer(&t, err)
 }
@@ -236,7 +236,7 @@ func (c *Core) callOffTransfer() {
 	t := c.leading.transfer
 	c.leading.transfer = transfer{}
 	if t.to != "" {
-		c.postponeYield() // otherwise an automatic transfer would start again at once
+		c.postponeAutoTransfer() // otherwise an automatic transfer would start again at once
 	}
 	c.failTransfer(&t, fmt.Errorf("%w: the transfer was called off; this member still leads",
 		raft.ErrNotElectable))
@@ -279,14 +279,14 @@ func (c *Core) settleHandovers() {
 // successor returns the best-ranked voter that has replied recently, or "" if there is none. A leader that can't
 // accept commands tries each voter that could, in turn.
 func (c *Core) successor() (id raft.PeerID) {
-	var best merit
+	var best rank
 	var declined int
 	for _, v := range c.configuration().Voters {
 		p := c.peer(v.ID)
 		if !c.mayLead(v) || p == nil || !c.responsive(p) {
 			continue
 		}
-		m := c.followerMerit(p)
+		m := c.followerRank(p)
 		better := m.precedes(best)
 		if c.takesNoCommands() && p.Declined != declined &&
 			(m.fitness == readOnly) == (best.fitness == readOnly) {

@@ -26,7 +26,7 @@ import (
 //
 // A low rank only delays a member, and never keeps it from campaigning. No vote depends on rank, except the answer to
 // a competing candidate's first pre-vote request.
-type merit struct {
+type rank struct {
 	fitness  fitness
 	priority int
 	// log is the member's match index. Only a leader knows it for other members.
@@ -35,12 +35,12 @@ type merit struct {
 }
 
 // outranks reports whether m is strictly better than o in fitness or priority.
-func (m merit) outranks(o merit) bool {
+func (m rank) outranks(o rank) bool {
 	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
 }
 
 // precedes is a total order on the members of a group. It extends outranks by log length and the tie-break.
-func (m merit) precedes(o merit) bool {
+func (m rank) precedes(o rank) bool {
 	if m.outranks(o) || o.outranks(m) {
 		return m.outranks(o)
 	}
@@ -56,9 +56,9 @@ type ranking struct {
 func (c *Core) ranking() ranking { return ranking{c.configuration(), c.o.Group} }
 
 // rank returns the rank of a member, assuming that it is fit to lead.
-func (l ranking) merit(id raft.PeerID) merit {
+func (l ranking) rank(id raft.PeerID) rank {
 	p, _ := l.Peer(id)
-	return merit{priority: l.priority(p), tieBreak: l.tieBreak(id)}
+	return rank{priority: l.priority(p), tieBreak: l.tieBreak(id)}
 }
 
 // DefaultGroup is the name of a group that was given none.
@@ -95,14 +95,14 @@ func (l ranking) letsLead(id raft.PeerID) bool {
 
 // precedes reports whether one member should lead rather than another.
 func (l ranking) precedes(a, b raft.PeerID) bool {
-	return l.letsLead(a) && l.merit(a).precedes(l.merit(b))
+	return l.letsLead(a) && l.rank(a).precedes(l.rank(b))
 }
 
 // prioritiesAbove returns how many distinct priorities have a voter that outranks m.
-func (l ranking) rank(m merit) (above int) {
+func (l ranking) prioritiesAbove(m rank) (above int) {
 	for i, v := range l.Voters {
 		same := func(p raft.Peer) bool { return l.priority(p) == l.priority(v) }
-		if l.letsLead(v.ID) && l.merit(v.ID).outranks(m) && !slices.ContainsFunc(l.Voters[:i], same) {
+		if l.letsLead(v.ID) && l.rank(v.ID).outranks(m) && !slices.ContainsFunc(l.Voters[:i], same) {
 			above++
 		}
 	}
@@ -110,11 +110,11 @@ func (l ranking) rank(m merit) (above int) {
 }
 
 // priorityCount returns the number of distinct priorities among the voters that may lead.
-func (l ranking) lastRank() int { return l.rank(merit{fitness: barred}) }
+func (l ranking) priorityCount() int { return l.prioritiesAbove(rank{fitness: barred}) }
 
 // followerRank returns a follower's rank, as this leader sees it.
-func (c *Core) followerMerit(p *follower) merit {
-	m := c.ranking().merit(p.ID)
+func (c *Core) followerRank(p *follower) rank {
+	m := c.ranking().rank(p.ID)
 	m.log = p.Match
 	switch {
 	case p.DiskFull || p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive):
@@ -175,7 +175,7 @@ func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.ove
 // with, and only the leader knows which entries the follower has yet to receive, so both views count. A follower that
 // reports no applied index counts as ready.
 func (c *Core) peerReplays(p *follower) bool {
-	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.restedSince(p)
+	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p)
 }
 
 // applyTarget is the index that a state machine should have applied by now. It trails the commit
@@ -209,10 +209,10 @@ func (c *Core) writeStalled(d time.Duration) bool {
 
 // maxTransferLag is how many entries the target of an automatic transfer may lack. Commands wait while it receives
 // them.
-const yieldEntries = 4096
+const maxTransferLag = 4096
 
 // autoTransfer records this member's attempts to transfer leadership to a better voter.
-type yielding struct {
+type autoTransfer struct {
 	// to is the last target. It is cleared once the outcome of that attempt is known.
 	to raft.PeerID
 	// ledAt is when the target began to lead, or 0.
@@ -223,14 +223,14 @@ type yielding struct {
 }
 
 // transferToBetterVoter starts a transfer if another voter would be the better leader, and can take over at once.
-func (c *Core) yield() {
+func (c *Core) transferToBetterVoter() {
 	l := c.leading
 	if l.transfer.until != 0 || l.change != nil || c.configuration().Joint() ||
-		c.now < c.yielding.notUntil || c.now-l.since < c.o.ElectionTimeout {
+		c.now < c.autoTransfer.notUntil || c.now-l.since < c.o.ElectionTimeout {
 		return
 	}
 	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
-		c.yielding.to, c.yielding.ledAt = p.ID, 0
+		c.autoTransfer.to, c.autoTransfer.ledAt = p.ID, 0
 		c.startTransfer(p.ID)
 	}
 }
@@ -239,7 +239,7 @@ func (c *Core) yield() {
 // behind counts against a leader only while it replays earlier terms: if it falls behind under
 // load, the next leader's would, too.
 func (c *Core) leadsBetter(p *follower) bool {
-	own, theirs, inherited := c.ranking().merit(c.o.ID), c.followerMerit(p), c.leading.inherited
+	own, theirs, inherited := c.ranking().rank(c.o.ID), c.followerRank(p), c.leading.inherited
 	switch {
 	case !c.electable():
 		own.fitness = barred
@@ -249,20 +249,20 @@ func (c *Core) leadsBetter(p *follower) bool {
 		own.fitness = replaying
 	}
 	return theirs.outranks(own) && theirs.fitness < readOnly &&
-		p.Match+yieldEntries >= c.tail.Last().Index
+		p.Match+maxTransferLag >= c.tail.Last().Index
 }
 
 // noteSuccessor is called for each new leader, and checks whether the last automatic transfer worked. It worked if
 // the target became the leader, and stayed so for a while.
 func (c *Core) noteSuccessor(leader raft.PeerID) {
-	switch y := &c.yielding; {
+	switch y := &c.autoTransfer; {
 	case y.to == "" || leader == "":
 	case leader == y.to:
 		y.ledAt = c.now
-	case y.ledAt != 0 && c.now-y.ledAt >= c.times.yieldPause:
-		c.yielding = yielding{}
+	case y.ledAt != 0 && c.now-y.ledAt >= c.times.autoTransferPause:
+		c.autoTransfer = autoTransfer{}
 	default:
-		c.postponeYield()
+		c.postponeAutoTransfer()
 	}
 }
 
@@ -278,9 +278,9 @@ func (c *Core) triesAnother(p *follower) bool {
 }
 
 // postponeAutoTransfer backs off after a failed transfer.
-func (c *Core) postponeYield() {
-	y := &c.yielding
-	y.notUntil = c.now + y.pauses.scale(c.times.yieldPause)
+func (c *Core) postponeAutoTransfer() {
+	y := &c.autoTransfer
+	y.notUntil = c.now + y.pauses.scale(c.times.autoTransferPause)
 	y.to = ""
 	y.pauses.fail()
 }

@@ -244,7 +244,7 @@ func TestYieldingPausesAfterItWasCalledOff(t *testing.T) {
 	}
 	require.Equal(t, raft.PeerID("a"), a.hand("a").To)
 	c.lose = nil
-	c.pass(c.member("a").times.yieldPause - testElection)
+	c.pass(c.member("a").times.autoTransferPause - testElection)
 	require.Equal(t, Leader, a.role)
 	c.pass(2 * testElection)
 	require.Equal(t, Leader, c.member("b").role)

@@ -141,7 +141,7 @@ func (c *Core) linksDeadline() time.Duration {
 	if c.o.Links == nil {
 		return never
 	}
-	at := c.promptDeadline()
+	at := c.heartbeatRequestDeadline()
 	if c.leading != nil && c.leading.sleep.asleep {
 		at = c.leading.sleep.until
 	}
@@ -179,7 +179,7 @@ type leaderSupport struct {
 	// last is the log's last index at that round.
 	last raft.Index
 	// requestAt is the base for heartbeatRequestDeadline.
-	promptAt time.Duration
+	requestAt time.Duration
 
 	// brokenAt and resetAt are the last events of the leader's stream that need no more handling. They are valid once
 	// watching is set.
@@ -197,11 +197,11 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if h.Support.Run != 0 && h.Round >= b.round && reaches {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
-		b.last, b.promptAt = c.tail.Last().Index, c.now
+		b.last, b.requestAt = c.tail.Last().Index, c.now
 		// An old heartbeat may be about a data directory that this member had before.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
-			b.promptAt += c.o.ElectionTimeout // more heartbeats will come
+			b.requestAt += c.o.ElectionTimeout // more heartbeats will come
 		}
 	}
 	if b.run == 0 {
@@ -216,7 +216,7 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 	b, d, link := &c.support, &c.detector, c.o.Links.To(c.leader)
 	c.hosted.cutOff = false
 	if recheck && !b.recheck && b.run != 0 {
-		b.recheck, b.promptAt = true, c.now
+		b.recheck, b.requestAt = true, c.now
 	}
 	if d.hostLive && link.Run == b.run {
 		d.heardAt = max(d.heardAt, min(link.HeardAt, c.now))
@@ -249,10 +249,10 @@ func (c *Core) flushSupport() {
 	}
 	b.watching, b.brokenAt, b.resetAt = true, link.BrokenAt, link.ResetAt
 	if b.agreed && b.last != c.tail.Last().Index {
-		b.agreed, b.promptAt = false, c.now
+		b.agreed, b.requestAt = false, c.now
 	}
-	if c.now >= c.promptDeadline() {
-		b.promptAt = c.now + c.times.repeat + c.timerSlack()
+	if c.now >= c.heartbeatRequestDeadline() {
+		b.requestAt = c.now + c.times.repeat + c.timerSlack()
 		c.send(c.leader, &message.Hello{})
 	}
 }
@@ -260,13 +260,13 @@ func (c *Core) flushSupport() {
 // heartbeatRequestDeadline returns when a follower requests a heartbeat from a leader that may be asleep. The
 // follower expects heartbeats until it has agreed to sleep, because the leader may have gone to sleep on an older
 // reply.
-func (c *Core) promptDeadline() time.Duration {
+func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
 	case b.recheck || c.needsRounds():
-		return b.promptAt
+		return b.requestAt
 	case !b.agreed:
-		return b.promptAt + c.times.forgotten + c.timerSlack()
+		return b.requestAt + c.times.missedHeartbeat + c.timerSlack()
 	}
 	return never
 }
@@ -277,7 +277,7 @@ func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state
 
 // requestHeartbeats asks the voters for a heartbeat, if this member has no leader and can't campaign. Its leader may
 // be asleep. The request is an AskMembers, which every release understands.
-func (c *Core) promptVoters() {
+func (c *Core) requestHeartbeats() {
 	if c.o.Links == nil || c.removed() {
 		return
 	}
@@ -289,7 +289,7 @@ func (c *Core) promptVoters() {
 	})
 }
 
-// leftOut reports whether a voter has answered promptVoters with a newer configuration that lacks this member. It has
+// leftOut reports whether a voter has answered requestHeartbeats with a newer configuration that lacks this member. It has
 // probably missed its removal, so it requests votes and heartbeats rarely.
 func (c *Core) leftOut() bool {
 	newest, _ := c.newestKnown()
@@ -387,8 +387,8 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	}
 	// Host heartbeats can't replace the replies of a voter with a new data directory, whose incarnation the leader
 	// must see.
-	standsIn := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
-	if b.live && standsIn && link.Run == b.run {
+	hostAnswers := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
+	if b.live && hostAnswers && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
 	changed := link.Since >= b.repliedAt // otherwise the reply is more recent than the link's state
@@ -407,7 +407,7 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	}
 	c.keepRevision(p.ID)
 	c.observeLink(p) // do this while awake too, because this may be the last turn before sleep
-	if standsIn {
+	if hostAnswers {
 		p.LastReply = c.now
 	}
 	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt { // take the data that heartbeat replies would have carried
@@ -450,14 +450,14 @@ func (c *Core) allRelyOnHosts() bool {
 }
 
 // answerHeartbeatRequest sends a heartbeat to a follower that was considered down, and has called requestHeartbeats.
-func (c *Core) answerPrompt(from raft.PeerID) {
+func (c *Core) answerHeartbeatRequest(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil && p.support.absent {
 		c.planHeartbeat(from)
 	}
 }
 
 // onHeartbeatRequest discards a follower's agreement to sleep, because the follower is waiting for this leader.
-func (c *Core) onPrompt(from raft.PeerID) {
+func (c *Core) onHeartbeatRequest(from raft.PeerID) {
 	if p := c.peer(from); p != nil && c.o.Links != nil {
 		p.support.voidAgreement(c.leading.round)
 	}
@@ -536,7 +536,7 @@ func (c *Core) offerSleep() {
 	if c.o.Links == nil {
 		return
 	}
-	if l := c.leading; c.now-l.sleep.usedAt >= c.restInterval()/2 && c.allRelyOnHosts() {
+	if l := c.leading; c.now-l.sleep.usedAt >= c.deferredInterval()/2 && c.allRelyOnHosts() {
 		l.sleep.offered = cmp.Or(l.sleep.offered, l.round)
 	}
 	c.noteRound()
@@ -572,13 +572,13 @@ func (c *Core) maySleep() bool {
 		return !b.absent && (!b.live || b.agreed < offered || b.askedAt != 0 || c.needsHeartbeats(p))
 	}
 	return offered != 0 && !slices.ContainsFunc(c.leading.peers, objects) && c.liveQuorum() &&
-		c.now < c.yieldAt()
+		c.now < c.autoTransferAt()
 }
 
 // autoTransferAt returns when this leader wants to transfer leadership to a better voter, or never.
-func (c *Core) yieldAt() time.Duration {
+func (c *Core) autoTransferAt() time.Duration {
 	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
-		return c.yielding.notUntil
+		return c.autoTransfer.notUntil
 	}
 	return never
 }
@@ -591,25 +591,25 @@ func (c *Core) paceRounds() {
 	if !c.quiet() {
 		s.usedAt, s.offered = c.now, 0
 	}
-	slept, rested := s.asleep, l.rest.active
-	l.rest.active = false
+	slept, deferred := s.asleep, l.deferral.active
+	l.deferral.active = false
 	if s.asleep = c.maySleep(); s.asleep {
-		s.until = min(c.probeAbsent(), c.yieldAt(), c.verificationAt(), c.clockReviewAt())
+		s.until = min(c.probeAbsent(), c.autoTransferAt(), c.verificationAt(), c.clockReviewAt())
 		l.heartbeatAt, l.checkAt = never, never
 		return
 	}
 	if slept {
-		c.planRest()
+		c.planDeferredRound()
 		if s.offered != 0 { // the group is idle, so a follower caused the wake-up
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
 	}
-	if l.rest.active = c.now < min(l.heartbeatAt, l.rest.until) && c.mayRest(); l.rest.active {
-		l.heartbeatAt = l.rest.until
+	if l.deferral.active = c.now < min(l.heartbeatAt, l.deferral.until) && c.mayDeferRound(); l.deferral.active {
+		l.heartbeatAt = l.deferral.until
 	} else {
 		l.heartbeatAt = min(l.heartbeatAt, c.now+c.roundInterval())
 	}
-	if slept || rested || l.rest.active {
+	if slept || deferred || l.deferral.active {
 		s.sleptAt = c.now
 	}
 	l.checkAt = l.heartbeatAt
@@ -683,7 +683,7 @@ func (c *Core) probeAt(p *follower) time.Duration {
 const writesPerRound = 4
 
 // deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
-type rest struct {
+type deferral struct {
 	// pause is the time between the last two commits.
 	pause time.Duration
 	// pauses is the recent peak of the pauses that were shorter than times.maxDeferral.
@@ -703,52 +703,52 @@ func (c *Core) notePause(pause time.Duration) {
 	if c.o.Links == nil {
 		return
 	}
-	r := &c.leading.rest
-	r.pause, r.pauses.halfLife = pause, 2*c.times.rest
-	if pause < c.times.rest {
+	r := &c.leading.deferral
+	r.pause, r.pauses.halfLife = pause, 2*c.times.maxDeferral
+	if pause < c.times.maxDeferral {
 		r.pauses.note(c.now, pause)
 	}
 }
 
 // deferredInterval returns the time between deferred rounds. It is shortest for a very busy group, and after an
 // isolated write, when waiting for the next write gains nothing.
-func (c *Core) restInterval() time.Duration {
-	return max(min(writesPerRound*c.leading.rest.pauses.at(c.now), c.times.rest), c.times.relaxed)
+func (c *Core) deferredInterval() time.Duration {
+	return max(min(writesPerRound*c.leading.deferral.pauses.at(c.now), c.times.maxDeferral), c.times.relaxed)
 }
 
 // planDeferredRound is called with each regular round, and when this leader wakes. It aligns the deferred rounds of
 // all groups, so that their heartbeats share packets and threads wake less often.
-func (c *Core) planRest() {
-	end := c.now + c.restInterval() + min(c.hosted.lag, c.o.ElectionTimeout)
-	c.leading.rest.until = end.Truncate(c.o.HeartbeatInterval)
+func (c *Core) planDeferredRound() {
+	end := c.now + c.deferredInterval() + min(c.hosted.lag, c.o.ElectionTimeout)
+	c.leading.deferral.until = end.Truncate(c.o.HeartbeatInterval)
 }
 
 // noteRound is called when a regular round has begun.
 func (c *Core) noteRound() {
-	r := &c.leading.rest
+	r := &c.leading.deferral
 	r.owed, r.told = r.told, c.box.Commit()
-	c.planRest()
+	c.planDeferredRound()
 }
 
 // mayDeferRound reports whether nothing waits for the next heartbeat round.
-func (c *Core) mayRest() bool {
+func (c *Core) mayDeferRound() bool {
 	l, last := c.leading, c.tail.Last().Index
 	needsRound := func(p *follower) bool {
 		b := &p.support
 		if b.absent {
 			return !c.o.Links.To(p.ID).Down() // the follower may be back
 		}
-		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.rest.owed ||
+		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.deferral.owed ||
 			p.State != replicator.Replicate || p.DiskFull || c.voteStatus(p.ID).suspended()
 	}
 	return !c.o.LeaseReads && l.sleep.offered == 0 && c.box.Commit() == last &&
-		c.applied >= l.rest.owed && c.pendingReads() == 0 && !slices.ContainsFunc(l.peers, needsRound) &&
+		c.applied >= l.deferral.owed && c.pendingReads() == 0 && !slices.ContainsFunc(l.peers, needsRound) &&
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
 // skippedRoundsSince reports whether this leader has slept or deferred a round since a follower's last reply. The
 // follower was keeping up then, and the applied index in that reply is out of date.
-func (c *Core) restedSince(p *follower) bool {
+func (c *Core) skippedRoundsSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
 

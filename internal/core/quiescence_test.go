@@ -430,7 +430,7 @@ func TestLeaderAnswersAnAbsentMemberThatCannotAskForVotes(t *testing.T) {
 	h.stop(m)
 	h.run(5 * testElection)
 	m.start()
-	h.turn(m).promptVoters()
+	h.turn(m).requestHeartbeats()
 	h.settle()
 	require.Equal(t, leader.id, m.leader)
 }

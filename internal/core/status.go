@@ -179,8 +179,8 @@ func (c *Core) Status() Status {
 			Inflight: messages, InflightBytes: bytes, LastHeard: c.now - p.LastReply,
 			DiskFull: p.DiskFull, Incarnation: p.Incarnation,
 			NoVote: slices.Contains(s.NoVote, p.ID), LostLog: c.voteStatus(p.ID) == mustRenew,
-			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.hindrance(p),
-			Witness: p.witness, Misfit: c.misfit(p) != "",
+			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.catchUpBlocker(p),
+			Witness: p.witness, Misfit: c.memberMismatch(p) != "",
 		})
 	}
 	return s
@@ -250,7 +250,7 @@ func (c *Core) stable() bool {
 		return true
 	}
 	for _, p := range l.peers {
-		if c.hindrance(p) != "" || p.witness.Full() {
+		if c.catchUpBlocker(p) != "" || p.witness.Full() {
 			return false
 		}
 	}

@@ -223,7 +223,7 @@ func nonsense(r *rand.Rand, v *member) raft.Message {
 		&message.Heartbeat{Round: r.Uint64N(100), Commit: id().Index, Addr: "z:1"},
 		&message.HeartbeatReply{Round: r.Uint64N(round + 3), Received: id().Index, Match: id().Index},
 		&message.ReadIndex{ID: r.Uint64N(9)},
-		&message.ReadIndexReply{ID: v.lastQuestion, Index: id().Index, Refused: yes()},
+		&message.ReadIndexReply{ID: v.lastReadIndexID, Index: id().Index, Refused: yes()},
 		&message.Propose{Sender: r.Uint64N(3), Seq: r.Uint64N(3), Commands: []message.Command{
 			{Data: []byte("nonsense"), ExpectTerm: raft.Term(r.IntN(3)), Kind: raft.EntryKind(r.IntN(6))},
 		}},

@@ -130,8 +130,8 @@ func (c *Core) advanceWitness() {
 	case (p == nil || p.Declined > 0) && slices.ContainsFunc(l.peers, current) &&
 		slices.ContainsFunc(l.peers, stranded):
 		c.becomeFollower(c.term(), "", errCannotSupply)
-		c.leaderless.standsBack = true
-	case p != nil && c.o.Witness && p.Match+yieldEntries >= last && !c.configuration().Joint():
+		c.leaderless.steppedAside = true
+	case p != nil && c.o.Witness && p.Match+maxTransferLag >= last && !c.configuration().Joint():
 		c.startTransfer(p.ID)
 	}
 }
@@ -246,7 +246,7 @@ func (c *Core) runsAsIntended(p *follower) bool {
 
 // memberMismatch returns why a peer's kind or release does not suit the configuration. It returns "" if they do, or
 // if the peer has not replied yet.
-func (c *Core) misfit(p *follower) Hindrance {
+func (c *Core) memberMismatch(p *follower) Hindrance {
 	switch {
 	case p.AnsweredRound == 0:
 	case !c.runsAsIntended(p) && p.witness.Limit > 0:

@@ -3,7 +3,7 @@ package sim
 // electionMutants are defects of the failure detector.
 var electionMutants = []mutant{
 	{"a leader is suspected between two heartbeats", "internal/core/fast_failover.go", [][2]string{
-		{"max(d.least, silentHeartbeats*d.pace.Interval)", "d.pace.Interval/2"}}},
+		{"max(d.suspicionTimeout, silentHeartbeats*d.pace.Interval)", "d.pace.Interval/2"}}},
 }
 
 // electionScripted are found by a scenario: they cost time or elections, which faults excuse.

@@ -17,17 +17,17 @@ var hostScripted = []mutant{
 		[][2]string{
 			{"c.metadata.Defer(waits)", ""}}},
 	{"on a host, liveness confirms a read", "internal/core/quiescence.go", [][2]string{
-		{"\tslept, rested :=",
-			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, rested :="}}},
+		{"\tslept, deferred :=",
+			"\tif c.liveQuorum() {\n\t\tc.confirmReads(l.round)\n\t}\n\tslept, deferred :="}}},
 	{"on a host, each write puts off the next round", "internal/core/quiescence.go", [][2]string{
-		{"\tif pause < c.times.rest {", "\tif c.planRest(); pause < c.times.rest {"}}},
+		{"\tif pause < c.times.maxDeferral {", "\tif c.planDeferredRound(); pause < c.times.maxDeferral {"}}},
 	{"on a host, a leader never rests", "internal/core/quiescence.go", [][2]string{
 		{"return !c.o.LeaseReads &&", "return false &&"}}},
 	{"on a host, a leader rests on a lost append", "internal/core/quiescence.go", [][2]string{
 		{" || p.Match < last ||", " ||"}}},
 	{"on a host, a leader rests beside a hung state machine", "internal/core/quiescence.go",
 		[][2]string{
-			{" || p.Applied < l.rest.owed ||", " ||"}}},
+			{" || p.Applied < l.deferral.owed ||", " ||"}}},
 	{"on a host, a leader rests while a follower asks", "internal/core/quiescence.go", [][2]string{
 		{" || !b.settled ||", " ||"}}},
 	{"on a host, a resting leader misses that a host is back", "internal/core/quiescence.go",

@@ -26,7 +26,7 @@ var lostMutants = []mutant{
 
 // lostScripted are found by a scenario.
 var lostScripted = []mutant{
-	{"a voter without a vote objects to the founding forever", "internal/core/stand_in.go",
+	{"a voter without a vote objects to the founding forever", "internal/core/interim_leader.go",
 		[][2]string{{" && !c.blocksFounding()", ""}}},
 	{"a member with an older copy of its log keeps its vote", "internal/core/hooks.go",
 		[][2]string{{"if b.Renew && same", "if false && same"}}},
@@ -41,7 +41,7 @@ var lostScripted = []mutant{
 		{" && c.voteStatus(id) == counts {\n\t\t\treturn of(p)", " {\n\t\t\treturn of(p)"}}},
 	{"a second group is founded while the voter with data restarts",
 		"internal/core/founding.go", [][2]string{
-			{"if !b.Granted { // it has", "if false { // it has"},
+			{"if !b.Granted { // the voter has", "if false { // it has"},
 			{"c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())", ""}}},
 	{"a second group is founded although a voter has data",
 		"internal/core/figure2_election.go", [][2]string{

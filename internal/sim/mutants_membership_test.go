@@ -58,7 +58,7 @@ var memberMutants = []mutant{
 			{"Err: raft.ErrLeadershipLost, Unknown: ch.appended}", "Err: raft.ErrLeadershipLost}"}}},
 	{"leadership does not move to a higher priority", "internal/core/figure2_replication.go",
 		[][2]string{
-			{"\t\tc.yield()\n", ""}}},
+			{"\t\tc.transferToBetterVoter()\n", ""}}},
 	{"a leader writes to a removed member forever", "internal/core/paper_membership.go", [][2]string{
 		{"return c.now >= l.until })", "return c.now >= l.until+1<<40 })"}}},
 	{"a learner campaigns", "internal/core/figure2_election.go", [][2]string{
@@ -78,7 +78,7 @@ const union = `for _, p := range c.Members() {
 var memberScripted = []mutant{
 	{"nobody stands in for a voter that does not campaign", "internal/core/election_timer.go",
 		[][2]string{{"\t\tc.lookForIdleVoters()\n", ""}}},
-	{"a member stands in for a voter that has died", "internal/core/stand_in.go",
+	{"a member stands in for a voter that has died", "internal/core/interim_leader.go",
 		[][2]string{{"c.now-l.grants.last < c.grantLife()", "true"}}},
 	{"a member stands in for a voter that campaigns", "internal/core/figure2_election.go",
 		[][2]string{{"\t\tc.noteGrantedCandidate(r.from)\n", ""}}},
@@ -120,7 +120,7 @@ var memberScripted = []mutant{
 			{"transfer: b.Transfer}", "transfer: b.Transfer && (!b.Pre || c.role == Leader)}"}}},
 	{"the target of a transfer campaigns without pre-votes",
 		"internal/core/election_timer.go", [][2]string{
-			{"c.requestPreVotes() // at once",
+			{"c.requestPreVotes() // no delay",
 				"k.confirmed = true\nc.challengeLeader() // at once"}}},
 }
 

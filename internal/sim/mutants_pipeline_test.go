@@ -11,8 +11,8 @@ var pipelineScripted = []mutant{
 		"internal/core/forward/receiver.go", [][2]string{
 			{"return r.Seq < b.Oldest() })", "return true })"}}},
 	{"a read index also serves reads that came after the question", "internal/core/paper_reads.go",
-		[][2]string{{"c.settleQuestions(q, at, b.Index)",
-			"c.settleQuestions(q, len(q.sent)-1, b.Index)"}}},
+		[][2]string{{"c.settleReadRequests(q, at, b.Index)",
+			"c.settleReadRequests(q, len(q.sent)-1, b.Index)"}}},
 	{"a lease that has run out serves a follower's read", "internal/core/paper_reads.go", [][2]string{
 		{"b.Lease && c.now < c.leaseEnd()", "b.Lease && c.leaseEnd() != 0"}}},
 	{"a voter that a read has spared is never asked", "internal/core/forwarding.go", [][2]string{

@@ -52,7 +52,7 @@ var searchMutants = []mutant{
 		[][2]string{{"if p.Match > commit {", "if p.Match > commit && false {"}}},
 	{"a witness is not told what to keep", "internal/core/witness.go",
 		[][2]string{{"min(c.box.Commit(), inEveryMajority(conf.Voters, c.stored))", "c.box.Commit()"}}},
-	{"a witness never stands in", "internal/core/stand_in.go",
+	{"a witness never stands in", "internal/core/interim_leader.go",
 		[][2]string{{"if c.role != Follower || led ||", "if c.role != Follower || led || c.o.Witness ||"},
 			{"self.Priority <= raft.NeverLeader", "self.Priority == raft.NeverLeader"}}},
 	{"a new witness need not wait for a full voter", "internal/core/witness.go",

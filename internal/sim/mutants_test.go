@@ -95,7 +95,7 @@ var mutants = []mutant{
 		{"case c.Number < s.next:", "case false:"}}},
 	{"a group of one waits for replies before it serves reads", "internal/core/paper_reads.go",
 		[][2]string{
-			{"c.onRoundAnswered() // it has its quorum", "// it has its quorum"}}},
+			{"c.onRoundAnswered() // a single voter", "// a single voter"}}},
 }
 
 // scripted are defects that random seeds would need too long to find, because the rest of the

@@ -23,7 +23,7 @@ var witnessScripted = []mutant{
 	{"a witness's snapshot is ahead of its log", "internal/core/figure2_state.go", [][2]string{
 		{"o.DurableState || o.Witness", "o.DurableState && !o.Witness"}}},
 	{"a witness offers a snapshot to a voter that is behind", "internal/core/figure2_replication.go",
-		[][2]string{{"if !c.stateless() { // else", "if !c.lacksState() { // else"}}},
+		[][2]string{{"if !c.stateless() { // a leader without", "if !c.lacksState() { // else"}}},
 	{"a witness offers a snapshot in place of a large entry", "internal/core/catch_up.go",
 		[][2]string{{"case c.stateless():", "case c.lacksState():"}}},
 	{"a witness offers a snapshot to a voter without state", "internal/core/damaged_snapshot.go",

@@ -61,7 +61,7 @@ var omissions = []omission{
 		"core.follower.replies", "core.extensions.applyTarget", "core.Core.appliedAt",
 		"core.detector.lateness",
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.gainedAt",
-		"core.catchUp.lapEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
+		"core.catchUp.roundEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{

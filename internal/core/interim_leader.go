@@ -51,25 +51,25 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 // two signs (see the top of this file) long enough ago. A voter that has not campaigned may have just started, and
 // still be waiting for higher priorities. A witness does not wait after the first sign: under load either follower
 // may be ahead, so this is an ordinary failover. A member that has stepped aside lets the others go first.
-func (c *Core) mustStandIn() bool {
-	l, wait := &c.leaderless, c.times.standIn
-	if l.standsBack {
+func (c *Core) mustLeadInterim() bool {
+	l, wait := &c.leaderless, c.times.interimLeader
+	if l.steppedAside {
 		wait *= 3
 	} else if c.o.Witness {
 		wait = 0
 	}
 	return l.refusedAt != 0 && c.now-l.refusedAt >= wait ||
-		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.standIn &&
+		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.interimLeader &&
 			c.now-l.grants.last < c.grantLife()
 }
 
 // grantLife is how long a granted pre-vote counts as a sign that an interim leader is needed. It outlasts the next
 // election timer, which overload lengthens.
-func (c *Core) grantLife() time.Duration { return c.times.standIn + 2*c.timerSlack() }
+func (c *Core) grantLife() time.Duration { return c.times.interimLeader + 2*c.timerSlack() }
 
 // lastPriorityDelay is how long the voters of the lowest priority wait for all others.
 func (c *Core) lastPriorityDelay() time.Duration {
-	return time.Duration(c.ranking().lastRank()) * c.o.ElectionTimeout
+	return time.Duration(c.ranking().priorityCount()) * c.o.ElectionTimeout
 }
 
 // isLeaderlessNeverLeader reports whether this member has no leader, and only the priority NeverLeader keeps it from
@@ -126,7 +126,7 @@ func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 // So the voter requests pre-votes with an empty log. Refusing that request makes another voter campaign; see
 // noteRefusedCandidate. A voter that is recorded as diverged does the same, because the others may have a later
 // comparison that clears it.
-func (c *Core) askForStandIn() {
+func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)
 	diverged := c.ranking().priority(p) != p.Priority
