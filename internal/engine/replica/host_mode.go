@@ -22,8 +22,6 @@ type hostMode interface {
 		logmanager.Stored, *logmanager.Write, error)
 	// attach starts the goroutines that a replica needs, and returns its running applier.
 	attach(r *Replica, a *apply.Applier, report func()) *apply.Runner
-	// trimCache is called at the end of each turn, to enforce the shared limit on cached entries.
-	trimCache(l *loop)
 	// detach is called when a replica has stopped and completed its pending calls.
 	detach(r *Replica)
 	// done returns a channel that is closed when all of the replica's goroutines have ended.
@@ -59,7 +57,6 @@ var soleSettings = modeSettings{
 
 func (sole) settings() *modeSettings            { return &soleSettings }
 func (sole) links(raft.GroupID) *liveness.Links { return nil }
-func (sole) trimCache(*loop)                    {}
 func (s sole) detach(r *Replica)                { s.End(r.fault) }
 func (s sole) done(*Replica) <-chan struct{}    { return s.Closed() }
 func (sole) stopHeartbeats()                    {}
@@ -93,7 +90,6 @@ var sharedSettings = modeSettings{
 
 func (shared) settings() *modeSettings                { return &sharedSettings }
 func (s shared) links(g raft.GroupID) *liveness.Links { return s.liveness.table.Join(g) }
-func (shared) trimCache(l *loop)                      { l.member.TrimCache(l.affordCache) }
 func (shared) detach(*Replica)                        {}
 func (shared) done(r *Replica) <-chan struct{}        { return r.closed }
 func (s shared) stopHeartbeats()                      { s.liveness.stop() }

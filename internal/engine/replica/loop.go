@@ -104,6 +104,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 func (l *loop) noteFootprint() {
 	r, list := l.replica, l.slot.Footprint()
 	prefetch.Add(list, r)
+	prefetch.Add(list, l)
 	prefetch.Add(list, r.applier)
 	prefetch.Add(list, r.snapshotter)
 	l.member.Footprint(list)

@@ -39,7 +39,9 @@ func (m *memory) noteApplied() { m.applied, m.shrinkAt = true, 0 }
 // another turn to do that.
 func (l *loop) manageMemory(now time.Duration) time.Duration {
 	m, mode := &l.memory, l.replica.host.mode
-	defer mode.trimCache(l)
+	if l.replica.host.memory.cache != nil {
+		defer l.member.TrimCache(l.affordCache)
+	}
 	if m.shrinkAt == 0 { // even an idle turn allocates buffers, see core.Core.Take
 		m.shrinkAt = now + mode.settings().shrinkAfter
 	}

@@ -40,7 +40,7 @@ type Replica struct {
 	pendingBytes    atomic.Int64 // the size of the pending commands, including framing
 	submitQueue     submitQueue
 	leader          knownLeader
-	loop            loop
+	loop            publisher
 
 	opts           Options
 	log            *slog.Logger

@@ -48,7 +48,7 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 		// On success this runs in a turn. Publish, so that the status is not older than the result that the caller
 		// gets.
 		if err == nil {
-			r.loop.publish(r.loop.turnAt)
+			r.loop.publishDuringTurn()
 		}
 		done <- answer{o, err}
 	}}

@@ -145,7 +145,7 @@ func (r *Replica) boot() error {
 			"which happens by itself; check the disk",
 			"state", meta.Last.String(), "log", stored.Base.String())
 	}
-	l, err := r.newLoop(stored, state, a)
+	l, err := newLoop(r, stored, state, a)
 	if err != nil {
 		return fmt.Errorf("raft: recover from the log: %w", err)
 	}
@@ -168,7 +168,7 @@ func (r *Replica) boot() error {
 	}
 	l.connectVoters()
 	applied := a.Applied()
-	if err := r.host.adopt(r, func() { r.run(l, a) }); err != nil {
+	if err := r.host.adopt(r, func() { l.run(a) }); err != nil {
 		r.opts.Transport.Unregister(r.opts.Group)
 		return fmt.Errorf("raft: the host has ended: %w", err)
 	}
@@ -183,11 +183,9 @@ func (r *Replica) newApplier(applied raft.Index) *apply.Applier {
 	return apply.New(r.opts.StateMachine, applied)
 }
 
-func (r *Replica) newLoop(
-	stored logmanager.Stored, state member.Recovered, a *apply.Applier,
-) (*loop, error) {
-	r.loop = loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
-	l := &r.loop
+func newLoop(r *Replica, stored logmanager.Stored, state member.Recovered, a *apply.Applier) (*loop, error) {
+	l := &loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
+	r.loop = l
 	m, err := member.New[*waiter](r.now(), member.Options{
 		Core: r.coreOptions(), Log: stored, State: state, Applier: a,
 		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.mode.settings().sharedLog,
@@ -249,7 +247,8 @@ func (r *Replica) checkStateExists(s core.Status) error {
 }
 
 // run starts the applier and the snapshotter, and schedules the member's first turn.
-func (r *Replica) run(l *loop, a *apply.Applier) {
+func (l *loop) run(a *apply.Applier) {
+	r := l.replica
 	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
 	r.applier = r.host.mode.attach(r, a, func() {

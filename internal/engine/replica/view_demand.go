@@ -45,7 +45,7 @@ func (r *Replica) currentView() *View {
 
 // renewView rebuilds the view if it is outdated.
 func (r *Replica) renewView() {
-	k, l := &r.lock, &r.loop
+	k := &r.lock
 	k.mu.Lock()
 	defer func() {
 		k.mu.Unlock()
@@ -56,10 +56,28 @@ func (r *Replica) renewView() {
 	defer r.catch("status")
 	if k.outdated.Load() {
 		defer k.outdated.Store(false) // clear the flag last, or another reader would accept the old view
-		if l.work == nil {            // otherwise a turn has failed halfway, and the member's state is unreliable
-			r.view.Store(l.newView(l.turnAt))
-			r.host.markDirty()
-		}
+		r.loop.publishBetweenTurns()
+	}
+}
+
+// publisher is all that a Replica knows of its loop.
+//
+// No field or method of Replica or Host names the type loop, for the sake of compile times. The compiler instantiates
+// every generic type that it reaches from an imported type, so each importer of package node would compile
+// [member.Member] again.
+type publisher interface {
+	// publishDuringTurn publishes the status at once. Only the member's turn may call it.
+	publishDuringTurn()
+	// publishBetweenTurns stores a view of the last turn. The caller holds the memberLock.
+	publishBetweenTurns()
+}
+
+func (l *loop) publishDuringTurn() { l.publish(l.turnAt) }
+
+func (l *loop) publishBetweenTurns() {
+	if l.work == nil { // otherwise a turn has failed halfway, and the member's state is unreliable
+		l.replica.view.Store(l.newView(l.turnAt))
+		l.replica.host.markDirty()
 	}
 }
 

@@ -60,8 +60,8 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 			"entries", uint64(gap))
 	}
 	restore := member.NewRestore(rand.Uint64(), last, b.size, b.sum, chunk)
-	s.trials.waiting.Store(restore.TrialID(), c)
-	defer s.trials.waiting.Delete(restore.TrialID())
+	s.trials.add(restore.TrialID(), c)
+	defer s.trials.remove(restore.TrialID())
 	if outcome, err = b.run(ctx, restore); err != nil {
 		s.abandon(restore.Pending())
 		log.Warn("raft: restoring a backup failed", "outcome", outcome.String(), "error", err)

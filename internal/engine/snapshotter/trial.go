@@ -15,10 +15,35 @@ import (
 
 // trials are the backups that wait for an [apply.Trial], and what keeps readers out during one.
 type trials struct {
-	waiting sync.Map                      // *candidate by [apply.Trial].ID, one for each Restore
+	mu sync.Mutex
+	// waiting has a candidate for each call of Restore, by [apply.Trial].ID. It is no sync.Map, which every importer of
+	// package node would compile again.
+	waiting map[uint64]*candidate
+
 	barrier atomic.Pointer[chan struct{}] // closed when the state may be read again; nil: it may
 	holders atomic.Int64                  // see [Snapshotter.HoldState]
 	saving  atomic.Bool                   // the applier waits for a snapshot
+}
+
+func (t *trials) add(id uint64, c *candidate) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.waiting == nil {
+		t.waiting = map[uint64]*candidate{}
+	}
+	t.waiting[id] = c
+}
+
+func (t *trials) remove(id uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.waiting, id)
+}
+
+func (t *trials) find(id uint64) *candidate {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.waiting[id]
 }
 
 // candidate is the local copy of a backup.
@@ -52,9 +77,8 @@ func (s *Snapshotter) discard(c *candidate) {
 
 // Try carries out a trial if this member has asked for it. The applying goroutine calls it.
 func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
-	found, _ := s.trials.waiting.Load(t.ID)
-	c, ok := found.(*candidate)
-	if !ok {
+	c := s.trials.find(t.ID)
+	if c == nil {
 		return nil
 	}
 	c.mu.Lock()
