@@ -50,7 +50,7 @@ func overPipes(t *testing.T, test func(*testing.T, func(Config, http.HandlerFunc
 				s := &Server{config: c, streams: t.Context()}
 				s.routes.Store(new(http.Handler(route)))
 				l := &pipes{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
-				server := &http.Server{Handler: s.handler(), Protocols: protocols}
+				server := &http.Server{Handler: s.handler(), ConnContext: withConn, Protocols: protocols}
 				go server.Serve(l)
 				client := &http.Client{Transport: &http.Transport{
 					Protocols: protocols, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: pieceBytes},

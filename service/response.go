@@ -43,6 +43,8 @@ type response struct {
 
 	// keyed says that the request is a write with an idempotency key, so it may be the retry of one that was applied.
 	keyed bool
+
+	cutoff cutoff
 }
 
 func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
@@ -53,13 +55,28 @@ func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
 
 // begin limits the time for what is written next.
 func (r *response) begin() {
+	r.setWriting(true)
+	r.limitWrite()
+}
+
+// finish limits the time for what is still in the buffers when the handler has returned.
+func (r *response) finish() {
+	if r.isHurried() {
+		_ = r.control.SetWriteDeadline(time.Now().Add(cutoffTime))
+		return
+	}
+	r.limitWrite()
+}
+
+func (r *response) limitWrite() {
 	if !r.unpaced.Load() {
 		_ = r.control.SetWriteDeadline(time.Now().Add(r.pieceTime)) // else the write fails, too
 	}
 }
 
-// end lifts that limit. In HTTP/2 it would also strike a stream that has nothing to say.
+// end lifts the limit of begin. In HTTP/2 it would also strike a stream that has nothing to say.
 func (r *response) end() {
+	r.setWriting(false)
 	if !r.unpaced.Load() {
 		_ = r.control.SetWriteDeadline(time.Time{})
 	}

@@ -79,7 +79,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 	s.streams, s.endStreams = context.WithCancel(context.Background())
 	s.url = url.URL{Scheme: "http", Path: adminPath}
 	s.http = &http.Server{
-		Handler:           s.handler(),
+		Handler: s.handler(), ConnContext: withConn,
 		ReadHeaderTimeout: headerTime, ReadTimeout: c.RequestTimeout, IdleTimeout: idleTime,
 		ErrorLog: slog.NewLogLogger(c.log().Handler(), slog.LevelInfo),
 	}
@@ -159,7 +159,7 @@ func (s *Server) handler() http.Handler {
 		paced := newResponse(w, s.config.pieceTime())
 		paced.keyed = isWriteWithKey(r)
 		mux.ServeHTTP(paced, r)
-		paced.begin() // for what is still in the buffers
+		paced.finish()
 	})
 }
 
@@ -196,7 +196,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
-	ends := &streamEnds{request: r.Context(), server: s.streams}
+	ends := &streamEnds{request: r.Context(), server: s.streams, response: w}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
 	r = r.WithContext(ctx)

@@ -8,6 +8,7 @@ import (
 // StreamContext returns the context for a response that is meant to last, such as a stream of
 // events. Unlike the request's own context, it does not end after [Config].RequestTimeout. It ends
 // when the client leaves, when the handler returns, or when a shutdown has finished draining.
+// From that point of a shutdown on, a write that blocks for a second drops the client.
 //
 //	for jobs, err := range list.Watch(service.StreamContext(r), n, Filter{}) { ... }
 //
@@ -25,7 +26,10 @@ func StreamContext(r *http.Request) context.Context {
 		ends.body.lifted.Store(true)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
-	forget := context.AfterFunc(ends.server, cancel)
+	forget := context.AfterFunc(ends.server, func() {
+		cancel()
+		ends.response.hurry(r)
+	})
 	context.AfterFunc(ends.request, func() {
 		forget()
 		cancel()
@@ -40,4 +44,5 @@ type streamKey struct{}
 type streamEnds struct {
 	request, server context.Context
 	body            *requestBody // nil: it has no limit
+	response        *response
 }
