@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -25,42 +26,64 @@ import (
 //
 // A failure at the start is answered as by [Reply]: 410 means that events would be missing. A later
 // one ends the stream with an event of the type "error", whose data is that same JSON.
+//
+// A script in a web page sees neither a bare id nor a status. So with the parameter "cursors=true",
+// an event of the type "cursor" replaces each bare id, and the stream answers a cursor that can't be
+// continued with an event of the type "expired". docs/TIMERS_AND_FEEDS.md has the script.
 func Events[T any](
 	w http.ResponseWriter, r *http.Request, feed *typed.FeedOf[T], to typed.Target, prefix string,
 ) {
-	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after")))
+	query := r.URL.Query()
+	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after")))
+	// The two types of events are optional, because other readers may take every data line for an event of the feed.
+	forScript := query.Get("cursors") == "true"
 	ctx, begun := StreamContext(r), false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
 		switch {
+		case forScript && errors.Is(err, typed.ErrCursor):
+			if !begun {
+				setStreamHeaders(w.Header())
+			}
+			writeFailureEvent(w, "expired", err)
+			return
 		case err != nil && !begun:
 			fail(w, err)
 			return
 		case err != nil && ctx.Err() != nil:
 			return
 		case err != nil:
-			_, changed, next := classify(err)
-			data, _ := json.Marshal(failure{err.Error(), changed, next}) // strings can always be encoded
-			_, _ = fmt.Fprintf(w, "event: error\ndata: %s\n\n", data)
+			writeFailureEvent(w, "error", err)
 			return
 		case !begun:
 			begun = true
-			w.Header().Set("Content-Type", "text/event-stream")
-			w.Header().Set("Cache-Control", "no-store")
-			w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
+			setStreamHeaders(w.Header())
 		}
 		if r.Method == http.MethodHead {
 			return
 		}
-		if _, err := w.Write(eventsText(batch)); err != nil ||
+		if _, err := w.Write(eventsText(batch, forScript)); err != nil ||
 			http.NewResponseController(w).Flush() != nil {
 			return // the client has gone
 		}
 	}
 }
 
+func setStreamHeaders(h http.Header) {
+	h.Set("Content-Type", "text/event-stream")
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Accel-Buffering", "no") // or nginx holds the events back
+}
+
+// writeFailureEvent writes the last event of a stream.
+func writeFailureEvent(w http.ResponseWriter, eventType string, err error) {
+	_, changed, next := classify(err)
+	data, _ := json.Marshal(failure{err.Error(), changed, next}) // strings can always be encoded
+	_, _ = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", eventType, data)
+}
+
 // eventsText returns a batch as a part of a stream. JSON has no line breaks, so no value can end
 // its event early.
-func eventsText[T any](batch typed.Batch[T]) (text []byte) {
+func eventsText[T any](batch typed.Batch[T], forScript bool) (text []byte) {
 	var last typed.Cursor
 	for _, e := range batch.Events {
 		data, err := json.Marshal(e)
@@ -70,10 +93,13 @@ func eventsText[T any](batch typed.Batch[T]) (text []byte) {
 		}
 		text, last = fmt.Appendf(text, "id: %s\ndata: %s\n\n", e.Cursor, data), e.Cursor
 	}
-	if last != batch.Cursor {
-		text = fmt.Appendf(text, "id: %s\n\n", batch.Cursor)
+	switch {
+	case last == batch.Cursor:
+		return text
+	case forScript:
+		return fmt.Appendf(text, "event: cursor\nid: %s\ndata: %[1]s\n\n", batch.Cursor)
 	}
-	return text
+	return fmt.Appendf(text, "id: %s\n\n", batch.Cursor)
 }
 
 // unwrittenEvent stands in for a [typed.Event] whose value JSON can't encode.

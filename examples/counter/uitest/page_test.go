@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,10 +100,12 @@ func startCounter(t *testing.T) string {
 	return ui.AwaitLog(`Open (\S+)\n`)[1]
 }
 
-// open opens the page. An error in its script, or something that it may not load, fails the test.
-func open(t *testing.T, browser, url string) context.Context {
+// open opens the page. An error in its script, or something that it may not load, fails the test. It may fail
+// to load the URLs that contain one of the strings in unreliable.
+func open(t *testing.T, browser, url string, unreliable ...string) context.Context {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser),
-		chromedp.Flag("disable-quic", true))
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not start otherwise
 	}
@@ -116,7 +120,8 @@ func open(t *testing.T, browser, url string) context.Context {
 		case *runtime.EventExceptionThrown:
 			t.Errorf("the page has failed: %v", e.ExceptionDetails)
 		case *log.EventEntryAdded:
-			if e.Entry.Level == log.EntryLevelError {
+			excused := slices.ContainsFunc(unreliable, func(part string) bool { return strings.Contains(e.Entry.URL, part) })
+			if e.Entry.Level == log.EntryLevelError && !excused {
 				t.Errorf("the browser says: %s %s", e.Entry.Text, e.Entry.URL)
 			}
 		}
