@@ -8,33 +8,33 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ForeignIncarnation is the number of every data directory in a group with members of another Raft
-// library, whose protocol can't tell one directory from another. So there every vote counts, as in
-// the Raft paper, and a member whose disk was replaced must be removed before it comes back.
+// ForeignIncarnation is the incarnation of every data directory in a group with members of another Raft library, whose
+// protocol can't distinguish data directories. In such a group every vote counts, as in the Raft paper, so a member
+// whose disk was replaced must be removed before it comes back.
 const ForeignIncarnation = 1
 
-// GivenUpIncarnation is the number of a data directory whose member has stopped for good, because
-// the group was recovered without it.
+// GivenUpIncarnation marks the data directory of a member that has stopped permanently, because a forced recovery
+// (ResetPeers) has excluded it from the group.
 const GivenUpIncarnation = math.MaxUint64
 
-// PortableLife is the life of every group that keeps its data in the format of another library,
-// which has no place for a random one. Its lowest bits say that it was adopted, not founded.
+// PortableLife is the life ID of every group that is stored in another library's format, which has no field for a
+// random ID. Its lowest bits classify it as an ID that was assigned to an existing group, not chosen at bootstrap.
 const PortableLife = 1
 
-// WithOrigin returns the first configuration of a group with its Origin set. It is the same on all
-// members if they list the same peers in the same order.
+// WithOrigin returns the initial configuration of a group with its Origin set. The origin is the same on all members if
+// they list the same peers in the same order.
 func WithOrigin(first raft.Configuration) raft.Configuration {
 	first.Origin = 0
 	first.Origin = max(1, raft.Checksum(raft.EncodeConfiguration(first)))
 	return first
 }
 
-// Imported returns the first configuration of a group that is made from a backup. Its origin is the
-// same on all members that are given the same peers and the same backup, and is not that of the old
-// group: members of any release refuse it.
+// Imported returns the initial configuration of a group that is created from a backup. Its origin is the same on all
+// members that are given the same peers and the same backup. It differs from the old group's origin, so the old group's
+// members, of any release, reject the new group.
 func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first.Index, first.Origin = backup.Configuration.Index, 0
-	old := raft.Configuration{ // what all members have in their backups of that index
+	old := raft.Configuration{ // only the fields that are equal in all members' backups at that index
 		Origin: backup.Configuration.Origin, Incarnations: backup.Configuration.Incarnations,
 	}
 	sum := slices.Concat(raft.EncodeConfiguration(first), raft.EncodeConfiguration(old),
@@ -44,8 +44,8 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
-// EmptyStart describes the snapshot with which a group begins whose first entry has an index above
-// 1. It holds the empty state.
+// EmptyStart describes the initial snapshot of a group whose first entry has an index above 1. The snapshot contains
+// the empty state.
 func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: index - 1}, State: index - 1}
 	meta.Configuration.Index = meta.Last.Index
@@ -53,14 +53,14 @@ func EmptyStart(first raft.Configuration, index raft.Index) raft.SnapshotMeta {
 	return meta
 }
 
-// IsEmptyStart reports whether [EmptyStart] has described a snapshot.
+// IsEmptyStart reports whether meta is a result of [EmptyStart].
 func IsEmptyStart(meta raft.SnapshotMeta) bool {
 	start := EmptyStart(meta.Configuration, meta.Last.Index+1)
 	return meta.Last == start.Last && meta.Configuration.Origin == start.Configuration.Origin
 }
 
-// SetIncarnations lists for each voter the number that number returns. If that is 0 the voter has
-// no vote.
+// SetIncarnations records in c the incarnation that number returns for each voter. A voter for which it returns 0 is
+// left out, so that its vote does not count.
 func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	c.Incarnations = nil
 	for _, p := range c.Members() {
@@ -73,16 +73,16 @@ func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	}
 }
 
-// NoteRecovery notes in the configuration of a reset that it is one, and which entry has it. The
-// format of another library has no place for that.
+// NoteRecovery marks next as the configuration of a forced recovery, which is stored in the given entry. It does
+// nothing for a group in another library's format, which has no such field.
 func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
 	if next.Life != PortableLife {
 		next.Recovery = entry
 	}
 }
 
-// CheckNoWitness returns an error if a witness is among the voters with which a group begins anew,
-// after a recovery or an import. Before is the configuration that the group had.
+// CheckNoWitness returns an error if a witness is among the voters with which a group restarts after a forced recovery
+// or an import. before is the group's previous configuration.
 func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	for _, p := range voters {
 		if p.Priority == raft.Witness || before.IsWitness(p.ID) {
@@ -94,7 +94,7 @@ func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	return nil
 }
 
-// Successor returns a number that a directory may take after a move, see [raft.Incarnation].
+// Successor returns a new incarnation for a member whose address has changed. See [raft.Incarnation].
 func Successor(of uint64, random uint32) uint64 {
 	next := of<<32 | uint64(max(random, ForeignIncarnation+1))
 	if next == of {
@@ -103,7 +103,7 @@ func Successor(of uint64, random uint32) uint64 {
 	return next
 }
 
-// Succeeds reports whether a number is a [Successor] of another.
+// Succeeds reports whether the incarnation next is a [Successor] of the incarnation of.
 func Succeeds(next, of uint64) bool {
 	return next != 0 && of != 0 && next != of && uint32(next>>32) == uint32(of)
 }
@@ -122,8 +122,8 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
-// CopyMetadata gives a configuration the version of an earlier one, and what that says about the
-// members that remain: their descriptions and schemas, and how their states compared.
+// CopyMetadata copies the group's version from before to next. For the members that remain in next, it also copies
+// their descriptions, their schemas, and the results of the last state comparison.
 func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)

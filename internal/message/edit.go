@@ -25,13 +25,13 @@ const (
 	editsEnd = 9
 )
 
-// Edit is one part of a membership change. A user creates it with a node.Change; it travels to the
-// leader in an admin request. Its kind says which fields of the peers matter: an EditRemove needs
-// their ids, an EditAddr their ids and addresses.
+// Edit is one step of a membership change. A user creates it as a node.Change, and it is sent to the leader in an admin
+// request. Its kind determines which fields of the peers matter: an EditRemove needs their ids, and an EditAddr their
+// ids and addresses.
 type Edit struct {
 	Kind     EditKind
 	Peers    []raft.Peer
-	Learners []raft.Peer // for EditReplace
+	Learners []raft.Peer // used only by EditReplace
 }
 
 // ApplyEdits returns c with the edits applied. The result is not joint, and has neither an index
@@ -78,7 +78,7 @@ func checkConflicts(edits []Edit) error {
 		alone = 1<<EditAdd | 1<<EditAddLearner | 1<<EditRemove
 		vote  = 1<<EditPromote | 1<<EditDemote
 	)
-	kinds := map[raft.PeerID]uint{} // of the edits that name the peer
+	kinds := map[raft.PeerID]uint{} // for each peer, a bit set of the kinds of edit that name it
 	for i := range edits {
 		if edits[i].Kind == EditReplace && len(edits) > 1 {
 			return errors.New("node.Replace can't be combined with other changes")
@@ -151,12 +151,12 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 	return nil
 }
 
-// IncomingPriority marks the learner that a move has added. A learner's priority has no other
-// effect. So the group's own log records an unfinished move, and a later run can complete or cancel
-// it without touching the application's learners. It is stored, and must never change.
+// IncomingPriority marks a learner that was added to move a replica. A learner's priority has no other effect. The
+// group's own log thus records an unfinished move, and a later run of package placement can complete or cancel the move
+// without touching the application's learners. The value is stored, and must never change.
 const IncomingPriority = 999_999_999
 
-// asVoter returns a peer without the mark of a move, which in a voter would be a priority.
+// asVoter returns p without IncomingPriority, which would act as a real priority in a voter.
 func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	if p.Priority == IncomingPriority && c.IsLearner(p.ID) {
 		p.Priority = 0
@@ -164,8 +164,8 @@ func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	return p
 }
 
-// AsVoters returns a copy of peers that are to be the next voters of c. Those that a move
-// has added as learners become ordinary voters.
+// AsVoters returns a copy of peers, which are to be the next voters of c. It clears [IncomingPriority] in the learners
+// that were added for a move.
 func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
 	voters := slices.Clone(peers)
 	for i, p := range voters {
@@ -174,7 +174,7 @@ func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
 	return voters
 }
 
-// put makes p a voter or a learner. If it is one already, it keeps its place in the list.
+// put makes p a voter or a learner. If p already has that role, it keeps its position in the list.
 func put(c *raft.Configuration, p raft.Peer, voter bool) {
 	to, other := &c.Learners, &c.Voters
 	if voter {
@@ -208,9 +208,8 @@ func checkAddrs(c *raft.Configuration) error {
 	return nil
 }
 
-// ValidateEdits checks what does not depend on the configuration: that there are edits, that their
-// kinds and peers are valid, and that they don't contradict each other. Its error wraps
-// [raft.ErrBadConfiguration].
+// ValidateEdits performs the checks that don't need the configuration: that there are edits, that their kinds and peers
+// are valid, and that they don't contradict each other. Its error wraps [raft.ErrBadConfiguration].
 func ValidateEdits(edits []Edit) error {
 	var errs []error
 	if len(edits) == 0 {

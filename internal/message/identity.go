@@ -2,21 +2,22 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Hello answers a message that was not taken. Without Mismatched, that message did not name the
-// life of its sender's group, and the envelope of this one says that it may. With Mismatched, the
-// two members are of different groups.
+// Hello is the reply to a message that the receiver has ignored. If no field is set, that message lacked the life ID of
+// the sender's group, and the envelope of the Hello shows that the receiver understands life IDs. A quiescent follower
+// also sends an empty Hello to ask its leader for a heartbeat.
 //
-// With Recovery it only says that the group has committed a reset of its members in that entry.
+// Mismatched means that the two members belong to different groups. Recovery is the entry in which the group has
+// committed a forced recovery (ResetPeers).
 type Hello struct {
 	Mismatched bool
 	Recovery   raft.LogID
 }
 
-// Locate asks whether its receiver is at the address to which it is sent. A member of revision 0
-// reads it as an [AskMembers].
+// Locate asks whether the receiver can be reached at the address to which the message is sent. A member with protocol
+// revision 0 decodes it as an [AskMembers].
 type Locate struct {
-	ID   uint64 // not 0
-	Addr string // where to answer
+	ID   uint64 // identifies the request; never 0
+	Addr string // the address to send the reply to
 }
 
 // Located answers [Locate].

@@ -13,12 +13,12 @@ import (
 type RequestVote struct {
 	Pre      bool
 	Transfer bool
-	// Released is a round of that leader's heartbeats. Leases that voters have promised with this
-	// round or an earlier one no longer bind them.
+	// Released is a heartbeat round of the leader that asked for the transfer. Voters are released from the lease
+	// promises that they made in that round or earlier.
 	Released uint64
 	Last     raft.LogID // the candidate's last entry (§5.4.1)
 	Addr     string     // the candidate's address, which the voter may not know
-	Origin   uint32     // of the candidate's configuration, see [raft.Configuration]
+	Origin   uint32     // the origin of the candidate's configuration, see [raft.Configuration]
 }
 
 // RequestVoteReply answers [RequestVote]. Asked is the term of the request, because the reply to a
@@ -26,27 +26,27 @@ type RequestVote struct {
 type RequestVoteReply struct {
 	Pre     bool
 	Granted bool
-	// Removed: the candidate is not in the voter's newest committed configuration, which is newer than
-	// the candidate's log.
+	// Removed means that the voter's newest committed configuration is newer than the candidate's log, and does not
+	// contain the candidate.
 	Removed bool
-	// Blank: the voter has no data and may not found a group. In a first election its grant counts
-	// only if every voter agrees.
+	// Blank means that the voter has no data, and may not bootstrap a group. In a group's first election its vote
+	// counts only if all voters agree.
 	Blank bool
 	Asked raft.Term
-	Wall  uint64 // the voter's wall clock, see [raft.EncodeTime]; 0: it does not say
+	Wall  uint64 // the voter's wall clock (see [raft.EncodeTime]), or 0 if not reported
 
-	Incarnation uint64 // of the voter, see [raft.Incarnation]
+	Incarnation uint64 // identifies the voter's data directory, see [raft.Incarnation]
 }
 
-// AppendEntries sends entries to a follower (§5.3); without any it only asks whether the follower
-// has Prev. The first entry follows Prev, and there are no gaps.
+// AppendEntries sends entries to a follower (§5.3). Without entries it only asks whether the follower has Prev. The
+// first entry follows Prev, and there are no gaps.
 type AppendEntries struct {
 	Prev    raft.LogID
 	Commit  raft.Index // the leader's commit index
 	Entries []raft.Entry
-	Origin  uint32 // of the leader's configuration, see [raft.Configuration]
-	// Probe is the number of a message that finds out where the logs agree; 0: this is not one. The
-	// reply repeats it, so that the leader recognizes a late reply to an earlier probe.
+	Origin  uint32 // the origin of the leader's configuration, see [raft.Configuration]
+	// Probe numbers the messages with which the leader searches for the point where the logs agree, and is 0 in other
+	// messages. The reply echoes it, so that the leader recognizes a late reply to an earlier probe.
 	Probe uint32
 }
 
@@ -56,11 +56,11 @@ type AppendEntries struct {
 type AppendEntriesReply struct {
 	Reject bool
 	Match  raft.Index
-	Prev   raft.Index // of the request
+	Prev   raft.Index // echoes the index of the request's Prev
 	Hint   raft.LogID
-	Probe  uint32 // of the request
+	Probe  uint32 // echoes the request's Probe
 
-	Incarnation uint64 // of the follower, see [raft.Incarnation]
+	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
 }
 
 // Heartbeat prevents elections (§5.2), and confirms leadership for reads (thesis §6.4). Round
@@ -68,82 +68,79 @@ type AppendEntriesReply struct {
 // that round.
 type Heartbeat struct {
 	Round  uint64
-	Commit raft.Index // at most what this follower was sent
-	// Addr is the leader's address, if the follower has not replied for a while; else empty. A joining
-	// member has no configuration that contains it.
+	Commit raft.Index // the commit index, capped at the last entry sent to this follower
+	// Addr is the leader's address. It is set only if the follower has not replied for a while, because a joining
+	// member has no configuration in which to look it up.
 	Addr   string
-	Origin uint32 // of the leader's configuration, see [raft.Configuration]
-	// Blocked: the leader can't commit or apply anything. Another member may start an election, and
-	// voters don't refuse because they hear this leader. Leases promised up to this round no longer
-	// bind them.
+	Origin uint32 // the origin of the leader's configuration, see [raft.Configuration]
+	// Blocked means that the leader can't commit or apply anything. Another member may then start an election, and
+	// voters grant their votes although they hear from this leader. Their lease promises up to this round are released.
 	Blocked bool
-	// Lease asks the follower to vote for nobody else for that time; 0: it need not.
+	// Lease, if not 0, asks the follower to promise that it will vote for nobody else for this long.
 	Lease time.Duration
-	// Pace says when to expect the next heartbeat; zero: the leader does not say.
+	// Pace announces when to expect the next heartbeat. It is zero if the leader makes no announcement.
 	Pace Pace
-	// Fresh is what the leader knows of a moment that the follower has named with Clock.
+	// Fresh answers the Clock of an earlier [HeartbeatReply], for reads with bounded staleness.
 	Fresh Freshness
-	// Acked is what the follower has acknowledged to this leader. Renew: it lacks that, so it must
-	// give its directory a new incarnation.
+	// Acked is the last entry that the follower has acknowledged to this leader. Renew means that the follower has lost
+	// that entry, and must choose a new incarnation for its data directory.
 	Acked   Acked
 	Renew   bool
 	Support Support
-	// KeepFrom tells a witness the first entry that it must keep; 0: the receiver is not meant to be
+	// KeepFrom tells a witness the first entry that it must keep. It is 0 if the leader does not regard the receiver as
 	// a witness.
 	KeepFrom raft.Index
 }
 
-// Pace is what a follower needs to judge the silence of its leader.
+// Pace is the heartbeat timing that a leader announces, for the follower's failure detector.
 type Pace struct {
-	Interval  time.Duration // between heartbeats
-	RoundTrip time.Duration // the longest that this follower's replies have lately taken
-	Lateness  time.Duration // the worst of recent heartbeats, this leader's or its predecessors'
+	Interval  time.Duration // the time between two heartbeats
+	RoundTrip time.Duration // the longest recent round trip to this follower
+	Lateness  time.Duration // the worst delay of recent heartbeats, by this leader or its predecessors
 }
 
-// Acked is the last entry that a member has acknowledged from the directory with that incarnation;
-// 0: none.
+// Acked is the last entry that a member has acknowledged from the data directory with the given incarnation. It is zero
+// if there is no such entry.
 type Acked struct {
 	Incarnation uint64
-	Last        raft.LogID // the term is 0 if the leader no longer has it
+	Last        raft.LogID // its term is 0 if the leader has compacted the entry
 }
 
-// Freshness says that everything that was acknowledged before a moment is in the log up to Index.
-// Clock is the moment as the receiver has described it in a [HeartbeatReply]; 0: none.
+// Freshness says that all writes that were acknowledged before some moment are in the log up to Index. Clock is that
+// moment, as the receiver has sent it in a [HeartbeatReply], or 0 if there is none.
 type Freshness struct {
 	Clock uint64
 	Index raft.Index
 }
 
-// HeartbeatReply answers [Heartbeat]. Received is the last index up to which the follower's log
-// agrees with that of the leader, durable or not. It distinguishes a lost append from one that a
-// slow disk delays. Match is the last durable index of these, in case the reply to an append was
-// lost.
+// HeartbeatReply answers [Heartbeat]. Received is the last index up to which the follower's log matches the leader's,
+// whether durable or not. It distinguishes a lost append from one that a slow disk delays. Match is the durable part of
+// that, in case the reply to an append was lost.
 //
-// DiskFull: the follower has hardly any space for more commands. NoRoom: it has rejected commands,
-// and takes only entries of other kinds until there is space.
+// DiskFull means that the follower has hardly any space for more commands. NoRoom means that it has rejected commands,
+// and accepts only other kinds of entries until there is space.
 type HeartbeatReply struct {
 	Round    uint64
 	Received raft.Index
 	Match    raft.Index
 	DiskFull bool
 	NoRoom   bool
-	// Leased: the follower has promised the lease that the heartbeat asked for.
+	// Leased means that the follower has made the lease promise that the heartbeat asked for.
 	Leased bool
-	// Lacks: the follower was rolled back, because its log lacks what the heartbeat says that
-	// it had acknowledged.
+	// Lacks means that the follower was rolled back: its log lacks the entry in the heartbeat's Acked field.
 	Lacks bool
-	// Clock tells the follower, and nobody else, when it sent this. See [Freshness].
+	// Clock is the time of this reply, in a form that only the follower can interpret. See [Freshness].
 	Clock uint64
-	// Applied is the last entry that the follower has applied, and at least 1, which is never a
-	// command. 0: it does not say.
+	// Applied is the last index that the follower has applied, or 0 if not reported. A follower that has applied
+	// nothing reports 1, which is never the index of a command.
 	Applied raft.Index
-	// Replaying: its state machine is far behind, so it should not lead yet.
+	// Replaying means that the follower's state machine is far behind its log, so it should not lead yet.
 	Replaying bool
-	Wall      uint64 // the follower's wall clock, see [raft.EncodeTime]; 0: it does not say
+	Wall      uint64 // the follower's wall clock (see [raft.EncodeTime]), or 0 if not reported
 	Support   Support
 	Witness   WitnessLog
 
-	Incarnation uint64 // of the follower, see [raft.Incarnation]
+	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
 }
 
 // WitnessLog is how many bytes of entries a witness keeps because a full voter lacks them, and how
@@ -158,8 +155,8 @@ type ReadIndex struct {
 	ID    uint64
 	Lease bool // a leader that has a lease need not ask a quorum
 
-	// With these the request counts like a [HeartbeatReply] toward the quorum that confirms it. They
-	// are 0 before revision 3.
+	// Incarnation and Received let the request count like a [HeartbeatReply] toward the quorum that confirms the read.
+	// They are 0 before protocol revision 3.
 	Incarnation uint64
 	Received    raft.Index
 }
@@ -172,32 +169,32 @@ type ReadIndexReply struct {
 	Refused bool
 }
 
-// Propose forwards commands to the leader of Term. Without commands it asks what became of the
-// batch with that number. The leader recognizes a repetition by Sender, which is random
-// and new at each start of a member, and by Seq, which increases with each batch.
+// Propose forwards a batch of commands to the leader of the message's term. Without commands it asks for the outcome of
+// the batch Seq. The leader recognizes a duplicate by Sender, which is chosen at random each time a member starts, and
+// by Seq, which increases with each batch.
 type Propose struct {
 	Sender   uint64
 	Seq      uint64
 	Commands []Command
-	// Unanswered is how many batches before this one the sender still waits for. They must be appended
-	// first. It is always 0 in revision 0.
+	// Unanswered is the number of earlier batches that the sender still waits for. They must be appended first. It is
+	// always 0 in protocol revision 0.
 	Unanswered uint32
 }
 
 // Oldest returns the Seq of the oldest batch that the sender still waits for.
 func (p *Propose) Oldest() uint64 { return p.Seq - uint64(p.Unanswered) }
 
-// Command is one command on its way into the log.
+// Command is one forwarded command.
 type Command struct {
 	Data       []byte
-	ExpectTerm raft.Term // append it only in this term; 0: in any
-	// Kind is that of the entry: [raft.EntryRestore] for a [RestoreChunk], [raft.EntrySession] for a
-	// [Session], 0 for a command.
+	ExpectTerm raft.Term // if not 0, the command may be appended only in this term
+	// Kind is the kind of the entry: [raft.EntryRestore] for a [RestoreChunk], [raft.EntrySession] for a [Session], and
+	// 0 for an ordinary command.
 	Kind raft.EntryKind
 }
 
-// ProposeReply answers [Propose]. Command i is at At[i] of the leader's log. If that is zero it was
-// refused, for the reason Refused[i].
+// ProposeReply answers [Propose]. At[i] is the position of command i in the leader's log. If At[i] is zero, the command
+// was rejected for the reason Refused[i].
 type ProposeReply struct {
 	Sender  uint64
 	Seq     uint64
@@ -208,7 +205,7 @@ type ProposeReply struct {
 // Refusal is the reason why a forwarded command was not appended, as a number on the wire.
 type Refusal uint8
 
-// The reasons. The numbers are part of the wire format.
+// The reasons for rejecting a command. The numbers are part of the wire format.
 const (
 	RefusedNot      Refusal = 0 // the command was appended
 	RefusedBusy     Refusal = 1
@@ -218,12 +215,12 @@ const (
 	RefusedCorrupt  Refusal = 5
 	RefusedSender   Refusal = 6 // the sender is not allowed to propose it
 	RefusedDiskFull Refusal = 7
-	RefusedSchema   Refusal = 8 // earlier releases take it for RefusedTerm
+	RefusedSchema   Refusal = 8 // earlier releases decode this as RefusedTerm
 
 	refusalsEnd = 9
 )
 
-// Err returns the error for the caller; nil for [RefusedNot].
+// Err returns the error to report to the caller, or nil for [RefusedNot].
 func (r Refusal) Err() error {
 	switch r {
 	case RefusedNot:
@@ -261,28 +258,28 @@ func RefusalOf(err error) Refusal {
 // repeats the message with every heartbeat, until a reply says Done.
 type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 
-// InstallSnapshotReply answers [InstallSnapshot], and reports the progress of the snapshot that
-// covers the log up to Last. Done: it is durable, and so is the leader's log up to Match. Failed:
-// it is no longer available, so the leader has to name another one.
+// InstallSnapshotReply answers [InstallSnapshot], and reports the progress of the snapshot that ends at Last. Done
+// means that the snapshot is durable, and so is the leader's log up to Match. Failed means that the snapshot is no
+// longer available, so the leader has to announce another one.
 type InstallSnapshotReply struct {
 	Last   raft.LogID
-	Bytes  int64 // installed so far
+	Bytes  int64 // the bytes installed so far
 	Done   bool
 	Failed bool
 	Match  raft.Index
-	// Working: the follower has worked on the snapshot since its last reply, whatever Bytes says.
+	// Working means that the follower has worked on the snapshot since its last reply, even if Bytes is unchanged.
 	Working bool
 
-	Incarnation uint64 // of the follower, see [raft.Incarnation]
+	Incarnation uint64 // identifies the follower's data directory, see [raft.Incarnation]
 }
 
-// TimeoutNow transfers leadership to a follower that has the whole log: it starts an election at
-// once (thesis §3.10). Leases promised up to heartbeat round Round are released.
+// TimeoutNow transfers leadership to a follower that has the whole log, by making it start an election immediately
+// (thesis §3.10). Lease promises up to the heartbeat round Round are released.
 type TimeoutNow struct{ Round uint64 }
 
-// AskMembers asks a voter for the newest configuration. A member sends it when a peer that it does
-// not know as a voter claims to lead, or asks for its vote. The voter answers if its configuration
-// has a higher index than Newest; so with 0 it always does.
+// AskMembers asks a voter for its newest configuration. A member sends it when a peer that it does not know as a voter
+// claims to lead, or asks for its vote. The voter answers only if its configuration has a higher index than Newest, so
+// a Newest of 0 always gets an answer.
 type AskMembers struct {
 	Newest raft.Index
 	Addr   string // the sender's address, which the voter may not know
@@ -291,8 +288,8 @@ type AskMembers struct {
 // Members answers [AskMembers].
 type Members struct {
 	Configuration raft.Configuration
-	Last          raft.LogID // of the sender's log; zero from an older release
-	Led           bool       // the sender hears a leader or is one, and has an entry of that term
+	Last          raft.LogID // the sender's last entry; older releases send zero
+	Led           bool       // the sender is or hears from a leader, and has an entry of the current term
 }
 
 // Bulk implements [raft.Body].

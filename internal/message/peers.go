@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// SplitPeers reads the values of a repeated parameter, each a list of one or more id=address.
-// Unlike [raft.ParsePeers] it leaves the addresses to [CheckNewPeers], where more is known.
+// SplitPeers parses the values of a repeated parameter, each a list of one or more id=address. Unlike [raft.ParsePeers]
+// it does not validate the addresses, because [CheckNewPeers] does that with more context.
 func SplitPeers(lists []string) (all []raft.Peer, err error) {
 	for _, list := range lists {
 		items, err := address.Split(list)
@@ -27,9 +27,9 @@ func SplitPeers(lists []string) (all []raft.Peer, err error) {
 	return all, nil
 }
 
-// CheckNewPeers refuses peers that are about to be stored, if check refuses an address or two share
-// one. An address that its peer has in the stored configuration passes, so that an old mistake
-// blocks no repair. The error wraps [raft.ErrBadConfiguration].
+// CheckNewPeers validates peers that are about to be stored. It fails if check rejects an address, or if two peers
+// share one. A peer's address from the stored configuration is not passed to check, so that an old mistake blocks no
+// repair. The error wraps [raft.ErrBadConfiguration].
 func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(string) error) error {
 	errs := []error{checkAddrs(&raft.Configuration{Voters: peers})}
 	for _, p := range peers {

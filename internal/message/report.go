@@ -7,20 +7,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Report tells the leader about a follower. It goes with the answer to a heartbeat, but only while
-// the leader needs something in it.
+// Report carries a follower's metadata to the leader. It is sent along with a heartbeat reply, but only while the
+// leader needs some of its content.
 type Report struct {
-	// Round is that of the heartbeat. It orders reports, and tells their age. 0: the report answers
-	// none, and has only the schema.
+	// Round is the round of the heartbeat that is being answered. It orders reports, and shows their age. It is 0 if
+	// the report answers no heartbeat, and then only Schema is set.
 	Round   uint64
 	Version uint32
-	// Withheld is how far below Version the group has to stay for now.
+	// Withheld is how far below Version the group's version has to stay for now.
 	Withheld uint32
 	Labels   map[string]string
 	Digest   Digest
-	// VerifyAfter asks for a comparison of the states at a later index than this; 0: for none.
+	// VerifyAfter, if not 0, asks for a comparison of the members' states at a higher index.
 	VerifyAfter raft.Index
-	// Schema is that of the follower, see [raft.Schema]; empty: there is no news of it.
+	// Schema is the follower's schema (see [raft.Schema]), or empty if this report does not update it.
 	Schema string
 }
 
@@ -33,7 +33,7 @@ func (*Report) Bulk() bool { return false }
 // Digest is the hash of a member's state after an entry.
 type Digest struct {
 	Index raft.Index
-	Sum   Sum // zero: the member can't compute it
+	Sum   Sum // zero if the member can't compute the digest
 }
 
 // Sum is a SHA-256 hash.
@@ -52,7 +52,7 @@ func CheckProgram(version uint32, group *raft.Configuration) error {
 // ErrCannotApply is the error for a command that the schema of another member does not allow.
 var ErrCannotApply = fmt.Errorf("%w: not every member can apply the command", raft.ErrVersion)
 
-// CannotApply returns [ErrCannotApply] with the members, and what their program lacks.
+// CannotApply wraps [ErrCannotApply] with the members that can't apply a command, and the reason.
 func CannotApply(members []raft.PeerID, why error) error {
 	return fmt.Errorf("%w: %v: %v; it works once all members run a release that knows it, so finish "+
 		"the upgrade, or take it back", ErrCannotApply, members, why)

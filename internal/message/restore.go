@@ -9,14 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RestoreChunk is a chunk of a backup, the data of an [raft.EntryRestore]. A series of them
-// replaces the state of a running group by that of the backup: every member stages the chunks in
-// log order, and replaces its state at the last one.
+// RestoreChunk is a chunk of a backup, and the data of a [raft.EntryRestore]. A series of chunks replaces the state of
+// a running group: every member stages the chunks in log order, and restores the backup at the last one.
 type RestoreChunk struct {
-	ID     uint64 // identifies the restore; drawn at random
+	ID     uint64 // identifies the restore; chosen at random
 	Number uint32 // starts at 0
-	// Last means that the backup is complete, with Bytes bytes and the checksum Sum. The last chunk is
-	// never the first one: the first begins a restore, and a repeated last one must not begin another.
+	// Last means that the backup is complete, with Bytes bytes and the checksum Sum. The last chunk is never also the
+	// first: the first chunk begins a restore, and a duplicate of the last must not begin another.
 	Last  bool
 	Bytes uint64
 	Sum   uint32
@@ -25,8 +24,8 @@ type RestoreChunk struct {
 	Data    []byte
 }
 
-// RestorePadding is the Number of a chunk that only takes up an index. No restore has so many
-// chunks, so every release ignores it.
+// RestorePadding is the Number of a chunk that only occupies a log index. No restore has that many chunks, so every
+// release ignores it.
 const RestorePadding = math.MaxUint32
 
 // The data of an [raft.EntryRestore]. Little endian:
@@ -35,7 +34,7 @@ const RestorePadding = math.MaxUint32
 //	8   number  uint32
 //	12  flags   uint8   1 last, 2 abandon
 //	13  bytes   uint64  with last, else 0
-//	21  sum     uint32  likewise
+//	21  sum     uint32  with last, else 0
 //	25  data
 const (
 	// RestoreHead is the size of an encoded chunk without its data.

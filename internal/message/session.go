@@ -14,16 +14,15 @@ import (
 type Session struct {
 	Op SessionOp
 	ID raft.SessionID
-	// Number is that of the command. A session numbers its commands 1, 2, 3 and so on, and repeats a
-	// command under the same number.
+	// Number is the command's sequence number. A session numbers its commands 1, 2, 3 and so on, and retries a command
+	// under the same number.
 	Number uint64
-	// Answered is below Number. No command up to there will be repeated, so their results need not be
-	// kept.
+	// Answered is lower than Number. No command up to Answered will be retried, so the group can forget their results.
 	Answered uint64
 	Command  []byte
 }
 
-// SessionOp says what a [Session] is there for.
+// SessionOp is the operation that a [Session] entry performs.
 type SessionOp uint8
 
 // The operations. The numbers are part of the disk and wire format.
@@ -38,7 +37,7 @@ const (
 //	0   op        uint8
 //	1   id        16 characters
 //	17  number    uint64  of a command, else 0
-//	25  answered  uint64  likewise
+//	25  answered  uint64  of a command, else 0
 //	33  command
 const (
 	// SessionHead is the size of an encoded session command without the command.
@@ -47,7 +46,7 @@ const (
 	SessionIDBytes = 16
 )
 
-// Append appends the data of the entry to b. The id must have [SessionIDBytes].
+// Append appends the encoded entry data to b. The id must be [SessionIDBytes] long.
 func (s *Session) Append(b []byte) []byte {
 	b = append(append(b, byte(s.Op)), s.ID...)
 	b = binary.LittleEndian.AppendUint64(b, s.Number)
