@@ -12,12 +12,12 @@ import (
 // other voter can be elected, and only until another one is up to date.
 const NeverLeader = -1
 
-// Witness is the [Peer].Priority of a member that keeps the log and no state, so that two full
-// voters and a small third machine can bear the loss of any one. It votes, serves no calls, and
-// leads only until a full voter is up to date. See node.Options.Witness.
+// Witness is the [Peer].Priority of a member that keeps the log but no state, so that two full voters and a small third
+// machine can tolerate the loss of any one of them. It votes, serves no calls, and leads only until a full voter is up
+// to date. See node.Options.Witness.
 //
-// One voter may be a witness, beside two full voters or more. A member never becomes a witness, or
-// stops being one. Releases that know no witnesses refuse a configuration with this priority.
+// At most one voter may be a witness, and it needs at least two full voters. A member never becomes a witness, or stops
+// being one. Releases without support for witnesses reject a configuration with this priority.
 const Witness = -1000
 
 const maxAddrBytes = 256
@@ -30,43 +30,43 @@ const MaxMembers = 1000
 type Peer struct {
 	ID   PeerID
 	Addr string // host:port, with an IPv6 address in brackets
-	// Priority is the preference for leadership. Among the voters that can be elected, the one with
-	// the highest priority leads. 0: no preference. See also [NeverLeader] and [Witness].
+	// Priority is the preference for leadership. Among the voters that can be elected, the one with the highest
+	// priority leads. The default, 0, expresses no preference. See also [NeverLeader] and [Witness].
 	Priority int
 }
 
 // Configuration lists the members of a group (§6).
 type Configuration struct {
-	Index    Index  // the entry that contains it
+	Index    Index  // the index of the entry that contains the configuration
 	Voters   []Peer // a majority of them elects leaders and commits entries
 	Learners []Peer // replicate the log, but don't vote
 	// Outgoing lists the old voters while the voters change (§6, joint consensus). In that phase a
 	// majority of them has to agree, too.
 	Outgoing []Peer
-	// Origin is a checksum of the group's first configuration. All later ones repeat it, so that
-	// members that were started with different peers notice it. 0: unknown.
+	// Origin is a checksum of the group's initial configuration, or 0 if that is unknown. All later configurations
+	// repeat it, so that members that were started with different peers notice the mismatch.
 	Origin uint32
-	// Incarnations says with which data directory each voter has a vote, see [Incarnation].
+	// Incarnations records, for each voter, the data directory whose votes count. See [Incarnation].
 	Incarnations []Incarnation
-	// Moved lists the members whose address has changed, until their directories have new numbers.
-	// Till then a copy of such a directory at the old address counts, too.
+	// Moved lists the members whose address has changed, until their data directories have new incarnations. Until
+	// then, a copy of such a directory at the old address can still vote.
 	Moved []PeerID
-	// Life is a random number that the group gets when it is founded. A group that is founded again,
-	// or imported from a backup, gets another one, and the members of the two refuse each other. 0:
-	// the group has had no leader, or not all of its members have been upgraded to understand it.
+	// Life is a random ID that the group gets when it is bootstrapped. A group that is bootstrapped again, or imported
+	// from a backup, gets a different ID, and the members of the two groups reject each other. Life is 0 if the group
+	// has had no leader yet, or if some members run a release that does not understand it.
 	Life uint64
-	// Recovery is the entry with which the members were last reset, see node.Node.ResetPeers. It tells
-	// the group from the members that were given up then. Zero: there was none.
+	// Recovery is the entry of the last forced recovery (see node.Node.ResetPeers), or zero if there was none. It
+	// distinguishes the recovered group from the members that the recovery has excluded.
 	Recovery LogID
 
-	// Descriptions has what members have said about themselves, see [Configuration.Description].
+	// Descriptions holds the versions and labels that members have reported. See [Configuration.Description].
 	Descriptions []Description
-	// Version is the version of the state machine that all members understand. It rises when all of
-	// them run a later one, and never falls. See node.Options.Version.
+	// Version is the version of the state machine that all members understand. It increases when all of them run a
+	// later version, and never decreases. See node.Options.Version.
 	Version uint32
 	// Verification says whether the states of the members were equal when they were last compared.
 	Verification Verification
-	// Schemas say what the programs of the members can decode, the earliest program first.
+	// Schemas describe the commands that the members' programs can decode, the oldest program first.
 	Schemas []Schema
 }
 
@@ -244,8 +244,7 @@ func validWitnesses(voters []Peer) error {
 	return nil
 }
 
-// SameMembers reports whether both have the same voters, learners and outgoing voters, in any
-// order.
+// SameMembers reports whether c and o have the same voters, learners and outgoing voters, in any order.
 func (c *Configuration) SameMembers(o *Configuration) bool {
 	return samePeers(c.Voters, o.Voters) && samePeers(c.Learners, o.Learners) &&
 		samePeers(c.Outgoing, o.Outgoing)

@@ -61,15 +61,15 @@ type wirePeer struct {
 	Priority int64  `codec:"priority,omitempty"`
 }
 
-// msgpack returns the handle. A new one would study the types again.
+// msgpack returns the shared codec handle. A new handle would have to analyze the types by reflection again.
 var msgpack = sync.OnceValue(func() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
-	h.Canonical = true // equal configurations are equal bytes on every member
+	h.Canonical = true // equal configurations must encode to equal bytes on every member
 	return h
 })
 
-// A coder takes more memory than a configuration, and the start of a group needs dozens. One that
-// has failed is not used again.
+// Encoders and decoders are pooled, because each takes more memory than a configuration, and starting a group needs
+// dozens. One that has returned an error is not reused.
 var (
 	encoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), msgpack()) }}
 	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, msgpack()) }}
@@ -84,7 +84,7 @@ func encode(w *wireConfiguration) (out []byte, err error) {
 	return out, err
 }
 
-// decode returns how many bytes it has read.
+// decode decodes data, and returns how many bytes it has read.
 func decode[T any](data []byte, into *T) (int, error) {
 	if len(data) == 0 { // ResetBytes would ignore nil, and keep the data of the last call
 		return 0, io.EOF
@@ -119,7 +119,7 @@ func EncodeConfiguration(c Configuration) []byte {
 	}
 	out, err := encode(&w)
 	if err != nil {
-		// These types can always be encoded, so this is no input that a caller could avoid.
+		// These types can always be encoded, so the error is a bug, not bad input.
 		panic(fmt.Sprintf("raft: encode configuration: %v", err))
 	}
 	return out
@@ -170,8 +170,8 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 // snapshot contains one.
 const maxConfigurationBytes = 64 << 10
 
-// checkSize counts the members before any is decoded: an empty one is a single byte here, and
-// hundreds in memory. A configuration may come from a malicious peer.
+// checkSize limits the lengths of the lists before they are decoded, because an empty element is a single byte when
+// encoded, but hundreds of bytes in memory. A configuration may come from a malicious peer.
 func checkSize(data []byte) error {
 	if len(data) > maxConfigurationBytes {
 		return fmt.Errorf("it has %d bytes, the limit is %d", len(data), maxConfigurationBytes)
@@ -197,7 +197,7 @@ func checkSize(data []byte) error {
 			return fmt.Errorf("it has a list of %d members, the limit is %d", n, MaxMembers)
 		}
 	}
-	if n := listLength(lists.Incarnations); n > 2*MaxMembers { // of new and of outgoing voters
+	if n := listLength(lists.Incarnations); n > 2*MaxMembers { // both new and outgoing voters have incarnations
 		return fmt.Errorf("it has a list of %d incarnations, the limit is %d", n, 2*MaxMembers)
 	}
 	for _, list := range [][]byte{
@@ -210,7 +210,7 @@ func checkSize(data []byte) error {
 	return nil
 }
 
-// listLength returns the length of an encoded list with 16 elements or more; 0 for a shorter one.
+// listLength returns the length of an encoded list with 16 elements or more, and 0 for a shorter list.
 func listLength(raw []byte) int {
 	switch {
 	case len(raw) > 2 && raw[0] == 0xdc:
@@ -221,7 +221,7 @@ func listLength(raw []byte) int {
 	return 0
 }
 
-// orNil returns nil for an empty list, which is what its encoding decodes to.
+// orNil copies ids, and returns nil for an empty list, so that the result is unchanged by encoding and decoding.
 func orNil(ids []PeerID) []PeerID { return append([]PeerID(nil), ids...) }
 
 func toWire(list []Peer) (out []wirePeer) {
@@ -238,6 +238,5 @@ func fromWire(list []wirePeer) (out []Peer) {
 	return out
 }
 
-// shared returns the copy of s that other configurations use. Thousands of groups name the same few
-// peers, and compare their ids in every turn.
+// shared interns s. Thousands of groups name the same few peers, and compare their ids constantly.
 func shared(s string) string { return unique.Make(s).Value() }

@@ -17,7 +17,7 @@ var ErrQuorumAlive = ErrQuorumAvailable
 // Deprecated: Use [Entry.AppendFrame].
 func (e *Entry) Frame() []byte { return e.AppendFrame(nil) }
 
-// Bulk reports whether the message has a body that is bulk.
+// Bulk reports whether the message has a body whose Bulk method returns true.
 //
 // Deprecated: Use the Bulk method of [Body].
 func (m *Message) Bulk() bool { return m.Body != nil && m.Body.Bulk() }

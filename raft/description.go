@@ -10,16 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// The labels of all members are in every configuration, which has to fit into one message.
+// Labels are limited because every configuration contains those of all members, and has to fit into one message.
 const (
 	maxLabels     = 8
 	maxLabelBytes = 512
 )
 
-// Description is what a member has said about itself: Version and Labels of its node.Options.
+// Description is what a member has reported about itself: the Version and Labels of its node.Options.
 type Description struct {
 	ID      PeerID
-	Version uint32 // of its state machine
+	Version uint32 // the version of the member's state machine
 	Labels  map[string]string
 }
 
@@ -51,8 +51,8 @@ func (d Description) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Description returns what a member has said about itself. If it has said nothing, only the id is
-// set. The labels are shared with the configuration.
+// Description returns what a member has reported about itself. If it has reported nothing, only the id is set. The
+// labels are shared with the configuration.
 func (c *Configuration) Description(id PeerID) Description {
 	for _, d := range c.Descriptions {
 		if d.ID == id {

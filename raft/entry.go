@@ -27,14 +27,14 @@ type Entry struct {
 	Index Index
 	Kind  EntryKind
 
-	head uint8  // size of its frame without the data; 0: not encoded yet
-	sum  uint32 // the checksum in its frame
+	head uint8  // the size of the frame's header, or 0 if the entry is not encoded yet
+	sum  uint32 // the frame's checksum
 
-	// Time is when the leader appended the entry, by its own clock unless the other voters' clocks
-	// contradict it. Every command has one. The state machine gets the latest time in the log up to
-	// this entry: so it never falls from one entry to the next, and is the same on every member. After
-	// clocks that were ahead, it advances a tenth slower until they have caught up. It is zero for
-	// entries that no leader has appended, such as the first configuration.
+	// Time is when the leader appended the entry, by its own clock unless the other voters' clocks contradict it. Every
+	// command has a time. The state machine gets the latest time in the log up to this entry, so the time never
+	// decreases from one entry to the next, and is the same on every member. If clocks were ahead and are then
+	// corrected, the time advances 10% slower until the clocks have caught up with it. Time is zero for entries that no
+	// leader has appended, such as the initial configuration.
 	Time time.Time
 	Data []byte
 }
@@ -59,18 +59,18 @@ const (
 	frameTermAt  = 9
 	frameIndexAt = 17
 	frameTimeAt  = 25
-	hasTime      = 128 // added to the kind
+	hasTime      = 128 // a flag in the kind byte
 )
 
 // The sizes of frames, for those who write a store or a transport. A frame is the encoded form of
 // an entry, see [Entry.AppendFrame].
 const (
-	// FrameHead is the size of a frame without its data, if the entry has a time, as all entries of
-	// leaders have.
+	// FrameHead is the size of a frame without its data, if the entry has a time. All entries that a leader appends
+	// have one.
 	FrameHead = 33
-	// MinFrame is the size of the smallest frame: of an entry with neither time nor data.
+	// MinFrame is the size of the smallest frame, whose entry has neither a time nor data.
 	MinFrame = 25
-	// MaxFrameData is the limit for the data of any entry. Members usually have a lower one.
+	// MaxFrameData is the limit for the data of any entry. Members are usually configured with a lower limit.
 	MaxFrameData = 1<<30 - 1
 )
 
@@ -97,9 +97,9 @@ func MakeEntry(buf []byte, term Term, index Index, kind EntryKind, data []byte) 
 	return e, buf
 }
 
-// Encode appends the entry's frame to buf, and returns the extended buf. The entry is then what
-// [DecodeFrame] would return: it shares buf's memory instead of that of its data, and its time is
-// in UTC. If buf has room for [FrameHead] and the data, Encode allocates nothing.
+// Encode appends the entry's frame to buf, and returns the extended buf. It also updates the entry to what
+// [DecodeFrame] would return: Data then points into buf, and Time is in UTC. If buf has capacity for [FrameHead] and
+// the data, Encode allocates nothing.
 func (e *Entry) Encode(buf []byte) []byte {
 	at := len(buf)
 	e.head, e.sum = MinFrame, 0
@@ -186,12 +186,12 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 // SnapshotMeta describes a snapshot.
 type SnapshotMeta struct {
 	Last          LogID         // the last entry that it covers
-	Configuration Configuration // at that entry
-	Time          time.Time     // of that entry, as state machines see it; zero while it is installed
-	Bytes         int64         // its size, files included
+	Configuration Configuration // the configuration in effect at Last
+	Time          time.Time     // the time of Last as state machines see it; zero during an install
+	Bytes         int64         // the snapshot's size, including its files
 	Files         int           // how many files the state machine has added
 	State         Index         // the last entry that the state machine was given; at most Last
-	// Mark means that the snapshot does not contain the state, because the state machine keeps it
+	// Mark is set for a metadata-only snapshot. It does not contain the state, because the state machine stores that
 	// itself (see fsm.Durable), or because the member is a [Witness].
 	Mark bool
 }

@@ -11,13 +11,13 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	// Unknown: the command may have been committed, or may still be. A retry can apply it twice,
-	// unless it belongs to a session.
+	// Unknown means that the command may have been committed, or may still be. A retry can apply it twice, unless it
+	// belongs to a session.
 	Unknown Outcome = iota
-	// NotAppended: the command is not in the log and never will be. A retry is safe. That says nothing
-	// about an earlier call with the same idempotency key.
+	// NotAppended means that the command is not in the log and never will be. A retry is safe. That says nothing about
+	// an earlier call with the same idempotency key.
 	NotAppended
-	// Committed: the command is committed. Only its result is missing.
+	// Committed means that the command is committed. Only its result is missing.
 	Committed
 )
 
@@ -94,8 +94,8 @@ var (
 type Error struct {
 	Op      string  // the call, for instance "apply"
 	Group   GroupID // the group that was called
-	Outcome Outcome // of the command, change, transfer or restore; NotAppended for others
-	Leader  Peer    // the member to call instead; zero: unknown
+	Outcome Outcome // whether the operation took effect; NotAppended for calls that change nothing
+	Leader  Peer    // the member to call instead, or zero if unknown
 	Err     error   // the cause
 }
 

@@ -24,8 +24,8 @@ type PeerID string
 // GroupID identifies a Raft group: 1 to 64 characters of [A-Za-z0-9._-].
 type GroupID string
 
-// SessionID identifies a session, see node.Session. It is random, so nobody can guess it, and no
-// two groups have the same: 16 characters of [A-Za-z0-9_-].
+// SessionID identifies a session; see node.Session. It consists of 16 random characters of [A-Za-z0-9_-], so it can't
+// be guessed, and is unique across groups.
 type SessionID string
 
 // LogID identifies an entry: no two entries of a group have the same term and index (§5.3, Log
@@ -86,13 +86,12 @@ func validID(what, s, marks string) error {
 // nothing.
 type HardState struct {
 	Term Term
-	Vote PeerID // empty: no vote in this term
-	// Incarnation is the number of the data directory, see [Incarnation]. It is set with the first
-	// write, and changes only when the member was rolled back, has moved, or was given up.
+	Vote PeerID // empty if the member has not voted in this term
+	// Incarnation identifies the data directory; see [Incarnation]. It is set with the first write, and changes only
+	// when the member was rolled back, has changed its address, or was excluded by a forced recovery.
 	Incarnation uint64
-	// Lease is for how long this member has promised a leader to vote for nobody else. After a
-	// restart it keeps that promise for the whole time again, because it does not know how much is
-	// left.
+	// Lease is how long this member has promised a leader to vote for nobody else. After a restart it keeps that
+	// promise for the whole duration again, because it does not know how much is left.
 	Lease time.Duration
 }
 

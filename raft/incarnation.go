@@ -2,31 +2,30 @@ package raft
 
 import "fmt"
 
-// Incarnation says with which data directory a voter has a vote.
+// Incarnation identifies the data directory whose votes count for a voter.
 //
-// A voter may come back with an empty directory, because its disk was replaced or a volume was not
-// mounted. It has forgotten its votes and acknowledgements, so counting new ones could elect two
-// leaders or lose committed entries. Therefore a directory gets a random number at its first use,
-// and every vote and acknowledgement carries it. The configuration lists the numbers that count.
-// The leader replicates its log to a voter with a new directory, and then lists the new number.
+// A voter may come back with an empty directory, because its disk was replaced or a volume was not mounted. It has
+// forgotten its votes and acknowledgements, so counting new ones could elect two leaders or lose committed entries.
+// Therefore a directory gets a random number at its first use, and every vote and acknowledgement carries it. The
+// configuration records the numbers that count. The leader replicates its log to a voter with a new directory, and then
+// records the new number.
 //
-// A voter whose address has changed takes a successor of its number, so that a copy of its
-// directory at the old address stops counting. The high half of a successor is the low half of its
-// predecessor. It counts wherever that is listed.
+// A voter whose address has changed switches to a successor of its number, so that a copy of its directory at the old
+// address stops counting. The high 32 bits of a successor are the low 32 bits of its predecessor. A successor also
+// counts in a configuration that still records the predecessor.
 //
-// The first configuration of a group lists none, because the voters don't know each other's numbers
-// yet. So the first election waits for all of them, because one may have data of an earlier group.
-// After four election timeouts a majority is enough, unless a voter has refused. The first leader
-// lists the numbers.
+// The initial configuration of a group records no numbers, because the voters don't know each other's yet. So the first
+// election waits for all voters, because one of them may have data of an earlier group. After four election timeouts a
+// majority is enough, unless a voter has refused. The first leader records the numbers.
 type Incarnation struct {
 	ID     PeerID
 	Number uint64
 }
 
-// Founded reports whether the configuration lists incarnations: it has had a leader.
+// Founded reports whether the configuration records incarnations, which means that the group has had a leader.
 func (c *Configuration) Founded() bool { return len(c.Incarnations) > 0 }
 
-// Incarnation returns the number that is listed for the voter; 0: none.
+// Incarnation returns the incarnation that is recorded for the voter, or 0 if there is none.
 func (c *Configuration) Incarnation(id PeerID) uint64 {
 	for i := range c.Incarnations {
 		if c.Incarnations[i].ID == id {
@@ -36,14 +35,14 @@ func (c *Configuration) Incarnation(id PeerID) uint64 {
 	return 0
 }
 
-// Counts reports whether the voter has a vote with the directory of that number.
+// Counts reports whether the voter's vote counts if its data directory has the given incarnation.
 func (c *Configuration) Counts(id PeerID, incarnation uint64) bool {
 	listed := c.Incarnation(id)
 	return !c.Founded() || listed != 0 && incarnation != 0 &&
 		(incarnation == listed || uint32(incarnation>>32) == uint32(listed))
 }
 
-// withoutVote returns the voters that have no vote, because their directory is not listed.
+// withoutVote returns the voters whose votes don't count, because no incarnation is recorded for them.
 func (c *Configuration) withoutVote() (list []Peer) {
 	if !c.Founded() {
 		return nil

@@ -12,7 +12,7 @@ type Message struct {
 	To      PeerID
 	Term    Term // the sender's term; in a pre-vote request the term that it would campaign in
 	Body    Body
-	// Envelope is for the receiving member. A transport carries it as it does the body.
+	// Envelope is internal metadata for the receiving member. A transport must deliver it unchanged, like the body.
 	Envelope envelope.Envelope
 }
 

@@ -2,11 +2,11 @@ package raft
 
 import "slices"
 
-// Schema says what the program of some members can decode. Members whose state machine is from
-// package typed make that known, and the leader refuses a command that one of them could not apply.
+// Schema describes the commands that the program of some members can decode. Members whose state machine is from
+// package typed publish their schema, and the leader rejects a command that one of them could not apply.
 type Schema struct {
 	Members []PeerID
-	Data    string // for package typed; equal for programs with equal commands and types
+	Data    string // interpreted by package typed; equal for programs with equal commands and types
 }
 
 func cloneSchemas(list []Schema) []Schema {

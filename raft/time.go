@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Times that have an encoded form.
+// firstTime and lastTime bound the times that can be encoded.
 var (
 	firstTime = time.Unix(0, 1)
 	lastTime  = time.Unix(0, math.MaxInt64) // in the year 2262
