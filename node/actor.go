@@ -10,10 +10,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is a state machine that has work of its own.
+// actor is a state machine that does background work of its own.
 type actor = bridge.Actor[*Node]
 
-// started tells the state machine that its member runs.
+// started tells an actor that its member is running.
 func (n *Node) started() {
 	if n.actor != nil {
 		n.actor.Started()
@@ -38,9 +38,8 @@ func (m actorsMember) Now() time.Time                 { return m.node.replica.En
 func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
 func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
 
-// maxOwnCommands is how many commands of their own the state machines of a Host have under way.
-// When the alarms of thousands of groups are due at once, clients' commands wait behind only so
-// many.
+// maxOwnCommands limits the commands in flight that the state machines of a Host have proposed themselves. When the
+// alarms of thousands of groups are due at once, clients' commands wait behind at most this many.
 const maxOwnCommands = 128
 
 func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
@@ -53,7 +52,7 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	// A group that hangs must not keep its place from the others.
+	// Release the slot early if the command is slow, so that a group that hangs does not block the others.
 	free := sync.OnceFunc(func() { <-h.ownCommands })
 	late := time.AfterFunc(m.ElectionTimeout()/10, free)
 	return func() {

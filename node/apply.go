@@ -12,8 +12,8 @@ import (
 
 // Result is what [Node.Apply] returns for a command.
 type Result struct {
-	Index raft.Index // of the command's log entry
-	Term  raft.Term  // likewise
+	Index raft.Index // the index of the command's log entry
+	Term  raft.Term  // the term of the command's log entry
 	Value any        // what Apply of this member's state machine returned
 }
 
@@ -52,7 +52,7 @@ func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Resu
 	return n.counted(n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil}))
 }
 
-// commandOptions returns the options of a command, and why they are invalid.
+// commandOptions collects and validates the options of a command.
 func commandOptions(opts []ApplyOption) (replica.CommandOptions, error) {
 	o, err := collect(opts)
 	if err == nil {
@@ -61,7 +61,7 @@ func commandOptions(opts []ApplyOption) (replica.CommandOptions, error) {
 	return replica.CommandOptions(o), bridge.Final(err)
 }
 
-// counted returns the outcome of a caller's command, and counts it in the metrics.
+// counted converts the outcome of a caller's command, and counts a failure in the metrics.
 func (n *Node) counted(r replica.Result, err error) (Result, error) {
 	r, err = n.replica.Counted(r, err)
 	return Result(r), err
@@ -100,13 +100,12 @@ func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption)
 	n.replica.Submit(cmd, callback(done), o, err)
 }
 
-// SubmitWait is [Node.Submit] with back pressure: where that would fail with [raft.ErrBusy], it
-// waits for room, see [Options].MaxPendingBytes. Its callers get room in the order in which they
-// came, and the commands of one goroutine keep their order. Apply and Submit don't queue with them.
+// SubmitWait is [Node.Submit] with back pressure: where Submit would fail with [raft.ErrBusy], SubmitWait blocks until
+// enough pending commands have completed; see [Options].MaxPendingBytes. Blocked callers proceed in the order in which
+// they came, and the commands of one goroutine keep their order. Apply and Submit bypass this queue.
 //
-// The context bounds only that wait. If it ends first, done gets its error with the outcome
-// [raft.NotAppended]. Don't call SubmitWait from done or from the state machine: it would wait for
-// itself.
+// The context bounds only that wait. If it ends first, done gets its error with the outcome [raft.NotAppended]. Don't
+// call SubmitWait from done or from the state machine: it would wait for itself.
 func (n *Node) SubmitWait(
 	ctx context.Context, cmd []byte, done func(Result, error), opts ...ApplyOption,
 ) {

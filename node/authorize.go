@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Action is what a member asks of another one over the network, besides what Raft itself needs.
+// Action is a request from one member to another that needs authorization. Ordinary Raft messages are not actions.
 type Action string
 
 // The actions. Restoring a backup is not one of them: it travels through the log like commands, and
@@ -27,10 +27,10 @@ var actions = [...]Action{
 	replica.ActionReadSnapshot: ActionReadSnapshot, replica.ActionDeleteGroup: ActionDeleteGroup,
 }
 
-// Standing is what a peer is in the group, according to the member that it asks.
+// Standing is a peer's membership status in the group, as seen by the member that receives its request.
 type Standing uint8
 
-// The standings.
+// The standings that a peer can have.
 const (
 	NonMember Standing = iota // not a member: never added, or removed
 	Joining                   // being added as a voter
@@ -46,7 +46,7 @@ func (s Standing) String() string {
 // Request is a request of another member, for [Options].Authorize to decide on.
 type Request struct {
 	From     raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
-	Standing Standing    // of From
+	Standing Standing    // the standing of From
 	Action   Action
 }
 
@@ -60,7 +60,7 @@ func AuthorizeMembers(r Request) error {
 	return fmt.Errorf("%w: %s requested by %s (%s)", raft.ErrNotAllowed, r.Action, r.From, r.Standing)
 }
 
-// authorize decides about a request that came over the network.
+// authorize returns an error unless the peer may perform the action. It counts and logs rejections.
 func (n *Node) authorize(from raft.PeerID, a Action) error {
 	r := Request{From: from, Standing: standingIn(n.replica.View(), from), Action: a}
 	err := n.callAuthorize(r)
@@ -78,8 +78,8 @@ func (n *Node) authorize(from raft.PeerID, a Action) error {
 	return err
 }
 
-// callAuthorize calls the application's function. If it panics the request is refused: what comes
-// from outside must not end the process.
+// callAuthorize calls Options.Authorize. If that panics, the request is rejected, because input from the network must
+// not crash the process.
 func (n *Node) callAuthorize(r Request) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -104,14 +104,14 @@ func standingIn(v *replica.View, id raft.PeerID) Standing {
 	return NonMember
 }
 
-// refusals counts the requests that were refused. It logs each kind once.
+// refusals counts the rejected requests. It logs each distinct Request once.
 type refusals struct {
 	mu    sync.Mutex
 	count uint64
 	seen  []Request
 }
 
-// maxRefusals is how many kinds are remembered, and so how many lines are logged.
+// maxRefusals limits the distinct requests that are remembered, and so the number of log lines.
 const maxRefusals = 16
 
 func (f *refusals) note(log func(), r Request) {

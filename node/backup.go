@@ -19,10 +19,10 @@ var (
 // SnapshotPolicy says when a member takes snapshots by itself, and how much it keeps.
 type SnapshotPolicy = snapshot.Policy
 
-// Snapshot takes a snapshot of everything that this member has applied. It returns when the
-// snapshot is durable. On a witness, or with an fsm.Durable state machine, it is only a mark. If
-// nothing was applied since the newest snapshot, it returns that one. A call joins a snapshot in
-// progress if that covers enough. Canceling ctx does not cancel the snapshot.
+// Snapshot takes a snapshot of everything that this member has applied. It returns when the snapshot is durable. On a
+// witness, or with an fsm.Durable state machine, the snapshot contains only metadata. If nothing was applied since the
+// newest snapshot, it returns that snapshot. A call joins a snapshot in progress if that covers enough. Canceling ctx
+// does not cancel the snapshot.
 //
 // The error is that of the state machine's Snapshot or Save, or wraps [raft.ErrBusy] while a backup
 // is being restored, or [raft.ErrDiskFull]. The member continues to run after an error. Don't call
@@ -51,7 +51,8 @@ func (n *Node) BackupDiverged(ctx context.Context, w io.Writer) (raft.SnapshotMe
 	return n.backup(ctx, w, n.replica.CheckFull)
 }
 
-// backup writes a backup for as long as allowed returns nil: a finding may arrive meanwhile.
+// backup writes a backup. It calls allowed before each write, because the state may be found to have diverged in the
+// meantime.
 func (n *Node) backup(
 	ctx context.Context, w io.Writer, allowed func() error,
 ) (meta raft.SnapshotMeta, err error) {
@@ -84,9 +85,9 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // has returned nil, reads on any member see the backup or later state. Of two restores the later
 // one wins.
 //
-// This member first verifies the backup, and has its state machine try it, see fsm.BackupChecker.
-// Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore
-// wraps that and [raft.ErrFormat], and the group keeps its state.
+// This member first verifies the backup, and checks that its state machine can restore it; see fsm.BackupChecker.
+// Meanwhile it applies nothing, and its reads wait. If the state machine returns an error, Restore wraps that and
+// [raft.ErrFormat], and the group keeps its state.
 //
 // Later commands get higher indexes than the backup has. So a log that is shorter, as in a new
 // group, is first padded with entries that do nothing. For a long history that is slow: use
@@ -97,10 +98,9 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // got a result. No snapshots are taken in the meantime. Restore survives a change of leader;
 // without a quorum it waits until ctx ends.
 //
-// The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
-// [raft.ErrCorrupt] if it is damaged or incomplete. Use [raft.OutcomeOf] to see whether the state
-// may have been replaced. Another member that can't restore what this one could, because of its
-// disk or its program, fails until that is mended.
+// The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or [raft.ErrCorrupt] if it is
+// damaged or incomplete. Use [raft.OutcomeOf] to see whether the state may have been replaced. If another member can't
+// restore the backup, because of its disk or its program, that member fails until the cause is fixed.
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if r == nil {
 		return n.wrap("restore", raft.NotAppended, errNilReader)
@@ -136,9 +136,9 @@ func Export(o Options, w io.Writer) (meta raft.SnapshotMeta, err error) {
 // Peers, Learners, Store and Snapshots. Dir may hold other files, but no data of a member. To give
 // the new group another name than the old one, pass the backup through [snapshot.RenameExport].
 //
-// The new group is another one: its members and those of the old one refuse each other. So Import
-// can't repair one member of a group; start that with an empty directory. It has no witness at
-// first: add that afterwards.
+// The new group is distinct from the old one, and their members reject each other. So Import can't repair one member of
+// a group; start such a member with an empty directory. The new group has no witness at first: add the witness
+// afterwards.
 //
 // The error wraps [raft.ErrWrongCluster] if the backup is of another cluster or group, or
 // [raft.ErrCorrupt] if it is damaged or incomplete. It wraps [errors.ErrUnsupported] if Snapshots
@@ -163,7 +163,7 @@ func Import(o Options, r io.Reader) (meta raft.SnapshotMeta, err error) {
 	}
 	if len(o.Peers) == 0 {
 		bad("Peers", "empty", "the voters of the new group")
-	} else if !o.founds() {
+	} else if !o.isInitialMember() {
 		first := o.firstConfiguration()
 		bad("Peers", first.String(), fmt.Sprintf("member %q among them", o.ID))
 	} else if err == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// clusterHandle gives package cluster the inside of the Host that embeds it.
+// clusterHandle gives package cluster access to the internals of the Host that embeds it.
 type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
 
 // inside implements bridge.Inside.

@@ -12,7 +12,7 @@ func (s *Status) fillDeprecated() {
 	s.Transferring, s.Strangers, s.Changing = s.TransferTarget, s.MismatchedPeers, s.PendingChange
 }
 
-// fillDeprecated does the same for a peer.
+// fillDeprecated gives the deprecated fields the values of their successors.
 func (p *PeerStatus) fillDeprecated() {
 	p.Snapshot, p.SnapshotBytes, p.LostLog = p.Installing, p.InstallingBytes, p.NoVote
 }

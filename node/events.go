@@ -29,20 +29,21 @@ const (
 	// EventInitial is the first event of every reader, unless the member has ended. Nothing has
 	// happened: Status is the state from which the next events start.
 	EventInitial EventKind = "initial"
-	// EventLeadership: the role, the term or the leader has changed.
+	// EventLeadership reports that the role, the term or the leader has changed.
 	EventLeadership EventKind = "leadership"
-	// EventConfiguration: the members, their addresses or priorities have changed. It may also come
-	// once after a start, when the member learns that the configuration in its log is committed.
-	// Status.Configuration is committed; the joint one in the middle of a change is not reported.
+	// EventConfiguration reports that the members, their addresses or their priorities have changed. It may also come
+	// once after a start, when the member learns that the configuration in its log is committed. Status.Configuration
+	// is committed; the joint configuration in the middle of a change is not reported.
 	EventConfiguration EventKind = "configuration"
-	// EventRemoved: this member was removed from the group. If it is added again, it reports the
-	// configuration that names it.
+	// EventRemoved reports that this member was removed from the group. If it is added again, an EventConfiguration
+	// follows.
 	EventRemoved EventKind = "removed"
-	// EventSnapshot: Status.Snapshot is new. It was taken here, or installed from another member.
+	// EventSnapshot reports a new Status.Snapshot, which was taken here or installed from another member.
 	EventSnapshot EventKind = "snapshot"
 
-	// Only a leader reports these. Peer was not heard for an election timeout, or is heard again. A
-	// member that no longer leads does not report EventPeerFound: forget its lost peers then.
+	// EventPeerLost reports that Peer has been silent for an election timeout, and EventPeerFound that it answers
+	// again. Only a leader reports them. A member that stops leading does not report EventPeerFound, so forget its lost
+	// peers then.
 	EventPeerLost  EventKind = "peer-lost"
 	EventPeerFound EventKind = "peer-found"
 
@@ -50,12 +51,12 @@ const (
 	EventDiskFull EventKind = "disk-full"
 	EventDiskFree EventKind = "disk-free"
 
-	// This leader can't commit or apply anything, see Status.Blocked; or it can again, or no longer
-	// leads.
+	// EventBlocked reports that this leader can't commit or apply anything; see Status.Blocked. EventUnblocked reports
+	// that it can again, or no longer leads.
 	EventBlocked   EventKind = "blocked"
 	EventUnblocked EventKind = "unblocked"
 
-	// The last event of every reader. The member was stopped, or it has failed: see Status.Fault.
+	// One of these is the last event of every reader. The member was stopped, or it has failed; see Status.Fault.
 	EventStopped EventKind = "stopped"
 	EventFailed  EventKind = "failed"
 )
@@ -99,15 +100,14 @@ func (e Event) String() string {
 // once, and each sees all events. The first event is [EventInitial], so a reader need not ask for
 // the status before.
 //
-// A slow reader never delays the member. When 64 events wait for it, it loses the oldest, see
-// [Event].Dropped; the status in each event is complete all the same. What lasts for only a few
-// milliseconds may not be reported.
+// A slow reader never delays the member. When 64 events are queued for it, the oldest is dropped; see [Event].Dropped.
+// The status in each event is still complete. A condition that lasts for only a few milliseconds may not be reported.
 //
 // An event may be read late, when another member leads already, so isLeader above is only a hint.
 // For a command that only the leader may give, use [ExpectTerm] with the term in Status.
 //
-// A witness can do no leader's work, so the role in its events is never [Leader]. While it stands
-// in, the role is [Follower], and Status.Leader is the witness itself.
+// A witness can't do leader-only work, so the role in its events is never [Leader]. While it is the interim leader, the
+// role is [Follower], and Status.Leader is the witness itself.
 func (n *Node) Events(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for e := range n.replica.Events(ctx) {

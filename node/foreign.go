@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// foreign returns the name of the other Raft library that has members in the group; empty: there
-// is none. See [transport.Foreign].
+// foreign returns the name of the other Raft library that has members in the group, or "" if there is none. See
+// [transport.Foreign].
 func (o *Options) foreign() string {
 	if f, ok := o.Transport.(transport.Foreign); ok {
 		return f.Library()
@@ -16,8 +16,8 @@ func (o *Options) foreign() string {
 	return ""
 }
 
-// unknownToForeign returns the error for a call that members of another library can't take part in;
-// nil: there are none.
+// unknownToForeign returns an error saying that the feature what is unsupported, if the group may have members of
+// another Raft library. Otherwise it returns nil.
 func (o *Options) unknownToForeign(what string) error {
 	if name := o.foreign(); name != "" {
 		return fmt.Errorf("%w: %s has no %s, and its members can be in this group", raft.ErrNotAllowed,

@@ -8,17 +8,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Health is the verdict of a leader on its whole group, or of any other member on itself and its
-// connections. The admin API, raftctl and the metrics all show it. It rests on progress that was
-// seen: a healthy member answers on every stream, keeps up with the log, and applies it. A fault
-// takes two election timeouts to show if the member is silent, and about five if it is stalled.
+// Health is a leader's assessment of its whole group, or any other member's assessment of itself and its connections.
+// The admin API, raftctl and the metrics all show it. It is based on observed progress: a healthy member answers on
+// every stream, keeps up with the log, and applies it. A fault takes two election timeouts to show if the member is
+// silent, and about five if it is stalled.
 //
-// Any one member may be stopped if all verdicts are OK, and the leader's Spare is at least 1.
+// Any one member may be stopped if the Health of all members is OK, and the leader's Spare is at least 1.
 type Health struct {
-	// Leads: this member is the leader. If not, CanCommit, Spare and Unconfirmed are zero.
+	// Leads is set if this member is the leader. Otherwise CanCommit, Spare and Unconfirmed are zero.
 	Leads bool
-	// CanCommit: a majority of the voters stores entries, and the leader commits and applies them.
-	// It is false while a witness leads, or has reached its limit.
+	// CanCommit is set if a majority of the voters stores entries, and the leader commits and applies them. It is false
+	// while a witness leads, or while the witness's log is at its size limit.
 	CanCommit bool
 	// Spare is how many more voters may fail, whichever they are, and still leave a healthy majority.
 	Spare int
@@ -36,7 +36,7 @@ func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) ==
 
 // Finding is one problem or warning in a [Health].
 type Finding struct {
-	Member raft.PeerID // whom it is about; empty: the whole group
+	Member raft.PeerID // the affected member, or empty for the whole group
 	// Kind is for programs, such as "silent", "behind" or "disk-full". docs/HEALTH.md lists the
 	// kinds. Later releases may add some.
 	Kind string
@@ -51,7 +51,7 @@ func (f Finding) String() string {
 	return string(f.Member) + ": " + f.Text
 }
 
-// Health returns this member's verdict. It sends no message, and does not wait.
+// Health returns this member's assessment. It sends no message, and does not wait.
 func (n *Node) Health() Health {
 	v := n.replica.Health()
 	if keeper := bridge.Find[bridge.KeyKeeper](n.opts.StateMachine); keeper != nil && v.Leads {

@@ -23,13 +23,13 @@ type Host struct {
 	opts    HostOptions
 	runtime *replica.Host
 
-	ownCommands chan struct{} // see maxOwnCommands
+	ownCommands chan struct{} // a semaphore of size maxOwnCommands
 }
 
-// adminHandle lets package admin store drains and deletions in the Host that embeds it.
+// adminHandle lets package admin store drain and deletion records in the Host that embeds it.
 type adminHandle = notice.Handle
 
-// NewHost opens the directory, and starts no group: see [Host.Stored] and [Host.Start].
+// NewHost opens the data directory, and starts no group: see [Host.Stored] and [Host.Start].
 //
 // The error is that of [HostOptions.Validate], or wraps [raft.ErrWrongCluster] if Dir belongs to
 // another cluster or peer, [raft.ErrFormat] if it belongs to [Start], or [raft.ErrCorrupt] if the
@@ -71,6 +71,6 @@ func (h *Host) Done() <-chan struct{} { return h.runtime.Done() }
 // It is nil while the Host runs, and after Stop.
 func (h *Host) Err() error { return h.runtime.Err() }
 
-// Metrics returns the sums over all members that the Host has run, also those that have ended, so
-// no count ever falls. SinceSnapshot is 0. Like [Host.Status] it wakes no group.
+// Metrics returns the sums over all members that the Host has run, including those that have stopped, so no count ever
+// decreases. SinceSnapshot is 0. Like [Host.Status] it wakes no group.
 func (h *Host) Metrics() Metrics { return metricsOf(h.runtime.Metrics()) }

@@ -17,12 +17,12 @@ var (
 	ErrGroupInUse = replica.ErrGroupInUse
 )
 
-// Start runs this process's member of o.Group, as the function [Start] does. What belongs to the
-// process stays zero in o: ID, Cluster, Dir, Store, Snapshots, Transport, Logger and the timeouts.
-// A group whose member was stopped or has failed may be started again, with a new state machine.
+// Start runs this process's member of o.Group, as the function [Start] does. The options that belong to the process
+// must be zero in o: ID, Cluster, Dir, Store, Snapshots, Transport, Logger and the timeouts. A group whose member was
+// stopped or has failed may be started again, with a new state machine.
 //
-// A member without data founds its group only with [BootstrapIfEmpty]. Otherwise a process that has
-// lost its volume would found all its groups again.
+// A member without data bootstraps its group only with [BootstrapIfEmpty]. Otherwise a process that has lost its volume
+// would bootstrap all its groups again.
 //
 // Start does not wait for the disk, so it is fine to start thousands of groups in a plain loop. A
 // new member does nothing until it is stored; after a crash before that, [Host.Stored] lacks it.
@@ -75,8 +75,8 @@ func (h *Host) Stored() iter.Seq[raft.GroupID] { return h.runtime.Stored() }
 // with [Node.ChangePeers]. To delete a group, use [Node.DeleteGroup]: Remove does so only if it is
 // called in all its processes, while nothing copies the group back.
 //
-// The group may be started here again, and then has no data. If its member had learned that it was
-// taken out, the group lives on elsewhere, so [Host.Start] refuses to found it a second time.
+// The group may be started here again, and then has no data. If its member had learned that it was removed from the
+// group, the group still exists elsewhere, so [Host.Start] refuses to bootstrap it a second time.
 //
 // After a crash the group is either whole or gone. If ctx ends first, the removal continues in the
 // background, and until it is done the group is [ErrGroupInUse]. After any error, call it again.

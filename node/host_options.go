@@ -26,12 +26,12 @@ type HostOptions struct {
 	// Transport connects the processes. It serves one Host, and [Host.Stop] does not close it.
 	Transport transport.Transport
 
-	// These hold for all groups. They mean what they do in [Options], and have the same defaults.
+	// These timeouts apply to all groups. They have the same meanings and defaults as in [Options].
 	ElectionTimeout, HeartbeatInterval, SuspicionTimeout time.Duration
 
-	// MaxPendingBytes limits the pending commands of all groups together, as Options.MaxPendingBytes
-	// does for each. A group gets more only while it holds no more than is left, so one that is stuck
-	// leaves room for the others. At least 64 KiB, default 128 MiB.
+	// MaxPendingBytes limits the pending commands of all groups together, as Options.MaxPendingBytes does for each. A
+	// group may take more only if its current share does not exceed what would remain free, so a stuck group leaves
+	// capacity for the others. At least 64 KiB, default 128 MiB.
 	MaxPendingBytes int64
 	// SnapshotBytesPerSecond limits how fast all groups together send snapshots, and receive them.
 	// Zero and negative values are as for BytesPerSecond of [SnapshotPolicy], which limits each group.
@@ -40,15 +40,15 @@ type HostOptions struct {
 	// [ErrTooManyGroups]. At most 65,536, default 16,384.
 	MaxGroups int
 
-	// Logger is as in [Options], but lines reach it through a queue, so a slow one delays no group. It
-	// gets the same message at most 20 times in 10 seconds, and then the number of the rest.
+	// Logger is as in [Options], but lines reach it through a queue, so a slow logger delays no group. It gets the same
+	// message at most 20 times in 10 seconds, and then a count of the suppressed lines.
 	Logger *slog.Logger
 }
 
 const (
 	defaultMaxGroups = 1 << 14
-	// mostGroups bounds the state of all groups, with which each file of the log begins, to some
-	// megabytes.
+	// mostGroups is the upper limit for MaxGroups. Each file of the log begins with the state of all groups, and this
+	// limit keeps that state to a few megabytes.
 	mostGroups = 1 << 16
 
 	minHostPendingBytes = 64 << 10
@@ -96,7 +96,7 @@ func (o HostOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// complete returns the options of a member with what belongs to the process.
+// complete returns a member's options with the process-wide fields filled in.
 func (o *HostOptions) complete(m Options) Options {
 	m.ID, m.Cluster, m.Transport, m.Logger = o.ID, o.Cluster, o.Transport, o.Logger
 	m.Dir = datadir.GroupPath(o.Dir, m.Group)

@@ -22,8 +22,8 @@ import (
 // late, send the term with it, and have the other system refuse any term lower than the highest
 // that it has seen: terms only rise.
 //
-// The context may also end although this member still leads, for instance when a transfer fails, or
-// the wall clock is set.
+// The context may also end although this member still leads, for instance when a transfer fails, or when the wall clock
+// is changed.
 //
 // To do the work again whenever this member leads, let f return nil when its context ends, and call
 // WhileLeading in a loop until it returns an error: that of f, or that ctx has ended, or that this

@@ -2,12 +2,12 @@ package node
 
 import "github.com/jraft-go/jraft/raft"
 
-// Locate tells this member where the members may be now, itself included, as a service registry or
-// package autopilot knows it. The list replaces the one before. While this member does not reach
-// another one, it tries that address too, and uses it once that member has answered there. So a
-// group serves again after a majority has moved.
+// Locate gives this member hints about the current addresses of the members, itself included, for instance from a
+// service registry or from package autopilot. The list replaces the previous hints. While this member can't reach a
+// peer, it also tries the hinted address, and uses it once the peer has answered there. So a group recovers even after
+// a majority has changed its addresses.
 //
-// Locate does not wait. It returns the members that are known by now to answer at other addresses
-// than the configuration has, with those addresses. Store them soon, with [SetAddr]: until then a
-// copy of such a member's directory counts at the old address, too.
+// Locate does not wait. It returns the members that are already known to answer at an address that differs from the
+// configuration, with their new addresses. Store those soon, with [SetAddr]: until then a copy of such a member's data
+// directory can still vote from the old address.
 func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) { return n.replica.Locate(hints) }

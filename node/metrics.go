@@ -6,25 +6,25 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/replica"
 )
 
-// Metrics is what a member has done since it was started: how long it took, and how often it
-// happened. [Status] says how the member is at the moment. contrib/prometheus exports both.
+// Metrics holds a member's counters and latencies since it was started. [Status] describes its current state.
+// contrib/prometheus exports both.
 type Metrics struct {
-	// Sync is for writes to the log on disk, each with its sync. The members of a [Host] share them.
+	// Sync measures writes to the log, each including its sync. The members of a [Host] share these writes.
 	Sync Histogram
-	// Commit is for commands that were given to this member: from then until it knew that they are
-	// committed. Commands that failed don't count.
+	// Commit measures the time from when this member received a command until it knew that the command was committed.
+	// Failed commands don't count.
 	Commit Histogram
-	// Apply is for batches of committed entries, while the state machine applied them. If Sum grows
-	// by nearly a second in each second, the state machine can't keep up.
+	// Apply measures how long the state machine took for each batch of committed entries. If Sum grows by nearly a
+	// second per second, the state machine can't keep up.
 	Apply Histogram
-	// Read is for reads on this member that had to ask the leader or, on the leader, a majority: until
-	// that was answered. Reads that ask nobody don't count.
+	// Read measures how long reads on this member waited for confirmation from the leader or, on the leader, from a
+	// majority. Reads that need no confirmation don't count.
 	Read Histogram
-	// Snapshot is for snapshots of the state that this member took. Installed ones don't count.
+	// Snapshot measures the snapshots that this member took. Installed snapshots don't count.
 	Snapshot Histogram
 
 	Elections     uint64 // elections in which this member was a candidate
-	LeaderChanges uint64 // leaders that this member has followed, or was, one for each term
+	LeaderChanges uint64 // the terms in which this member has known a leader, itself included
 	AppliedBytes  uint64 // size of the entries that were applied
 	// FailedCommands counts the commands of callers on this member that ended with an error, by
 	// cause: "busy", "disk-full", "too-large", "not-leader" (with [NoForward]), "no-leader",
@@ -34,19 +34,19 @@ type Metrics struct {
 	// SinceSnapshot is the size of the entries that were applied since the newest snapshot, or since
 	// the start if that was later. Each new snapshot should make it fall.
 	SinceSnapshot int64
-	// LogRoom is how many more bytes of entries the disk can take, as far as the log can tell. It is
-	// less than what is free, because the log allocates its files ahead. -1: the store does not say.
+	// LogRoom estimates how many more bytes of entries the disk can take. It is less than the free space, because the
+	// log preallocates its files. It is -1 if the store reports no limit.
 	LogRoom int64
 }
 
-// Histogram says how long things took.
+// Histogram is a distribution of durations.
 type Histogram struct {
-	Count   uint64        // how many there were
-	Sum     time.Duration // how long they took together
-	Buckets []Bucket      // by rising Max, which are the same in all histograms
+	Count   uint64        // the number of measurements
+	Sum     time.Duration // their total duration
+	Buckets []Bucket      // sorted by Max; all histograms have the same bounds
 }
 
-// Bucket counts everything that took at most Max, and so everything in the buckets before it.
+// Bucket counts the measurements of at most Max, including those in the preceding buckets.
 type Bucket struct {
 	Max   time.Duration
 	Count uint64

@@ -18,8 +18,8 @@ func (o *Options) checkAddr(addr string) error {
 	return address.Check(addr)
 }
 
-// checkFirstPeers refuses to found a group with addresses that can't work. It is not a part of
-// [Options.Validate], because a member with data ignores Options.Peers, and has to start.
+// checkFirstPeers refuses to bootstrap a group with addresses that can't work. It is not part of [Options.Validate],
+// because a member with data ignores Options.Peers, and must be able to start.
 func (o *Options) checkFirstPeers() error {
 	peers := slices.Concat(o.Peers, o.Learners)
 	if len(peers) == 1 && address.Check(peers[0].Addr) == nil {
@@ -31,7 +31,7 @@ func (o *Options) checkFirstPeers() error {
 	return nil
 }
 
-// namesWitness reports whether this member or one of the first peers is a witness.
+// namesWitness reports whether this member or one of the initial peers is a witness.
 func (o *Options) namesWitness() bool {
 	isWitness := func(p raft.Peer) bool { return p.Priority == raft.Witness }
 	return o.Witness || slices.ContainsFunc(slices.Concat(o.Peers, o.Learners), isWitness)

@@ -40,8 +40,8 @@ type Options struct {
 	// [Node.ChangePeers] adds it to the group. The first election waits for all of Peers, for up to
 	// four election timeouts; see [Status].AwaitedVoters, and [BootstrapNever] for an exception.
 	//
-	// Once Dir holds a log, that says who the members are. The lists then only say where else to look
-	// for a member that does not answer: if the addresses have changed, restart with the new ones.
+	// Once Dir holds a log, the log determines the members. The lists then only provide alternative addresses for a
+	// member that does not answer: if the addresses have changed, restart with the new ones.
 	Peers    []raft.Peer
 	Learners []raft.Peer
 	// Bootstrap says whether a member without data may bootstrap a group from Peers. By default it
@@ -51,9 +51,9 @@ type Options struct {
 	// It must be the same on all of Peers. Set it above the index of a backup that the new group will
 	// get, so that [Node.Restore] need not pad the log. Default: 1.
 	FirstIndex raft.Index
-	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it
-	// has no data. Package autopilot sets it. Default: the member follows the first leader that calls
-	// it by its ID, even one of another deployment that has had its address before.
+	// Origin is the [raft.Configuration].Origin of the only group that this member may join while it has no data.
+	// Package autopilot sets it. By default the member follows the first leader that addresses it by its ID, even a
+	// leader of another deployment that used the same address before.
 	Origin uint32
 
 	// StateMachine applies the commands. Don't share it between members.
@@ -84,24 +84,24 @@ type Options struct {
 	// [Node.Verify]. StateMachine must be a [fsm.Digester]. Default: only on request.
 	VerifyInterval time.Duration
 
-	// ElectionTimeout is how long a follower waits for a leader that is silent before it gives it
-	// up: a random time between one and two of these (§5.2). Default 1s.
+	// ElectionTimeout is how long a follower waits for a silent leader before it starts an election: a random time
+	// between one and two ElectionTimeouts (§5.2). Default 1s.
 	ElectionTimeout time.Duration
-	// HeartbeatInterval is how often a leader contacts its followers at least. At most a third of
+	// HeartbeatInterval is the longest time between two messages from a leader to a follower. At most a third of
 	// ElectionTimeout, default a tenth.
 	HeartbeatInterval time.Duration
-	// SuspicionTimeout is how long a leader may be silent before a follower asks the other voters
-	// whether they miss it, too. If a majority does, they replace it. The time grows by itself on slow
-	// links, and for some minutes after heartbeats were late. At least three heartbeat intervals;
-	// default that, and at least 300ms. Set it to ElectionTimeout to sit out all shorter pauses.
+	// SuspicionTimeout is how long a leader may be silent before a follower asks the other voters whether they have
+	// lost contact too. If a majority has, they replace the leader. The timeout grows automatically on slow links, and
+	// for some minutes after heartbeats were late. It must be at least three heartbeat intervals; the default is that
+	// or 300ms, whichever is longer. Set it to ElectionTimeout to tolerate all shorter pauses.
 	SuspicionTimeout time.Duration
-	// LeaseReads makes reads with Mode([Lease]) free on the leader. While this member leads, the
-	// voters then promise to elect nobody else for one ElectionTimeout, whatever happens to it. So a
-	// crash of the leader costs up to that time, instead of milliseconds. A transfer costs no more
-	// than without. Set it on all members, because any of them may lead.
+	// LeaseReads lets the leader serve reads with Mode([Lease]) without any message. While this member leads, the
+	// voters then promise to elect nobody else for one ElectionTimeout, whatever happens to it. So a crash of the
+	// leader costs up to that time, instead of milliseconds. A leadership transfer takes no longer than without leases.
+	// Set it on all members, because any of them may lead.
 	LeaseReads bool
-	// ClockDrift is the share of ElectionTimeout that leases give up for clocks that run at different
-	// speeds, at most 0.5. Default 0.1.
+	// ClockDrift is the fraction of ElectionTimeout by which leases are shortened, to allow for clocks that run at
+	// different speeds. At most 0.5, default 0.1.
 	ClockDrift float64
 
 	// MaxCommandBytes is the size of the largest command. Larger ones fail with [raft.ErrTooLarge].
@@ -129,9 +129,9 @@ type Options struct {
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.
 	Authorize func(Request) error
-	// StrictMembership keeps a member that has data from believing a peer that it does not know as a
-	// voter, unless a voter that it knows vouches for that peer. By default it believes such a peer
-	// once those voters have failed to answer for four election timeouts.
+	// StrictMembership makes a member that has data reject a peer that it does not know as a voter, unless a known
+	// voter confirms that peer. By default it accepts such a peer once the known voters have failed to answer for four
+	// election timeouts.
 	//
 	// Set it if a machine outside the group could hold a certificate of the cluster, and lie. The
 	// price is that a majority may stay without a leader: if one of them has missed a change of the
@@ -211,7 +211,7 @@ func (o Options) Validate() error {
 		errs = append(errs, fmt.Errorf("raft: Options.%s is %v, need %s", field, value, need))
 	}
 	errs = append(errs, o.validateIdentity()...)
-	errs = append(errs, o.validateNotes()...)
+	errs = append(errs, o.validateMetadata()...)
 	if o.StateMachine == nil && !o.Witness {
 		bad("StateMachine", "nil", "a state machine")
 	}
@@ -222,7 +222,7 @@ func (o Options) Validate() error {
 		bad("Dir", `""`, "a directory, or Store and Snapshots instead")
 	}
 	o.validateTuning(bad)
-	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // NaN is out, too
+	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // written this way to reject NaN too
 		bad("ClockDrift", o.ClockDrift, "0.001 to 0.5")
 	}
 	if o.MaxCommandBytes < 1 || o.MaxCommandBytes > raft.MaxFrameData {
@@ -332,8 +332,8 @@ func (o *Options) dataDir(log *slog.Logger) datadir.Dir {
 	return datadir.Dir{Path: o.Dir, Member: o.member(), Keep: o.Snapshot.Keep, Logger: log}
 }
 
-// founds reports whether this is one of the first members of the group. Others join it later.
-func (o *Options) founds() bool {
+// isInitialMember reports whether this member is in the group's initial configuration, rather than joining later.
+func (o *Options) isInitialMember() bool {
 	first := o.firstConfiguration()
 	_, ok := first.Peer(o.ID)
 	return ok
@@ -344,8 +344,7 @@ func (o *Options) firstConfiguration() raft.Configuration {
 	return message.WithOrigin(c)
 }
 
-// maxPendingFrames is MaxPendingBytes, but always enough for one command of the largest size with
-// its frame.
+// maxPendingFrames returns MaxPendingBytes, raised if necessary to fit one command of the largest size with its frame.
 func (o *Options) maxPendingFrames() int64 {
 	return max(o.MaxPendingBytes, int64(raft.FrameHead+o.MaxCommandBytes))
 }

@@ -14,23 +14,23 @@ import (
 type HostStatus struct {
 	ID      raft.PeerID
 	Cluster string
-	Addr    string // of the transport
+	Addr    string // the transport's address
 
-	// Drained: an operator has drained this process, so package placement gives it no replicas. Start
-	// no new group on it. Retired: it is drained for good.
+	// Drained is set if an operator has drained this process, so package placement gives it no replicas. Start no new
+	// group on it. Retired is set if the drain is permanent.
 	Drained, Retired bool
 
-	// Each group of the Host counts in one of these three.
+	// Each group of the Host is counted in exactly one of Running, Failed and Unstarted.
 	Running   int
 	Failed    int // see [Node.Err]
 	Unstarted int // stored, but not started, or stopped since
 
-	// These count running groups.
+	// Leading, Leaderless and Sleeping count subsets of the running groups.
 	Leading    int
 	Leaderless int // this member knows no leader
 	Sleeping   int
 
-	PendingBytes int64 // of all groups, see [Status]
+	PendingBytes int64 // the sum over all groups, see [Status]
 	PendingReads int
 	// Lag is for how long the oldest unfinished work of the Host has waited for the CPU or the disk.
 	Lag time.Duration

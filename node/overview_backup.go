@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Backup writes a tar archive with a [Node.Backup] of each group, for [Host.Restore] and raftctl
-// restore. Each has everything that its group acknowledged before the call, so each group needs a
-// leader. They are taken one after the other: the archive is no consistent cut across groups.
+// Backup writes a tar archive with a [Node.Backup] of each group, for [Host.Restore] and raftctl restore. Each backup
+// has everything that its group acknowledged before the call, so each group needs a leader. The backups are taken one
+// after the other, so the archive is not consistent across groups.
 //
 // Members that were removed from their group are left out, and so are deleted groups. If another
 // stored group does not run, or is deleted during the call, the error wraps [raft.ErrStopped]; if
@@ -91,7 +91,7 @@ func (h *Host) Restore(ctx context.Context, r io.Reader) error {
 	return hostError("restore", raft.NotAppended, err)
 }
 
-// membersOf fails unless the Host and all of these groups run.
+// membersOf returns the members of the given groups. It fails unless the Host and all of those members are running.
 func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) {
 	if !h.runtime.Runs() {
 		return nil, raft.ErrStopped
@@ -111,7 +111,8 @@ func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) 
 	return members, nil
 }
 
-// needLeader waits out an election. A group without a quorum would hold up all that come after it.
+// needLeader waits for a leader, but only for about as long as an election takes. Otherwise a group without a quorum
+// would block all groups after it.
 func (n *Node) needLeader(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, 2*health.Patience*n.replica.ElectionTimeout())
 	defer cancel()

@@ -21,7 +21,7 @@ const (
 	GroupUnavailable GroupState = health.Unavailable // commands on this member get no result
 )
 
-// State returns the verdict in one word.
+// State summarizes the health in one word.
 func (h Health) State() GroupState {
 	state := health.OK
 	if len(h.Unconfirmed) > 0 {
@@ -33,17 +33,17 @@ func (h Health) State() GroupState {
 	return GroupState(state)
 }
 
-// HostHealth sums up the [Health] of all members of a [Host]: its verdict on the groups that it
-// leads, and on its own part in the others. Its size does not grow with the number of groups.
+// HostHealth sums up the [Health] of all members of a [Host]: of the groups that it leads, and of its own replicas in
+// the other groups. Its size does not grow with the number of groups.
 //
-// Any one process may be stopped if the verdicts of all processes are OK, and no Spare is 0.
+// Any one process may be stopped if the HostHealth of all processes is OK, and no Spare is 0.
 type HostHealth struct {
-	// CanCommit: no group is unavailable or unstarted here, and those that this Host leads commit.
+	// CanCommit is set if no group is unavailable or unstarted here, and all groups that this Host leads can commit.
 	CanCommit bool
-	// Spare is the least [Health].Spare of the groups that this Host leads; -1: it leads none.
+	// Spare is the lowest [Health].Spare of the groups that this Host leads, or -1 if it leads none.
 	Spare int
-	// Ready: the Host runs, and has fresh state in at least half of its groups. It does not ask for
-	// all, or one broken group would take every process away from a load balancer.
+	// Ready is set if the Host runs, and has fresh state in at least half of its groups. It does not require all
+	// groups, or one broken group would make a load balancer drop every process.
 	Ready bool
 	// Groups counts the groups in each state. All keys are always there.
 	Groups map[GroupState]int
@@ -56,22 +56,22 @@ func (h HostHealth) OK() bool {
 	return h.CanCommit && len(h.Problems) == 0 && h.Groups[GroupUnconfirmed] == 0
 }
 
-// HostFinding is a problem or a warning that groups share. Its text is that of the first example.
+// HostFinding is a problem or a warning that several groups may share. Its text comes from the first group in Examples.
 type HostFinding struct {
 	Finding
-	Groups   int            // how many have it
-	Examples []raft.GroupID // the first few by id
+	Groups   int            // the number of affected groups
+	Examples []raft.GroupID // the first few affected groups, by id
 }
 
-// String returns the finding in one line, after the groups.
+// String returns the affected groups and the finding in one line.
 func (f HostFinding) String() string {
 	return health.Summary{
 		Finding: health.Finding(f.Finding), Groups: f.Groups, Examples: f.Examples,
 	}.String()
 }
 
-// Health returns the Host's verdict. Like [Host.Status] it wakes no group, and takes a time that
-// grows with their number.
+// Health returns the health of the Host's groups. Like [Host.Status] it wakes no group, and its cost grows with the
+// number of groups.
 func (h *Host) Health() HostHealth {
 	runs := h.runtime.Runs()
 	out := HostHealth{CanCommit: runs, Spare: -1, Groups: map[GroupState]int{}}
@@ -101,8 +101,8 @@ func (h *Host) Health() HostHealth {
 	return out
 }
 
-// ListenerError returns why the Host's transport accepts no more connections, if it tells. The
-// process should then be restarted. Unlike [Host.Health], this costs nothing for each group.
+// ListenerError returns why the Host's transport has stopped accepting connections, if the transport reports that. The
+// process should then be restarted. Unlike [Host.Health], its cost does not depend on the number of groups.
 func (h *Host) ListenerError() error { return replica.ListenerError(h.opts.Transport) }
 
 func (h *HostHealth) count(v *Health) {
@@ -116,7 +116,7 @@ func (h *HostHealth) count(v *Health) {
 	}
 }
 
-// staleKinds are the problems with which the state of a member is old or wrong.
+// staleKinds are the kinds of problem that mean that a member's state is outdated or wrong.
 var staleKinds = []string{
 	health.Failed, health.Stopped, health.Removed, health.LacksState, health.Stalled, health.Behind,
 	health.Diverged,

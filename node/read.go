@@ -16,9 +16,9 @@ import (
 type ReadMode uint8
 
 const (
-	// ReadIndex is linearizable: the read sees every command that completed before it, on any member.
-	// It costs a round of heartbeats, which reads at the same time share (thesis §6.4). Another member
-	// asks the leader, which needs no such round if the two are a majority, as among three voters.
+	// ReadIndex is linearizable: the read sees every command that completed before it, on any member. It costs a round
+	// of heartbeats, which concurrent reads share (thesis §6.4). A follower asks the leader, which needs no such round
+	// if the two form a majority, as among three voters.
 	ReadIndex ReadMode = iota
 	// Lease is linearizable as well, and costs no message on a leader with [Options].LeaseReads, while
 	// the clocks are right within [Options].ClockDrift. On another member it costs one round trip to
@@ -45,13 +45,13 @@ func Mode(m ReadMode) ReadOption { return ReadOption{mode: m, modeSet: true} }
 // of each write to its client, which sends it along with the next read to any member.
 func AtLeast(i raft.Index) ReadOption { return ReadOption{atLeast: i} }
 
-// MaxStale lets the read miss what was acknowledged within the last d. Then it costs no message on
-// any member, while that member hears a leader and d is at least three times
-// [Options].HeartbeatInterval. Otherwise the leader is asked, and so it often is in a [Host], whose
-// groups send few heartbeats. It does not matter whether the members' clocks agree.
+// MaxStale allows the read to miss writes that were acknowledged within the last d. The read then costs no message on
+// any member, provided that the member hears from a leader and d is at least three times [Options].HeartbeatInterval.
+// Otherwise the member asks the leader. That happens often in a [Host], whose groups send few heartbeats. It does not
+// matter whether the members' clocks agree.
 func MaxStale(d time.Duration) ReadOption { return ReadOption{maxStale: d} }
 
-// readOptions returns the options of a call. A later one replaces an earlier one.
+// readOptions collects and validates the options of a read. A later Mode or MaxStale replaces an earlier one.
 func readOptions(opts []ReadOption) (o replica.ReadOptions, err error) {
 	for i := range opts {
 		a := &opts[i]
@@ -88,9 +88,9 @@ func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 	return n.replica.WaitApplied(ctx, i)
 }
 
-// Query calls f when the local state machine may be read, see [Node.Read], and returns f's result.
-// The state machine may apply commands while f runs, so f must hold whatever lock protects its
-// state. [Node.Restore] on this member tries no backup while f runs.
+// Query calls f when the local state machine may be read (see [Node.Read]), and returns f's result. The state machine
+// may apply commands while f runs, so f must hold whatever lock protects its state. [Node.Restore] on this member does
+// not start its trial restore while f runs.
 func Query[T any](
 	ctx context.Context, n *Node, f func() (T, error), opts ...ReadOption,
 ) (T, error) {

@@ -24,7 +24,7 @@ type Session struct {
 
 	mu      sync.Mutex
 	numbers member.Numbers
-	room    chan struct{} // closed when numbers has room again; nil: nobody waits
+	room    chan struct{} // closed when more commands may be in flight; nil if nobody waits
 	closed  bool
 }
 
@@ -51,7 +51,7 @@ func Once(id raft.SessionID, number uint64) ApplyOption {
 	}
 }
 
-// checkSession returns why a command can't belong to a session; nil is no session.
+// checkSession validates the session of a command. s is nil for a command without a session.
 func checkSession(s *message.Session) error {
 	switch {
 	case s == nil:
@@ -105,8 +105,7 @@ func (s *Session) apply(ctx context.Context, cmd []byte, version uint32) (Result
 	return s.node.counted(s.node.replica.Apply(ctx, cmd, o, member.Attempts{All: true}))
 }
 
-// begin returns the number of the next command. It waits while the oldest one without an answer is
-// too far behind.
+// begin returns the number of the next command. It blocks while the oldest unanswered command is too far behind.
 func (s *Session) begin(ctx context.Context) (number, answered uint64, err error) {
 	for {
 		s.mu.Lock()

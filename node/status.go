@@ -35,17 +35,18 @@ type Status struct {
 	Term    raft.Term
 	// Leader is the leader of Term. It is zero while no leader is known.
 	Leader raft.Peer
-	// NoLeaderFor is for how long this member has known no leader. The log says why, and so do the
-	// errors of calls that wait for one.
+	// NoLeaderFor is how long this member has known no leader. The logger reports why, and so do the errors of calls
+	// that wait for a leader.
 	NoLeaderFor time.Duration
-	// Sleeping: the group is idle and all its members run in a [Host], so it sends no heartbeats. Any
-	// command or linearizable read wakes it without delay. Status and Health stay current, and don't.
+	// Sleeping is set if the group is quiescent: it is idle and all its members run in a [Host], so it sends no
+	// heartbeats. Any command or linearizable read wakes it without delay. Status and Health stay current without
+	// waking it.
 	Sleeping bool
-	// LeaderContact is when this member last heard from another one that led; zero: not since it
-	// started. That leader may have been replaced by then: to bound staleness, use [MaxStale].
+	// LeaderContact is when this member last heard from another member that was the leader, or zero if it has not since
+	// it started. That leader may already have been replaced, so use [MaxStale] to bound staleness.
 	LeaderContact time.Time
-	// LeaderCommit is the highest commit index that Leader has named, and at least Commit. It is above
-	// Last while this member catches up from the log.
+	// LeaderCommit is the highest commit index that Leader has announced, and at least Commit. It is higher than Last
+	// while this member catches up from the log.
 	LeaderCommit raft.Index
 
 	First   raft.Index // the oldest entry in the log; Last+1 if the log is empty
@@ -56,7 +57,7 @@ type Status struct {
 	// LastTerm is the term of the newest entry, also if a snapshot has replaced that.
 	LastTerm raft.Term
 
-	// Configuration is the newest one in this member's log, committed or not (§6).
+	// Configuration is the newest configuration in this member's log, committed or not (§6).
 	Configuration raft.Configuration
 	// Peers describes the other members. Only a leader knows; elsewhere it is empty.
 	Peers []PeerStatus
@@ -66,16 +67,16 @@ type Status struct {
 	// no transfer, or while the leader is still choosing the voter.
 	TransferTarget raft.PeerID
 
-	Snapshot        raft.SnapshotMeta // the newest snapshot on this member; zero: none
+	Snapshot        raft.SnapshotMeta // the newest snapshot on this member, if any
 	TakingSnapshot  bool              // a snapshot is being taken
-	Installing      raft.SnapshotMeta // the snapshot being copied from another member; zero: none
-	InstallingBytes int64             // how much of it has been received
+	Installing      raft.SnapshotMeta // the snapshot being copied from another member, if any
+	InstallingBytes int64             // how much of Installing has been received
 
 	// PendingBytes counts the commands that were accepted on this member and have no result yet: their
 	// data, and 33 bytes for each. [Options].MaxPendingBytes limits it.
 	PendingBytes int64
-	// LeaseLeft is for how long no other member can lead, as far as this leader knows. 0: it has no
-	// lease, or does not ask for one; see [Options].LeaseReads.
+	// LeaseLeft is how long no other member can lead, as far as this leader knows. It is 0 if this member has no lease,
+	// or does not ask for one; see [Options].LeaseReads.
 	LeaseLeft time.Duration
 	// LeaseMisses counts reads with Mode([Lease]) that had to ask other members.
 	LeaseMisses uint64
@@ -92,16 +93,16 @@ type Status struct {
 	// Blocked is why this leader can't commit or apply anything although a quorum follows it, nil if
 	// it can. It steps down as soon as another voter could win an election. Reads still work.
 	Blocked error
-	// DiskFull: this member's disk has no room for new commands, which fail with [raft.ErrDiskFull]. A
-	// leader hands leadership to a member with room. Votes and reads still work. Commands are accepted
-	// again once there is space.
+	// DiskFull is set if this member's disk has no space for new commands, which fail with [raft.ErrDiskFull]. A leader
+	// transfers leadership to a member with free space. Votes and reads still work. Commands are accepted again once
+	// there is space.
 	DiskFull bool
-	// LacksState: this member lost a part of its state, because its newest snapshot was damaged. It
-	// votes and replicates, but serves no reads and accepts no commands until it has installed a
-	// snapshot from another member, which happens by itself.
+	// LacksState is set if this member has lost a part of its state, because its newest snapshot was damaged. It votes
+	// and replicates, but serves no reads and accepts no commands until it has installed a snapshot from another
+	// member, which happens automatically.
 	LacksState bool
-	// Removed: this member was removed from the group. It can be stopped, or added again. Until then
-	// calls that need the group fail with [raft.ErrRemoved].
+	// Removed is set if this member was removed from the group. It can be stopped, or added again. Until then, calls
+	// that need the group fail with [raft.ErrRemoved].
 	Removed bool
 	// NoVote lists the voters whose vote does not count at present, because they have lost their log,
 	// or a part of it, and may have forgotten whom they voted for. The leader brings them up to date
@@ -111,9 +112,9 @@ type Status struct {
 	// AwaitedVoters lists the voters that the first election of a new group is waiting for, see
 	// [Options].Peers.
 	AwaitedVoters []raft.PeerID
-	// MismatchedPeers lists the peers that were heard lately, and belong to another group of the same
-	// name: one side was founded again, imported from a backup, or started with other first
-	// peers. They ignore each other, and keep their data. Start the wrong side with empty directories.
+	// MismatchedPeers lists the peers that have sent messages recently, but belong to another group of the same name:
+	// one side was bootstrapped again, imported from a backup, or started with different initial peers. The two sides
+	// ignore each other, and keep their data. Start the wrong side with empty directories.
 	MismatchedPeers []raft.PeerID
 
 	// WitnessBytes is how much of the log the witness keeps because a full voter lacks it. At
@@ -158,30 +159,30 @@ type PeerState string
 
 // The states of a peer.
 const (
-	StateProbe     PeerState = "probe"     // finding out where its log agrees with the leader's
+	StateProbe     PeerState = "probe"     // searching for the point where the peer's log matches the leader's
 	StateReplicate PeerState = "replicate" // sending entries as they come: the normal state
-	StateSnapshot  PeerState = "snapshot"  // installing a snapshot: it needs compacted entries
+	StateSnapshot  PeerState = "snapshot"  // installing a snapshot, because the peer needs compacted entries
 )
 
 // PeerStatus is what a leader knows about another member.
 type PeerStatus struct {
 	ID            raft.PeerID
 	State         PeerState
-	Match         raft.Index // the newest entry known to be on its disk
-	Applied       raft.Index // the newest entry that it has applied; 0: it does not say
+	Match         raft.Index // the newest entry known to be on the peer's disk
+	Applied       raft.Index // the newest entry that the peer has applied, or 0 if not reported
 	Next          raft.Index // the next entry to send
 	Inflight      int        // messages with entries that were sent and not answered
-	InflightBytes int        // the size of the entries in them
-	// Installing is the snapshot that it copies in StateSnapshot, and InstallingBytes how much of it
-	// it has received.
+	InflightBytes int        // the size of the entries in the Inflight messages
+	// Installing is the snapshot that the peer is copying in StateSnapshot, and InstallingBytes is how much of it the
+	// peer has received.
 	Installing      raft.SnapshotMeta
 	InstallingBytes int64
-	// LastHeard is the time since the last message from it.
+	// LastHeard is the time since the last message from the peer.
 	LastHeard time.Duration
-	// Unreachable is why a stream to it can't connect, if the transport knows.
+	// Unreachable is why a stream to the peer can't connect, if the transport knows.
 	Unreachable error
-	DiskFull    bool // its disk has no room for new commands
-	NoVote      bool // its vote does not count at present, see [Status].NoVote
+	DiskFull    bool // the peer's disk has no space for new commands
+	NoVote      bool // the peer's vote does not count at present, see [Status].NoVote
 
 	// Deprecated: Use Installing.
 	Snapshot raft.SnapshotMeta

@@ -8,14 +8,14 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
-// translation is the lists of a status, which all that are made from one view share.
+// translation caches the converted parts of a replica.View, which all statuses from that view share.
 type translation struct {
-	view   weak.Pointer[replica.View] // an outdated one is not kept for this
+	view   weak.Pointer[replica.View] // weak, so that the cache does not keep an outdated view alive
 	peers  []PeerStatus
 	change *PendingChange
 }
 
-// statusOf translates the status of the replica into the one that users see.
+// statusOf converts the replica's status into the public Status.
 func (n *Node) statusOf(from *replica.Status) Status {
 	v := from.View
 	s := Status{
@@ -37,7 +37,7 @@ func (n *Node) statusOf(from *replica.Status) Status {
 	_, kept := health.WitnessLog(s.ID, v.Status)
 	s.WitnessBytes, s.WitnessLimit = kept.Bytes, kept.Limit
 	switch {
-	case from.LastHeard != nil: // they differ from call to call
+	case from.LastHeard != nil: // these times differ from call to call, so the peers can't be cached
 		s.Peers, s.PendingChange = peersOf(v), pendingChangeOf(v)
 		for i, since := range from.LastHeard {
 			s.Peers[i].LastHeard = since

@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tuning is the part of [Options] that can change while a member runs. The fields mean the same
-// there, and zero means the default.
+// Tuning is the part of [Options] that can change while a member runs. The fields have the same meanings as in Options,
+// and zero means the default.
 type Tuning struct {
 	ElectionTimeout   time.Duration
 	HeartbeatInterval time.Duration
@@ -23,14 +23,14 @@ type Tuning struct {
 // defaults follow if you change only ElectionTimeout.
 func (n *Node) Tuning() Tuning { return Tuning(n.replica.Tuned().Given) }
 
-// Tune replaces this member's timeouts and snapshot policy until it stops. They are in force when
-// it returns, for which it waits neither for a disk nor for a peer. After an error nothing has
-// changed. To change one field, start from [Node.Tuning]. In a [Host] the timeouts can't change.
+// Tune replaces this member's timeouts and snapshot policy until it stops. They are in effect when Tune returns; it
+// waits neither for a disk nor for a peer. After an error nothing has changed. To change one field, start from
+// [Node.Tuning]. In a [Host] the timeouts can't change.
 //
-// Members may have different timeouts, but a follower's must cover its leader's heartbeats. So
-// raise them on the leader last, and lower them on the leader first. Leases stay safe in any order:
-// promises keep the length with which they were given. A leader that lowers ElectionTimeout to
-// about its former HeartbeatInterval may lose its lease for a round trip.
+// Members may have different timeouts, but a follower's must be long enough for its leader's heartbeat interval. So
+// raise them on the leader last, and lower them on the leader first. Leases stay safe in any order, because a lease
+// promise keeps the duration with which it was made. A leader that lowers ElectionTimeout to about its former
+// HeartbeatInterval may lose its lease for a round trip.
 func (n *Node) Tune(t Tuning) error {
 	var err error
 	if n.host != nil {
@@ -58,7 +58,7 @@ func (n *Node) checkTuning(t Tuning) error {
 	return errors.Join(errs...)
 }
 
-// shareTimeouts gives a tuning the Host's timeouts where it has none, and refuses others.
+// shareTimeouts fills the unset timeouts of t with the Host's, and rejects timeouts that differ from the Host's.
 func (o *HostOptions) shareTimeouts(t Tuning) (Tuning, error) {
 	share := func(field string, given *time.Duration, fixed time.Duration) error {
 		if *given = cmp.Or(*given, fixed); *given != fixed {

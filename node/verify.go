@@ -13,8 +13,8 @@ import (
 // on any member but a witness. Witnesses are left out, and so are members that are down, or ten
 // times slower than the majority. The result is also in the configuration, and in [Node.Health].
 //
-// Commands wait on all members at once while Digest pins the state, as they do for a snapshot. A
-// typed state is copied for that, except for its fields of the type typed.Map.
+// Commands wait on all members at once while Digest captures a point-in-time view of the state, as they do for a
+// snapshot. A typed state is copied for that, except for its fields of the type typed.Map.
 //
 // States that differ are a result, not an error: look at Diverged and Disputed. The error wraps
 // [errors.ErrUnsupported] if the state machine is no [fsm.Digester]. It is also an error if too few

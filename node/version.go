@@ -11,8 +11,8 @@ import (
 // [Options].Version. Until the group has that version, the command is refused with
 // [raft.ErrVersion] and is not appended. The error names the members that lag.
 //
-// [Node.Submit] goes by what this member knows, which may be too little just after its start.
-// [Node.Apply] asks the leader before it gives up, and waits for a new group to get its version.
+// [Node.Submit] uses the group version that this member knows, which may be outdated just after its start. [Node.Apply]
+// asks the leader before it gives up, and waits for a new group to get its version.
 func NeedsVersion(v uint32) ApplyOption { return func(a *applyOptions) { a.Version = v } }
 
 // ApplyVersion is [Session.Apply] for a command that needs a version, see [NeedsVersion].
@@ -20,8 +20,8 @@ func (s *Session) ApplyVersion(ctx context.Context, cmd []byte, v uint32) (Resul
 	return s.apply(ctx, cmd, v)
 }
 
-// validateNotes checks the options whose effects are noted in the configuration.
-func (o *Options) validateNotes() (errs []error) {
+// validateMetadata checks the options that are recorded in the configuration as member metadata.
+func (o *Options) validateMetadata() (errs []error) {
 	if err := (raft.Description{ID: "any", Labels: o.Labels}).Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("raft: Options.Labels: %w", err))
 	}
