@@ -28,8 +28,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// changeTimeouts is how many election timeouts a change may take. Only learners that are up to date
-// are promoted, so one that takes longer rests on a view that is no longer true.
+// changeTimeouts is how many election timeouts a membership change may take. Only learners that are up to date are
+// promoted, so a change that takes longer was planned on outdated information.
 const changeTimeouts = 5
 
 // unfitTimeouts is for how many election timeouts a voter may be unhealthy, and keep its vote. That
@@ -41,32 +41,31 @@ type Pilot struct {
 	drainsHandle
 
 	member  node.Options
-	joiner  *joiner // nil without seeds
+	joiner  *joiner // nil if there are no seeds
 	policy  policy.Policy
 	watch   policy.Watch
-	timeout time.Duration // of elections
+	timeout time.Duration // the election timeout
 	log     *slog.Logger
-	doing   atomic.Pointer[activity] // as the leader
+	doing   atomic.Pointer[activity] // the last decision that this member made as the leader
 
 	started chan struct{} // closed when node or err is set
 	node    *node.Node
 	err     error
 
-	life    context.Context // ends with Stop
+	life    context.Context // canceled by Stop
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
-// drainsHandle lets package cluster keep the votes off the processes that are drained, and the
-// leadership off one that a process must reach and can't.
+// drainsHandle lets package cluster move the votes off drained processes, and move leadership off a process that
+// another process needs to reach but can't.
 type drainsHandle = bridge.Drains
 
 // Start runs a member with an autopilot.
 //
-// With seeds, a machine's first start waits until it has found the group, or the founders are
-// chosen. If ctx ends before that, the error says what was missing. Later starts wait for nobody,
-// and ctx has no effect once Start has returned. Like [node.Start], whose errors it also returns,
-// it does not wait for a leader.
+// With seeds, a machine's first start waits until it has found the group, or the initial voters are chosen. If ctx ends
+// before that, the error says what was missing. Later starts wait for nobody, and ctx has no effect once Start has
+// returned. Like [node.Start], whose errors it also returns, it does not wait for a leader.
 //
 // The autopilot logs what it does, and why, to member.Logger, or else to [slog.Default].
 func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
@@ -81,9 +80,9 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 	return p, nil
 }
 
-// Launch is [Start] in the background: it returns once it has checked the options, and [Pilot.Wait]
-// has the result. So a service can answer probes, show what it waits for and take the order to
-// bootstrap before there is a group; see admin.PilotHandler.
+// Launch is [Start] in the background: it returns once it has checked the options, and [Pilot.Wait] returns the result.
+// So a service can answer probes, show what it waits for, and accept a request to bootstrap before there is a group;
+// see admin.PilotHandler.
 func Launch(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
 	p, err := newPilot(ctx, member, o)
 	if err != nil {
@@ -168,19 +167,19 @@ func (p *Pilot) Node() *node.Node {
 	return p.node
 }
 
-// Member names the member, also before it runs. It reports whether the machine is still seeking a
-// group: it has no data, and neither knows of a group nor has helped to found one.
+// Member identifies the member, even before it runs. It also reports whether the machine is still seeking a group: it
+// has no data, and neither knows of a group nor has helped to bootstrap one.
 func (p *Pilot) Member() (m transport.Member, seeking bool) {
 	m = transport.Member{Cluster: p.member.Cluster, Group: p.member.Group, ID: p.member.ID}
 	return m, p.joiner != nil && p.joiner.seeking.Load()
 }
 
-// Bootstrap has the seeds found the group although their members have [node.BootstrapNever]. Call
-// it once, on any one machine, after [Launch]. It returns when that machine's member runs. If the
-// group exists and the machine hears of it, nothing is founded, and that is no error.
+// Bootstrap makes the seeds bootstrap the group although their members have [node.BootstrapNever]. Call it once, on any
+// one machine, after [Launch]. It returns when that machine's member runs. If the group exists and the machine hears of
+// it, nothing is bootstrapped, and that is no error.
 //
-// The order lasts until ctx ends. The error then says what was missing. If the seeds had agreed
-// already, the group may still come to exist; repeating the call does no harm.
+// The request lasts until ctx ends. The error then says what was missing. If the seeds had already agreed, the group
+// may still be created; repeating the call does no harm.
 func (p *Pilot) Bootstrap(ctx context.Context) error {
 	if _, seeking := p.Member(); seeking && p.joiner.o.Expect == 0 {
 		return fmt.Errorf("autopilot: %w: Expect is 0, so this machine only joins", errors.ErrUnsupported)
@@ -197,9 +196,9 @@ func (p *Pilot) Bootstrap(ctx context.Context) error {
 	}
 }
 
-// Doing says, for people, what the autopilot is doing or waits for, and why: on the leader, the
-// next change of the members; on a machine outside the group, what keeps it out. It is empty if
-// there is nothing to do.
+// Doing returns a human-readable description of what the autopilot is doing or waiting for, and why. On the leader that
+// is the next membership change; on a machine outside the group, the reason why it can't join. It is empty if there is
+// nothing to do.
 func (p *Pilot) Doing() string {
 	outside := ""
 	if p.joiner != nil {
@@ -221,7 +220,7 @@ func (p *Pilot) Doing() string {
 // activity is what the leader's autopilot has decided in its last round.
 type activity struct {
 	text    string
-	failure string // of the change that the text names, with a separator
+	failure string // the error of the change in text, with a leading separator
 	// configuration is the index of the configuration that the text is about. It is 0 while the
 	// autopilot's own change is in progress.
 	configuration raft.Index
@@ -252,7 +251,7 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	}
 	p.joiner.leave()
 	for {
-		// A machine that has just applied may yet be added, so it first waits for a round.
+		// Wait for one round first, because a machine that has just asked to join may still be added.
 		select {
 		case <-time.After(p.watch.Interval):
 		case <-n.Done():
@@ -279,7 +278,7 @@ func (p *Pilot) repeat(ctx context.Context, f func(context.Context)) {
 	}
 }
 
-// steer looks at the group, and makes at most one change.
+// steer inspects the group, and makes at most one membership change.
 func (p *Pilot) steer(ctx context.Context) {
 	look := p.look()
 	g, ok := p.watch.See(&look)
@@ -320,14 +319,15 @@ func (p *Pilot) steer(ctx context.Context) {
 	}
 }
 
-// change makes a step that was planned for the configuration at an index.
+// change executes a step that was planned for the configuration at index.
 func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) error {
 	if p.joiner != nil {
 		if err := p.joiner.noteDead(step.Remove, index); err != nil {
 			return err
 		}
 	}
-	if len(step.AddVoter) == 0 { // else the member gives up when the newcomer makes no progress
+	// Adding a voter needs no timeout here: ChangePeers gives up by itself when the new voter makes no progress.
+	if len(step.AddVoter) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeouts*p.timeout)
 		defer cancel()
@@ -336,7 +336,8 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 	return err
 }
 
-// look reads the status before the verdict. If the members change in between, IfIndex notices.
+// look gathers the inputs of the policy. It reads the status before the health, so that IfIndex rejects the planned
+// change if the members change in between.
 func (p *Pilot) look() policy.Look {
 	s := p.node.Status()
 	l := policy.Look{ID: s.ID, Term: s.Term, Configuration: s.Configuration}

@@ -23,16 +23,18 @@ import (
 )
 
 const (
-	// callPauses is how long a round waits for its replies. Even with such rounds, a leader must greet
-	// an empty seed before that loses patience.
+	// callPauses is how long a discovery round waits for replies, in units of joiner.pause. Even if rounds take that
+	// long, a leader must contact an empty seed before the seed stops waiting for an existing group.
 	callPauses = 2 * discovery.RoundsPerTimeout
 
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
 	warnPauses  = 15 * discovery.RoundsPerTimeout
-	warnBackoff = 4 // each warning of a machine that is left out waits so many times longer
-	maxReasons  = 4 // that Pilot.Doing names
+	warnBackoff = 4 // the factor by which the interval between warnings grows
+	maxReasons  = 4 // the number of reasons that Pilot.Doing lists
 
-	handoverPauses = 10 * discovery.RoundsPerTimeout // between two that one member asks for
+	// handoverPauses is the minimum time between two leadership transfers that one member requests, in units of
+	// joiner.pause.
+	handoverPauses = 10 * discovery.RoundsPerTimeout
 )
 
 // joiner runs a [discovery.Agent] on a real transport and disk.
@@ -40,26 +42,27 @@ type joiner struct {
 	o      Options
 	member node.Options
 	log    *slog.Logger
-	pause  time.Duration // between rounds
+	pause  time.Duration // the time between two discovery rounds
 	node   atomic.Pointer[node.Node]
 
-	seeking atomic.Bool            // the founding is not settled
-	orders  atomic.Int32           // calls of Pilot.Bootstrap that wait
-	outside atomic.Pointer[string] // why this machine is not in its group; nil: it is
+	seeking atomic.Bool            // it is not yet decided whether this machine bootstraps or joins
+	orders  atomic.Int32           // the number of waiting calls of Pilot.Bootstrap
+	outside atomic.Pointer[string] // why this machine is not in its group, or nil if it is
 
-	// These are for discovery's handover, which only the directory of a cluster uses.
+	// These fields support moving leadership off a leader that a joining machine can't reach. Only a cluster's
+	// directory group uses that.
 	drains     *drainsHandle
-	missed     atomic.Pointer[raft.Peer] // the leader that a caller misses
+	missed     atomic.Pointer[raft.Peer] // the leader that another machine has reported as unreachable
 	handedOver time.Time
 
 	outSince  time.Time     // since when this machine has known no leader
-	warnAfter time.Duration // from outSince
+	warnAfter time.Duration // the time after outSince at which the next warning is due
 
 	mu    sync.Mutex
 	agent *discovery.Agent
 }
 
-// start starts the member as soon as it is clear whether that is a founder.
+// start starts the member as soon as it is clear whether the member is one of the group's initial voters.
 func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	m := j.member
 	record, err := loadRecord(m.Dir)
@@ -74,7 +77,7 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	}
 	var n *node.Node
 	if m.Peers, err = j.settle(ctx); err == nil {
-		m.Bootstrap = node.BootstrapIfEmpty // without peers, that founds nothing
+		m.Bootstrap = node.BootstrapIfEmpty // has no effect if Peers is empty
 		j.mu.Lock()
 		m.Origin = cmp.Or(m.Origin, j.agent.Origin())
 		j.mu.Unlock()
@@ -87,8 +90,8 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	return n, err
 }
 
-// resume starts a member whose group exists. The member goes first: it checks that the directory is
-// its own.
+// resume starts a member whose group exists. It starts the member before the agent, because the member checks that the
+// data directory is its own.
 func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
 	m := j.member
 	m.Origin = cmp.Or(m.Origin, r.Origin)
@@ -103,7 +106,7 @@ func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, er
 	return n, nil
 }
 
-// listen makes the agent, and has it answer requests.
+// listen creates the discovery agent, and registers it with the transport to answer requests.
 func (j *joiner) listen(r discovery.Record) (err error) {
 	m := &j.member
 	self := raft.Peer{ID: m.ID, Addr: m.Transport.Addr()}
@@ -128,17 +131,19 @@ func (j *joiner) listen(r discovery.Record) (err error) {
 	return nil
 }
 
-// group is the name under which agents register with the transport, beside their members.
+// group returns the group name under which the discovery agent registers with the transport, separately from its
+// member.
 func (j *joiner) group() raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("join-%.8x", sha256.Sum256([]byte(j.member.Group))))
 }
 
 func (j *joiner) unregister() { j.member.Transport.Unregister(j.group()) }
 
-// settle runs rounds until the founding is settled, and returns the member's first peers.
+// settle runs discovery rounds until it is decided whether this machine bootstraps the group or joins it. It returns
+// the initial peers, or none if the machine joins.
 func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 	why, logged := errors.New("no seed has answered yet"), ""
-	j.leftOut(why)
+	j.noteOutside(why)
 	j.seeking.Store(true)
 	defer j.seeking.Store(false)
 	for {
@@ -166,7 +171,7 @@ func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 		if waiting != nil || err != nil {
 			why = errors.Join(waiting, err)
 		}
-		j.leftOut(why)
+		j.noteOutside(why)
 		select {
 		case <-time.After(j.pause):
 		case <-ctx.Done():
@@ -174,7 +179,7 @@ func (j *joiner) settle(ctx context.Context) ([]raft.Peer, error) {
 	}
 }
 
-// keepInTouch runs one round for a running member.
+// keepInTouch runs one discovery round for a running member.
 func (j *joiner) keepInTouch(ctx context.Context) {
 	idle, err := j.observe()
 	_, failed := j.round(ctx, idle)
@@ -185,13 +190,13 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 		j.outSince = time.Time{}
 		j.outside.Store(nil)
 	} else if ctx.Err() == nil {
-		j.leftOut(err)
+		j.noteOutside(err)
 	}
 	j.handOver(ctx)
 }
 
-// handOver asks a leader that some machine misses to make way: if possible for this member, which
-// that machine reaches.
+// handOver requests a leadership transfer if another machine has reported that it can't reach the leader. The target is
+// this member if it is a voter, because that machine can reach it.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
 	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
@@ -212,7 +217,7 @@ func (j *joiner) handOver(ctx context.Context) {
 		"leader", missed.ID, "to", to, "error", err)
 }
 
-// whyOutside returns the reason that leftOut was given last; empty: it no longer holds.
+// whyOutside returns why this machine is not in its group, or "" if it is.
 func (j *joiner) whyOutside() string {
 	if why := j.outside.Load(); why != nil {
 		return *why
@@ -230,8 +235,8 @@ func (j *joiner) waiting() error {
 	return nil
 }
 
-// leftOut notes why this machine is not in its group, and logs it less and less often.
-func (j *joiner) leftOut(why error) {
+// noteOutside records why this machine is not in its group, and logs that at growing intervals.
+func (j *joiner) noteOutside(why error) {
 	reasons := strings.Split(why.Error(), "\n")
 	if len(reasons) > maxReasons {
 		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", len(reasons)-maxReasons))
@@ -246,13 +251,13 @@ func (j *joiner) leftOut(why error) {
 	}
 }
 
-// observe tells the agent how the member is doing, and reports whether the agent is idle.
+// observe passes the member's status to the discovery agent, and reports whether the agent is idle.
 func (j *joiner) observe() (idle bool, err error) {
 	n := j.node.Load()
 	if n == nil {
 		return false, nil
 	}
-	j.mu.Lock() // first, so that no older status follows a newer one
+	j.mu.Lock() // lock before reading the status, so that the agent sees statuses in order
 	defer j.mu.Unlock()
 	s := n.Status()
 	m := discovery.Member{
@@ -337,7 +342,8 @@ func (j *joiner) Serve(_ context.Context, r *transport.Request) ([]byte, func(),
 	return discovery.Encode(c), nil, nil
 }
 
-// answer passes a card to the agent, if it is from a member or the application admits its sender.
+// answer passes another machine's discovery message to the agent, if the sender is a member or Options.Admit accepts
+// it.
 func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 	var s node.Status
 	if n := j.node.Load(); n != nil {
@@ -363,7 +369,8 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 	return reply, err
 }
 
-// admit calls the application's function. What comes from outside must not end the process.
+// admit calls Options.Admit, and turns a panic into an error, because input from the network must not crash the
+// process.
 func (j *joiner) admit(a Applicant) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -373,8 +380,8 @@ func (j *joiner) admit(a Applicant) (err error) {
 	return j.o.Admit(a)
 }
 
-// locate has the member try the addresses from which other members have called, and returns those
-// that answer at other addresses than the configuration has.
+// locate passes to the member, as hints, the addresses from which other members have called. It returns the members
+// that answer at an address that differs from the configuration.
 func (j *joiner) locate() []raft.Peer {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 
 // Keys of node.Options.Labels that guide the choice of voters.
 const (
-	// ZoneLabel names what fails together. Votes are spread over zones as evenly as possible.
+	// ZoneLabel names the member's failure domain. Votes are spread over zones as evenly as possible.
 	ZoneLabel = policy.ZoneLabel
 	// RankLabel is an integer, by default 0. Where zones and priorities leave a choice, the members
 	// with the lowest ranks vote. Give high ranks to the machines that are taken away first.
@@ -31,22 +31,21 @@ const (
 // Without Seeds and SeedName, the member starts from node.Options.Peers, and nobody joins by
 // itself.
 type Options struct {
-	// Seeds are the transport addresses of some or all machines, each of one machine. A majority of
-	// them must agree to found the group. To join it later, one is enough.
+	// Seeds are the transport addresses of some or all machines; each must belong to a single machine. A majority of
+	// them must agree to bootstrap the group. To join the group later, one seed is enough.
 	Seeds []string
-	// SeedName, instead of Seeds, is a host:port whose host resolves to the addresses of all machines,
-	// ready or not. All of them must agree to found the group, and they must be at least Expect.
+	// SeedName, instead of Seeds, is a host:port whose host resolves to the addresses of all machines, ready or not.
+	// All of them must agree to bootstrap the group, and there must be at least Expect of them.
 	SeedName string
 	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// Expect is how many machines found the group as its first voters. With 0, this machine only
-	// joins. With [node.BootstrapNever], it founds the group only at the order of [Pilot.Bootstrap].
-	// In production use that: otherwise seeds that have lost their disks, and hear nobody who knows
-	// better, found a second group.
+	// Expect is how many machines bootstrap the group as its initial voters. With 0, this machine only joins. With
+	// [node.BootstrapNever], it bootstraps the group only when [Pilot.Bootstrap] is called. Use that in production:
+	// otherwise seeds that have lost their disks, and reach no machine that knows the group, bootstrap a second group.
 	Expect int
-	// Admit decides who may found or join the group, or change its own address; an error refuses. It
-	// is required with seeds. It is called often and concurrently, on any machine, for callers that
-	// the machine does not know as members.
+	// Admit decides who may bootstrap or join the group, or change its own address; an error rejects the applicant. It
+	// is required with seeds. It is called often and concurrently, on any machine, for callers that the machine does
+	// not know as members.
 	Admit func(Applicant) error
 
 	// Voters is how many voters the group should have, an odd number up to 15. The other members are
@@ -63,10 +62,10 @@ type Options struct {
 // Applicant is a machine that wants to take part, for [Options].Admit to decide on.
 type Applicant struct {
 	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
-	Addr string      // claimed
-	// Removed: it says that it has a log, but it is no member. The autopilot or an operator has
-	// removed it. Only the leader sets this, and it has the last word. A member that an operator has
-	// removed stays out even if it is admitted.
+	Addr string      // the address that the machine claims to have
+	// Removed is set if the machine claims to have a log but is not a member, which means that the autopilot or an
+	// operator has removed it. Only the leader sets this field, and the leader's decision is final. A member that an
+	// operator has removed stays out even if it is admitted.
 	Removed bool
 }
 
@@ -86,7 +85,7 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
 	if member.Bootstrap == node.BootstrapNever && (!o.joins() || o.Expect < 0 || o.Expect > o.Voters) {
-		o.Expect = 0 // it could found nothing, and this member does not have to
+		o.Expect = 0 // this member need not bootstrap, so ignore an unusable Expect
 	}
 	return o
 }
@@ -138,8 +137,8 @@ func (o *Options) validate(member *node.Options) error {
 	return errors.Join(errs...)
 }
 
-// checkSeedName refuses a name that can never lead to an address that passes check. What a host
-// looks like is up to the application's LookupHost, if there is one.
+// checkSeedName rejects a name that can never resolve to an address that passes check. It does not check the syntax of
+// the host if the application has its own LookupHost.
 func (o *Options) checkSeedName(check func(addr string) error) error {
 	host, port, err := net.SplitHostPort(o.SeedName)
 	if err != nil || host == "" {
@@ -156,7 +155,7 @@ func (o *Options) seeds(ctx context.Context) (list []string, err error) {
 	if o.SeedName == "" {
 		return o.Seeds, nil
 	}
-	name, port, _ := net.SplitHostPort(o.SeedName) // validated
+	name, port, _ := net.SplitHostPort(o.SeedName) // validate has already checked the syntax
 	lookup := o.LookupHost
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupHost

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// recordFile is the file in a member's directory with what it knows of the founding.
+// recordFile is the file in a member's data directory that stores the state of the bootstrap protocol.
 const recordFile = "founding"
 
 func loadRecord(dir string) (r discovery.Record, err error) {
@@ -33,13 +33,13 @@ func loadRecord(dir string) (r discovery.Record, err error) {
 	return r, nil
 }
 
-// saveRecord replaces the record. After a crash there is the old one or the new one.
+// saveRecord atomically replaces the bootstrap record.
 func saveRecord(dir string, r discovery.Record) error {
 	files, name := vfs.OS(), filepath.Join(dir, recordFile)
 	if err := files.MkdirAll(dir); err != nil {
 		return err
 	}
-	_ = files.Remove(name + ".tmp") // left by a crash; if it stays, Create fails
+	_ = files.Remove(name + ".tmp") // a crash may have left this file; if it can't be removed, Create fails
 	f, err := files.Create(name + ".tmp")
 	if err != nil {
 		return err
@@ -54,8 +54,8 @@ func saveRecord(dir string, r discovery.Record) error {
 	return files.SyncDir(dir)
 }
 
-// hasLog reports whether the member has entries, from before it had an autopilot or from an import.
-// A log that can't be read counts: node.Start repairs it, or says what is wrong.
+// hasLog reports whether the member has log entries, from before it had an autopilot or from an import. An unreadable
+// log counts as having entries, because node.Start then repairs it or reports the problem.
 func hasLog(o *node.Options) bool {
 	store := o.Store
 	if store == nil {
