@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// readdress stores a member's new address, and waits until the leader hears it there.
+// readdress stores a member's new address, and waits until the leader reaches the member there.
 func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if j.processes[id] == nil {
 		return false, fmt.Errorf("%s is not among the processes that answer", id)
@@ -24,15 +24,15 @@ func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (
 	return true, nil
 }
 
-// planned returns a function that reports whether a process is the target of such a step.
+// planned returns a function that reports whether a process is the target of a remaining step of the given kind.
 func (j *job) planned(kind string) func(raft.PeerID) bool {
 	return func(id raft.PeerID) bool {
 		return slices.ContainsFunc(j.steps, func(s Step) bool { return s.Kind == kind && s.To == id })
 	}
 }
 
-// storeAddresses reports whether the group has the present addresses of the moved members, and
-// otherwise changes them. They change at once, because members may have swapped theirs.
+// storeAddresses reports whether the group's configuration has the current addresses of the moved members. If not, it
+// updates all of them in one change, because members may have swapped addresses.
 func (j *job) storeAddresses(
 	ctx context.Context, g *balance.Group, moved func(raft.PeerID) bool,
 ) (bool, error) {
@@ -50,8 +50,9 @@ func (j *job) storeAddresses(
 	return false, j.change(ctx, g, edits)
 }
 
-// locate gives each replica the addresses of all, until they have elected a leader. It stores only
-// the addresses of members that the leader does not reach at the listed ones: those may be names.
+// locate sends each replica the addresses of all others, until they have elected a leader. It then stores only the
+// addresses of members that the leader can't reach at their configured address, because a working address may be a DNS
+// name that should be kept.
 func (j *job) locate(ctx context.Context) (bool, error) {
 	g, err := j.inspect(ctx)
 	if err != nil {
@@ -59,7 +60,7 @@ func (j *job) locate(ctx context.Context) (bool, error) {
 		for _, id := range j.contacts {
 			hints.Add("member", string(id)+"="+j.processes[id].Addr)
 		}
-		for _, id := range j.contacts { // a majority is enough, and the next look tells
+		for _, id := range j.contacts { // ignore errors: a majority is enough, and the next inspect shows the result
 			_ = j.post(ctx, id, "placement/locate", hints, &struct{}{})
 		}
 		return false, err

@@ -14,44 +14,44 @@ import (
 )
 
 const (
-	defaultPatience = 30 * time.Second // several elections
+	defaultPatience = 30 * time.Second // long enough for several elections
 	firstPause      = 10 * time.Millisecond
 	maxPause        = time.Second
 )
 
-// job carries out the steps of one group. It decides each action from what the leader says just
-// before, so it does not matter who took the earlier ones, or whether their answers arrived.
+// job executes the steps of one group. It chooses each action from the state that the leader has just reported, so it
+// does not matter who took the earlier actions, or whether their replies arrived.
 type job struct {
 	*survey
 	targets  *targets
 	patience time.Duration
 	group    raft.GroupID
-	steps    []Step // that have not ended
+	steps    []Step // the remaining steps, starting with the current one
 	phase    func(string)
-	contacts []raft.PeerID // who may know the leader; the likeliest leader first
+	contacts []raft.PeerID // the processes that may know the leader, the likeliest leader first
 
-	// These are about the present step.
-	added      bool            // it has asked for a learner
-	copying    bool            // the last action has found its new replica at work
-	reached    balance.CatchUp // by its new replica
+	// The remaining fields describe the current step.
+	added      bool            // the step has asked the leader to add a learner
+	copying    bool            // the last action found that the new replica is still copying
+	reached    balance.CatchUp // the last progress that the new replica reported
 	progressed time.Time
 }
 
-// attempt takes a step, and removes its learner if it fails.
+// attempt executes a step. If the step fails, attempt removes the learner that it has added.
 func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.reached = false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
-		return errors.New(err.Error()) // the copy goes on, and its target is not to blame
+		return errors.New(err.Error()) // drop the targetError: the copy continues, and its target is not at fault
 	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {
-		// If this fails as well, the next plan finds the learner.
+		// If the cancellation fails as well, the next plan finds the learner.
 		_ = j.pursue(ctx, Step{Kind: balance.StepCancel, Group: s.Group, To: s.To})
 	}
 	return err
 }
 
-// pursue takes actions until a step is done.
+// pursue executes the actions of a step until the step is done. It retries temporary errors with a backoff.
 func (j *job) pursue(ctx context.Context, s Step) error {
 	j.progressed = time.Now()
 	for pause := firstPause; ; {
@@ -88,8 +88,8 @@ func isTemporary(err error) bool {
 	return errors.As(err, new(temporary)) || errors.Is(err, balance.ErrUnsettled)
 }
 
-// inspect returns the view of a leader that a majority has just confirmed, with a committed
-// configuration.
+// inspect returns the group's state, as reported by a leader that a majority has just confirmed and that has no
+// membership change in progress.
 func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
 	if len(j.contacts) == 0 {
 		return nil, balance.ErrNoGroup
@@ -130,7 +130,7 @@ func (j *job) post(ctx context.Context, to raft.PeerID, path string, q url.Value
 		return fmt.Errorf("%s is not among the processes that answer", to)
 	}
 	q.Set("group", string(j.group))
-	q.Set("timeout", (requestTime - time.Second).String()) // the process can say more about the cause
+	q.Set("timeout", (requestTime - time.Second).String()) // shorter than our own timeout, for a more specific error
 	u := j.urls[to].JoinPath(path)
 	u.RawQuery = q.Encode()
 	if err := j.send(ctx, http.MethodPost, u, nil, out); err != nil {

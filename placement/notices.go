@@ -19,29 +19,29 @@ import (
 var errNoNotices = errors.New("all processes that answer run a release that can't store that; " +
 	"upgrade them first")
 
-// heed adds notices to what this survey goes by.
-func (s *survey) heed(news notice.Board) {
-	s.notices = s.notices.Merge(news)
+// addNotices merges deletion and drain records into the set that this survey uses.
+func (s *survey) addNotices(records notice.Board) {
+	s.notices = s.notices.Merge(records)
 	s.processes.Heed(s.notices)
 }
 
-// publish gives every process the notices that it lacks, so that they outlast the processes that
-// stored them first. It returns the result for each process that can store notices.
+// publish sends every process the deletion and drain records that it lacks, so that the records outlive the processes
+// that stored them first. It returns the result for each process whose release can store such records.
 func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.processes)),
 		func(id raft.PeerID) bool { return s.processes[id].Notices == nil })
 	errs := make([]error, len(ids))
 	forEach(len(ids), parallelSurvey, func(i int) {
 		p := s.processes[ids[i]]
-		news := s.notices.Without(*p.Notices)
+		records := s.notices.Without(*p.Notices)
 		if !p.Managed {
-			news.Deletions = nil
+			records.Deletions = nil
 		}
 		if s.repair != nil {
-			news.Processes = nil
+			records.Processes = nil
 		}
-		if errs[i] = s.postNotices(ctx, p.ID, news); errs[i] == nil {
-			*p.Notices = p.Notices.Merge(news)
+		if errs[i] = s.postNotices(ctx, p.ID, records); errs[i] == nil {
+			*p.Notices = p.Notices.Merge(records)
 		}
 	})
 	results := map[raft.PeerID]error{}
@@ -55,7 +55,7 @@ func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board
 	if b.Empty() {
 		return nil
 	}
-	text, _ := json.Marshal(b) // it has only strings and numbers
+	text, _ := json.Marshal(b) // can't fail: a Board has only strings and numbers
 	form := url.Values{"id": {string(to)}, "notices": {string(text)},
 		"timeout": {(requestTime - time.Second).String()}}
 	u := s.urls[to].JoinPath("placement/notices")
@@ -65,21 +65,21 @@ func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board
 	return nil
 }
 
-// stateSteps are the steps that set the state of a process.
+// stateSteps maps each kind of step that sets the state of a process to that state.
 var stateSteps = map[string]notice.State{
 	balance.StepDrain: notice.Drained, balance.StepRetire: notice.Retired,
 	balance.StepResume: notice.Active,
 }
 
-// setState stores the state of a process on all. That process must store it if it can, or else any
-// other: a plan goes by the notices of all.
+// setState stores the drain state of a process on all processes. It must succeed on that process itself if the process
+// can store it. Otherwise any other process is enough, because a plan merges the records of all.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
-	news := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
-	if err := news.Validate(); err != nil {
+	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
+	if err := records.Validate(); err != nil {
 		return err
 	}
 	if s.notices.State(id) != state {
-		s.heed(news)
+		s.addNotices(records)
 	}
 	if state == notice.Active && s.notices.State(id) != state {
 		return fmt.Errorf("the plan is out of date: %s is retired", id)
@@ -96,10 +96,10 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	return failure
 }
 
-// deleteGroup stores the deletion of a group on all processes. It begins only if enough can.
+// deleteGroup stores a group's deletion record on all processes. It starts only if enough of them can store it.
 func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
-	news := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
-	if err := news.Validate(); err != nil {
+	records := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
+	if err := records.Validate(); err != nil {
 		return err
 	}
 	if err := s.processes.CheckEnd(g, len(s.unreachable)); err != nil {
@@ -109,7 +109,7 @@ func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) e
 		if err := s.processes.CheckDeletion(g, life, s.processes.TakesDeletions); err != nil {
 			return err
 		}
-		s.heed(news)
+		s.addNotices(records)
 	}
 	results := s.publish(ctx)
 	stores := func(id raft.PeerID) bool {
@@ -130,7 +130,8 @@ func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) e
 	return err
 }
 
-// confirm looks at all processes again: a replica may have arrived since the plan was made.
+// confirm checks that a drained process has no replicas left. It surveys all processes again, because a replica may
+// have arrived since the plan was made.
 func (c Cluster) confirm(ctx context.Context, id raft.PeerID) error {
 	s, err := c.survey(ctx)
 	if err != nil {

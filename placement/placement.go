@@ -45,7 +45,7 @@ type Cluster struct {
 	repairing //lint:ignore U1000 package bridge reaches it through its method
 }
 
-// repairing lets package cluster repair itself through a [Cluster].
+// repairing lets package cluster use a [Cluster] for its automatic repairs.
 //
 //lint:ignore U1000 see the field
 type repairing = bridge.Repairs
@@ -55,7 +55,8 @@ type Plan struct {
 	Steps   []Step `json:"steps"`
 	Skipped []Skip `json:"skipped,omitempty"`
 	Loads   []Load `json:"loads"`
-	// Unreachable says why addresses did not answer. What only those processes have is not planned.
+	// Unreachable lists the errors of the addresses that did not answer. Replicas that only those processes know of are
+	// missing from the plan.
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 
@@ -72,12 +73,12 @@ type Step struct {
 	//	address   stores the address that the process of the member To has now
 	//	locate    tells a group without a leader where its members are, and stores the new addresses
 	//
-	// These are about one life of a group, so they never touch a later group of the same name.
+	// The next kinds apply only to the group with the ID in Life, so they never touch a later group of the same name.
 	//
 	//	delete-group  records that the group is deleted, after which its replicas end by themselves
 	//	purge         deletes the data that From has of the deleted group
 	//
-	// These have no Group. The first three are taken before all others, and confirm after them.
+	// The last kinds have no Group. The first three run before all other steps, and confirm runs after them.
 	//
 	//	drain     records that From takes no replicas, until a step resume
 	//	retire    records that From never takes replicas again
@@ -88,9 +89,9 @@ type Step struct {
 	From   raft.PeerID  `json:"from,omitempty"`
 	To     raft.PeerID  `json:"to,omitempty"`
 	Voters int          `json:"voters,omitempty"`
-	// AnyTo: if To refuses the replica or makes no progress with it, Run chooses another process.
+	// AnyTo allows Run to choose another process if To rejects the replica, or makes no progress with it.
 	AnyTo bool `json:"any_to,omitempty"`
-	// Life is that of the group's [raft.Configuration].
+	// Life is the group's life ID; see [raft.Configuration].
 	Life uint64 `json:"life,omitempty,string"`
 }
 
@@ -180,7 +181,7 @@ func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Drained), nil
 }
 
-// Retire is a [Cluster.Drain] that nothing ends. To use the machine again, give it another id.
+// Retire is a permanent [Cluster.Drain]. To use the machine again, give it another id.
 func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	s, err := c.surveyOf(ctx, id)
 	if err != nil {
@@ -192,7 +193,8 @@ func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Retired), nil
 }
 
-// drain gives a plan with nothing to do a confirmation, if it may have overlooked something.
+// drain plans to empty a process. If the plan has nothing to do, but the survey may have missed a replica, drain adds a
+// confirm step.
 func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
 	p := s.processes.Drain(id, state)
 	if len(p.Steps)+len(p.Skipped) == 0 && s.processes.CheckAbsence(id, len(s.unreachable)) != nil {
@@ -210,7 +212,7 @@ func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error)
 	return s.export(s.processes.DrainLeaders(id)), nil
 }
 
-// surveyOf is a survey for a plan about one process.
+// surveyOf surveys the cluster for a plan about the process id, and checks that this process is known.
 func (c Cluster) surveyOf(ctx context.Context, id raft.PeerID) (*survey, error) {
 	s, err := c.survey(ctx)
 	if err != nil {
@@ -277,7 +279,7 @@ func (c Cluster) DeleteGroup(ctx context.Context, g raft.GroupID) (Plan, error) 
 	return s.export(p), nil
 }
 
-// checkKnown keeps a misspelled id from looking like a process that has nothing left.
+// checkKnown rejects an unknown id, so that a misspelled id does not look like a process that is already drained.
 func (s *survey) checkKnown(id raft.PeerID) error {
 	if s.processes.Knows(id) {
 		return nil

@@ -14,15 +14,15 @@ import (
 // Progress reports on one step of a run.
 type Progress struct {
 	Step Step
-	// Phase says for people what the step is doing now. It is empty when the step has ended.
+	// Phase is a human-readable description of what the step is doing now. It is empty when the step has ended.
 	Phase string
 	Err   error // why the step has failed
 	// Ended counts the steps that have succeeded or failed, out of Total.
 	Ended, Total int
 }
 
-// maxFailures is how many steps in a row may fail before no more groups are begun. Then the cause
-// is hardly one group's, and each further step would wait for its timeout.
+// maxFailures is the number of consecutive failed steps after which a run starts no more steps. The cause is then
+// probably not specific to one group, and each further step would wait for its timeout.
 const maxFailures = 16
 
 // Run carries a plan out. It checks each step against the present state of its group, so an old
@@ -30,8 +30,8 @@ const maxFailures = 16
 // done and how many remain, and names the first failures. It is also an error if the plan has
 // skipped groups: nil means that the goal was reached.
 //
-// Calls of progress, which may be nil, are never concurrent. If a target was passed over, see
-// [Step].AnyTo, they name the one that has taken its place.
+// progress may be nil. Calls of it are never concurrent. If a target was replaced (see [Step].AnyTo), they report the
+// new target.
 func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) error {
 	if c.Parallel < 0 {
 		return fmt.Errorf("placement: Cluster.Parallel is %d, need 0 or more", c.Parallel)
@@ -45,18 +45,18 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 	}
 	t := &tally{total: len(plan.Steps), progress: progress}
 	var ofGroups, last []Step
-	spared := map[raft.GroupID]bool{} // their deletion has failed
+	notDeleted := map[raft.GroupID]bool{} // the groups whose deletion has failed
 	for _, step := range plan.Steps {
 		switch state, sets := stateSteps[step.Kind]; {
 		case sets:
 			t.note(Progress{Step: step, Err: s.setState(ctx, cmp.Or(step.From, step.To), state)})
 		case step.Kind == balance.StepDeleteGroup:
 			err := s.deleteGroup(ctx, step.Group, step.Life)
-			spared[step.Group] = err != nil
+			notDeleted[step.Group] = err != nil
 			t.note(Progress{Step: step, Err: err})
 		case step.Kind == balance.StepConfirm:
 			last = append(last, step)
-		case !spared[step.Group]:
+		case !notDeleted[step.Group]:
 			ofGroups = append(ofGroups, step)
 		}
 	}
@@ -109,8 +109,8 @@ type tally struct {
 	mu                      sync.Mutex
 	progress                func(Progress)
 	total, ended, succeeded int
-	failures                []error // the first ones
-	streak                  int     // of failures
+	failures                []error // the first maxFailures errors
+	streak                  int     // the number of consecutive failures
 }
 
 func (t *tally) note(p Progress) {
@@ -118,7 +118,8 @@ func (t *tally) note(p Progress) {
 	defer t.mu.Unlock()
 	switch {
 	case p.Err != nil:
-		// A process that refuses at once costs no time, and must not keep the others from their share.
+		// An immediate rejection by the target does not count towards maxFailures: it costs no time, and must not stop
+		// the moves to other processes.
 		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}
@@ -133,7 +134,7 @@ func (t *tally) note(p Progress) {
 	}
 }
 
-// result says what is done and what remains; nil: nothing does.
+// result returns an error that describes the unfinished work, or nil if the plan was completed.
 func (t *tally) result(ctx context.Context, skipped []Skip) error {
 	done := fmt.Sprintf("placement: %d of %d steps are done", t.succeeded, t.total)
 	var errs []error

@@ -56,9 +56,9 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 // move adds the target as a learner, lets it catch up, swaps it for the source in one joint change,
 // and deletes the source's data.
 //
-// Two rules make concurrent and delayed requests safe. A change names the configuration that it was
-// decided on, and fails on any other. And a replica gets a vote only after it has stored that
-// configuration, from when on it refuses every deletion that was decided on an earlier one.
+// Two rules make concurrent and delayed requests safe. First, a change carries the index of the configuration on which
+// it was decided, and fails on any other. Second, a replica gets a vote only after it has stored that configuration,
+// and from then on it rejects every deletion that was decided on an earlier configuration.
 func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if !g.Has(from) && g.Has(to) {
 		return true, j.delete(ctx, g, from)
@@ -95,8 +95,8 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
 }
 
-// remove takes out a voter that is down. Its data goes only after the others have committed that,
-// so that a majority of them has all that it had acknowledged.
+// remove removes a voter that is down. Its data is deleted only after the others have committed the removal, so that a
+// majority of them has every entry that the voter had acknowledged.
 func (j *job) remove(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if !g.Has(id) {
 		return true, j.delete(ctx, g, id)
@@ -116,7 +116,8 @@ func outOfDate(ofTarget bool, objection error) error {
 	return err
 }
 
-// prepare works towards an incoming learner that has caught up, and reports whether there is one.
+// prepare takes the next action to add the target as a learner and let it catch up. It reports whether the learner is
+// ready to be promoted.
 func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if err := g.CheckHealth(from); err != nil {
 		return false, err
@@ -147,14 +148,14 @@ func (j *job) change(ctx context.Context, g *balance.Group, edits url.Values) er
 	return j.post(ctx, g.Leader, "members", edits, &struct{}{})
 }
 
-// basis names the configuration on which a request to a process was decided.
+// basis returns the query parameters that identify the configuration on which a request to a process was decided.
 func basis(g *balance.Group, id raft.PeerID) url.Values {
 	return url.Values{"id": {string(id)}, "life": {fmt.Sprint(g.Life)},
 		"term": {fmt.Sprint(g.Term)}, "index": {fmt.Sprint(g.Index)}}
 }
 
-// start makes sure that a member's replica runs, and reports whether it has the configuration. The
-// copy may take any time, as long as entries are applied or bytes arrive.
+// start makes sure that a member's replica is running, and reports whether the replica has caught up to the current
+// configuration. Copying may take any time, as long as entries are applied or bytes arrive.
 func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if _, member := g.Member(id); !member {
 		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
@@ -186,7 +187,7 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 	return false, cmp.Or[error](g.CheckTarget(id), temporary{fmt.Errorf("%s is %s", id, where)})
 }
 
-// noteProgress reports whether a new replica has come further since the last report.
+// noteProgress reports whether a new replica has made progress since its last report.
 func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 	before := j.reached
 	if j.reached = c; c.Bytes > before.Bytes || c.Copied > before.Copied {
@@ -196,15 +197,15 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 		j.progressed = time.Now()
 		return true
 	}
-	// A Host copies a few snapshots at a time. This one's turn comes while those before it advance.
+	// A Host copies only a few snapshots at a time. While this copy waits in that queue, progress of the others counts
+	// as its own.
 	if at := j.targets.lastCopy(id); c.Bytes < c.Total && at.After(j.progressed) {
 		j.progressed = at
 	}
 	return false
 }
 
-// delete deletes a replica, unless it is a member again. The data of a process that is down stays
-// for a later plan.
+// delete deletes a replica, unless it is a member again. The data on a process that is down is left for a later plan.
 func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) error {
 	if _, member := g.Member(id); member || j.processes[id] == nil || !j.processes[id].Managed {
 		return nil
@@ -217,15 +218,15 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
-// purge deletes a replica of a deleted group. The notice has done that already, unless the process
-// runs an earlier release, or the replica has no life yet. To the process, the deletion is a
-// configuration that is newer than any other, and has no members.
+// purge deletes a replica of a deleted group. The deletion record has already done that, unless the process runs an
+// earlier release, or the replica has no life ID yet. The request presents the deletion as a configuration that is
+// newer than any other, and has no members.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")
 	}
 	if j.processes[id] == nil {
-		return nil // it deletes the replica when it returns
+		return nil // the process is down, and deletes the replica when it returns
 	}
 	j.phase("deleting the data on " + string(id))
 	end := &balance.Group{Life: life, Term: math.MaxInt64, Index: math.MaxInt64}

@@ -24,19 +24,19 @@ const (
 	// requestTime bounds one request, so that a frozen process does not hold up a run. Copying a
 	// replica takes as many requests as it needs.
 	requestTime = 20 * time.Second
-	// maxAnswerBytes has room for the report of a process with several hundred thousand groups.
+	// maxAnswerBytes is large enough for the report of a process with several hundred thousand groups.
 	maxAnswerBytes = 256 << 20
 	parallelSurvey = 32
 )
 
-// survey is what the processes have reported, and the way to reach them.
+// survey holds the reports of all processes, and the URLs at which to reach them.
 type survey struct {
 	client      http.Client
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	notices     notice.Board   // of all processes
-	repair      *bridge.Repair // nil outside a cluster
+	notices     notice.Board   // the merged deletion and drain records of all processes
+	repair      *bridge.Repair // nil unless package cluster is the caller
 }
 
 func (c Cluster) survey(ctx context.Context) (*survey, error) { return c.surveyWith(ctx, nil) }
@@ -89,7 +89,7 @@ func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, err
 			notices.Processes = append(notices.Processes, notice.Process{ID: id, State: notice.Drained})
 		}
 	}
-	s.heed(notices)
+	s.addNotices(notices)
 	return s, ctx.Err()
 }
 
@@ -99,7 +99,7 @@ func parseAddrs(addrs []string) (urls []*url.URL, err error) {
 	}
 	for i, addr := range addrs {
 		u, err := url.Parse(strings.TrimSuffix(addr, "/") + "/")
-		if err != nil || u.Host == "" { // the message leaves it out, because it may hold a password
+		if err != nil || u.Host == "" { // the error omits the address, which may contain a password
 			return nil, fmt.Errorf("placement: address %d is not a URL such as "+
 				"http://10.0.0.1:8080/raft", i+1)
 		}
@@ -128,13 +128,13 @@ func forEach(n, limit int, f func(int)) {
 
 var errNoHost = errors.New("the answer is not that of admin.HostHandler")
 
-// temporary is an error after which the executor looks at the group again, and retries.
+// temporary marks an error after which a job inspects the group again, and retries.
 type temporary struct{ error }
 
 // Unwrap returns the cause.
 func (t temporary) Unwrap() error { return t.error }
 
-// send makes one request. A form, which may be nil, is its body.
+// send makes one HTTP request, and decodes the JSON reply into answer. form, if not nil, is the request's body.
 func (s *survey) send(
 	ctx context.Context, method string, u *url.URL, form url.Values, answer any,
 ) error {
@@ -150,7 +150,7 @@ func (s *survey) send(
 	}
 	response, err := s.client.Do(request)
 	if err != nil {
-		return temporary{errors.Unwrap(err)} // without the URL
+		return temporary{errors.Unwrap(err)} // unwrapped, to leave out the URL
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// targetError is the failure of a move or an addition that another target may not have.
+// targetError marks a failure of a move or an addition that might not happen with another target process.
 type targetError struct{ error }
 
 // Unwrap returns the cause.
@@ -19,12 +19,12 @@ func (t targetError) Unwrap() error { return t.error }
 
 func blamesTarget(err error) bool { return errors.As(err, new(targetError)) }
 
-// targets is what the jobs of a run have learned about the processes that get replicas.
+// targets holds what the jobs of a run have learned about the processes that receive replicas.
 type targets struct {
 	mu       sync.Mutex
-	replicas map[raft.PeerID]int       // once the run has ended
-	stalled  []raft.PeerID             // a step has waited for them in vain
-	copied   map[raft.PeerID]time.Time // when they were last seen to receive bytes of a snapshot
+	replicas map[raft.PeerID]int       // each process's expected number of replicas after the run
+	stalled  []raft.PeerID             // the processes on which a step has timed out
+	copied   map[raft.PeerID]time.Time // when each process was last seen to receive snapshot data
 }
 
 func newTargets(loads []Load) *targets {
@@ -61,7 +61,7 @@ func (t *targets) hasStalled(id raft.PeerID) bool {
 	return slices.Contains(t.stalled, id)
 }
 
-// giveUp notes that the source of a step keeps its replica.
+// giveUp corrects the expected replica counts after a step has failed, so that its source keeps the replica.
 func (t *targets) giveUp(s Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,13 +69,13 @@ func (t *targets) giveUp(s Step) {
 	t.replicas[s.To]--
 }
 
-// run takes the first of the job's steps, and passes over the targets that fail. The step is
-// changed to say what was tried last.
+// run executes the job's first step. If the step allows any target, run replaces targets that fail, and updates the
+// step to the last target that it tried.
 func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	var tried []raft.PeerID
 	if s.AnyTo && j.targets.hasStalled(s.To) {
-		j.redirect(ctx, tried) // or each group would wait for it in turn
+		j.redirect(ctx, tried) // otherwise every group would wait for the same stalled target
 	}
 	for {
 		err := j.attempt(ctx, *s)
@@ -94,10 +94,10 @@ func (j *job) run(ctx context.Context) error {
 	}
 }
 
-// redirect gives the first step another target, and reports whether there is one.
+// redirect chooses another target for the first step, and reports whether it found one.
 func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	var g *balance.Group
-	for range len(j.contacts) + 1 { // one of them knows the leader
+	for range len(j.contacts) + 1 { // ask each contact in turn, until the leader answers
 		if g, _ = j.inspect(ctx); g != nil {
 			break
 		}
@@ -118,7 +118,8 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	}
 	t.replicas[s.To]--
 	t.replicas[to]++
-	for i := range j.steps { // they may make the new replica the leader, or move it on
+	// Later steps may make the new replica the leader, or move it again, so they need the new target too.
+	for i := range j.steps {
 		if later := &j.steps[i]; i == 0 || later.Kind == balance.StepTransfer && later.To == s.To {
 			later.To = to
 		} else if later.Kind == balance.StepMove && later.From == s.To {
