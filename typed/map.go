@@ -1,6 +1,8 @@
 package typed
 
 import (
+	"bytes"
+	"errors"
 	"iter"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -10,8 +12,8 @@ import (
 // a time that does not depend on its size. The zero value is empty and ready to use.
 //
 // The keys are strings or integers, and the values anything that can be stored. A Map keeps them
-// encoded, so Set stores a copy and each read returns a new one, even if V is a pointer. To change
-// a value, get it, change it, and set it again.
+// encoded, so Set stores a copy and each read returns a new one, even if V is a pointer. Use
+// [Map.Update] to change a value.
 //
 // A Map must be a field of the state, or of a struct that is one. [New] and [Command] panic for a
 // Map anywhere else, and for one in a state that has a [Codec] or saves itself. Like a Go map, a
@@ -41,6 +43,36 @@ func (m *Map[K, V]) Get(key K) (value V, ok bool) {
 // Set stores a copy of a value under a key. It panics if that value can't be encoded and decoded
 // again, as when it contains itself, or its MarshalBinary fails.
 func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
+
+// Update changes the value of a key. It calls change with a copy of the value, or with the zero value if the key is
+// missing, and then stores the result as [Map.Set] does. If change returns an error, Update stores nothing, and returns
+// that error:
+//
+//	err := b.Accounts.Update(name, func(a *Account) error {
+//		if a.Balance < amount {
+//			return ErrFunds
+//		}
+//		a.Balance -= amount
+//		return nil
+//	})
+//
+// The function may change other keys. If it sets, updates or deletes the same key, then storing the copy would
+// overwrite that change, so Update stores nothing and returns an error.
+func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
+	var value V
+	before := m.table.Stored(&key)
+	m.table.Get(&key, &value)
+	if err := change(&value); err != nil {
+		return err
+	}
+	if !bytes.Equal(before, m.table.Stored(&key)) {
+		return errNestedUpdate
+	}
+	m.table.Set(&key, &value)
+	return nil
+}
+
+var errNestedUpdate = errors.New("typed: a key of a Map was changed inside the Update of that same key")
 
 // Delete removes a key, if it is there.
 func (m *Map[K, V]) Delete(key K) { m.table.Delete(&key) }

@@ -24,6 +24,9 @@ type Tree struct {
 	frozen atomic.Bool  // Freeze was called in this generation
 	ranged atomic.Bool  // a range has begun in this generation
 	ranges atomic.Int64 // that have not ended
+
+	// journal records each change of an entry. It is nil unless the changes may have to be undone.
+	journal *Journal
 }
 
 // Snapshot is the content of a [Tree].
@@ -183,8 +186,10 @@ func (t *Tree) set(n *node, key string, value []byte) {
 		t.set(t.own(&n.items[i].child), key, value)
 		t.splitIfFull(n, i)
 	case found:
+		t.record(key, n.items[i].value, true)
 		n.items[i].value = value
 	default:
+		t.record(key, nil, false)
 		n.items = slices.Insert(n.items, i, item{key: key, value: value})
 		t.len++
 	}
@@ -202,9 +207,11 @@ func (t *Tree) splitIfFull(n *node, i int) {
 
 // Delete removes an entry, if there is one.
 func (t *Tree) Delete(key string) {
-	if _, ok := t.Get(key); !ok {
+	value, ok := t.Get(key)
+	if !ok {
 		return
 	}
+	t.record(key, value, true)
 	t.beginChange()
 	t.len--
 	if t.delete(t.root, key); len(t.root.items) == 1 && !t.root.isLeaf() {

@@ -77,6 +77,23 @@ func (t *Table) Set(key, value any) {
 	t.tree.Set(treeKey(reflect.ValueOf(key).Elem()), b)
 }
 
+// Stored returns the encoded value of a key, or nil if the table does not have the key.
+func (t *Table) Stored(key any) []byte {
+	if t.tree == nil {
+		return nil
+	}
+	b, _ := t.tree.Get(treeKey(reflect.ValueOf(key).Elem()))
+	return b
+}
+
+// Track makes a journal record the changes of the table's present entries. A table that has never been used needs no
+// journal, because a copy of it stays empty.
+func (t *Table) Track(j *btree.Journal) {
+	if t.tree != nil {
+		j.Track(t.tree)
+	}
+}
+
 // Delete removes an entry, if there is one.
 func (t *Table) Delete(key any) {
 	if t.checkWrite(); t.tree != nil {

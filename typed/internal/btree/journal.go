@@ -1,0 +1,62 @@
+package btree
+
+// Journal records the changes of some trees, so that they can be undone. The cost depends on the number of changes
+// only. A frozen snapshot would do the same job, but would make every command copy a path of nodes.
+type Journal struct {
+	trees   []*Tree
+	changes []change
+}
+
+// change holds the content of one entry before it was set or deleted.
+type change struct {
+	tree    *Tree
+	key     string
+	value   []byte
+	existed bool
+}
+
+// keptChanges is the largest capacity that a journal keeps for its next use.
+const keptChanges = 64
+
+// Track records the changes of a tree until the next call of Keep or Undo.
+func (j *Journal) Track(t *Tree) {
+	t.journal = j
+	j.trees = append(j.trees, t)
+}
+
+// Keep stops recording, and leaves the trees as they are.
+func (j *Journal) Keep() {
+	j.untrack()
+	clear(j.changes)
+	if j.changes = j.changes[:0]; cap(j.changes) > keptChanges {
+		j.changes = nil
+	}
+}
+
+// Undo stops recording, and gives the trees the entries that they had when they were passed to Track.
+func (j *Journal) Undo() {
+	j.untrack()
+	for i := len(j.changes) - 1; i >= 0; i-- {
+		if c := &j.changes[i]; c.existed {
+			c.tree.Set(c.key, c.value)
+		} else {
+			c.tree.Delete(c.key)
+		}
+	}
+	j.Keep()
+}
+
+func (j *Journal) untrack() {
+	for _, t := range j.trees {
+		t.journal = nil
+	}
+	clear(j.trees)
+	j.trees = j.trees[:0]
+}
+
+// record is called before an entry changes.
+func (t *Tree) record(key string, value []byte, existed bool) {
+	if j := t.journal; j != nil {
+		j.changes = append(j.changes, change{t, key, value, existed})
+	}
+}
