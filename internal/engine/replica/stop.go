@@ -60,7 +60,7 @@ func endedBy(fault error) error {
 	if fault == nil {
 		return raft.ErrStopped
 	}
-	return fmt.Errorf("%w: %w", raft.ErrFailed, fault)
+	return fmt.Errorf("%w: %w", raft.ErrFailed, apply.ForCallers(fault))
 }
 
 // CheckMember returns the error of calls that need a group: [raft.ErrRemoved] if this member was

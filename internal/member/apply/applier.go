@@ -71,6 +71,9 @@ type Applier struct {
 	offered raft.Index // the last comparison that Compare was told of
 	trying  bool       // Try is being called
 
+	// batchEnd is the index of the last command of the latest batch, for error messages.
+	batchEnd raft.Index
+
 	sessions *sessions
 	series   series // of the current batch
 
@@ -146,7 +149,7 @@ func (a *Applier) refusal() error {
 	var err error
 	if a.fault != nil {
 		err = fmt.Errorf("%w: the command is committed; this member's state machine failed on it "+
-			"or on an earlier one: %w", raft.ErrFailed, a.fault)
+			"or on an earlier one: %w", raft.ErrFailed, ForCallers(a.fault))
 	} else {
 		err = fmt.Errorf("the command is committed, but not applied by this member: %w", a.Halted())
 	}
@@ -242,6 +245,7 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 	var err error
 	if commands := a.series.take(entries[:size:size]); len(commands) > 0 {
 		a.batch.Reset(commands)
+		a.at, a.batchEnd = commands[0].Index, commands[len(commands)-1].Index
 		err = a.batcher.ApplyBatch(&a.batch)
 		a.batch.Entries = nil
 		a.kept = commands[len(commands)-1].Index
@@ -318,7 +322,7 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 	if finished {
 		return
 	}
-	a.fault = Recovered(fmt.Sprintf("the state machine at index %d", a.at), panicked)
+	a.fault = a.locatePanic(panicked)
 }
 
 // ErrNotKept is the error of [Applier.Answer] if a command was applied so long ago that its result
@@ -335,7 +339,7 @@ func (a *Applier) Answer(at raft.LogID, w Waiter) {
 	}
 	switch {
 	case at.Index > a.applied.Index && a.fault != nil:
-		fail(raft.Unknown, fmt.Errorf("%w: %w", raft.ErrFailed, a.fault))
+		fail(raft.Unknown, fmt.Errorf("%w: %w", raft.ErrFailed, ForCallers(a.fault)))
 	case at.Index > a.applied.Index:
 		fail(raft.Unknown, raft.ErrStopped)
 	case term != 0 && term != at.Term:

@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // Panic is the error for a panic that was recovered. Its text is short, because callers get it; the
@@ -15,6 +18,8 @@ type Panic struct {
 	Where string // what was running, for instance "the state machine at index 7"
 	Cause error
 	Stack []byte
+	// Argument is a bounded form of the argument of the command that has panicked. It is empty if that is not known.
+	Argument string
 }
 
 // Recovered returns the error for the result of recover; nil: the goroutine was ended by
@@ -27,12 +32,19 @@ func Recovered(where string, r any) *Panic {
 	case !ok:
 		cause = fmt.Errorf("%v", r)
 	}
-	return &Panic{where, cause, debug.Stack()}
+	return &Panic{Where: where, Cause: cause, Stack: debug.Stack()}
 }
 
 // Error returns where the panic was, and its value. That may hold a client's text, so it is quoted
 // if it could forge a line of a log.
 func (p *Panic) Error() string {
+	if p.Argument == "" {
+		return p.summary()
+	}
+	return fmt.Sprintf("%s; the command's argument is %s", p.summary(), p.Argument)
+}
+
+func (p *Panic) summary() string {
 	value := fmt.Sprint(p.Cause)
 	if strings.ContainsFunc(value, unicode.IsControl) {
 		value = strconv.Quote(value)
@@ -42,3 +54,57 @@ func (p *Panic) Error() string {
 
 // Unwrap returns the value, if it was an error.
 func (p *Panic) Unwrap() error { return p.Cause }
+
+// ForCallers returns a member's fault in the form that its callers get. The text lacks the argument of a command that
+// has panicked, because a service passes errors on to its clients, and the argument is the data of another client.
+func ForCallers(fault error) error {
+	if p, ok := errors.AsType[*Panic](fault); ok && p.Argument != "" {
+		return withoutArgument{fault, p.summary()}
+	}
+	return fault
+}
+
+type withoutArgument struct {
+	fault error
+	text  string
+}
+
+// Error implements error.
+func (e withoutArgument) Error() string { return e.text }
+
+// Unwrap is for [errors.Is].
+func (e withoutArgument) Unwrap() error { return e.fault }
+
+// commandReporter is a state machine of package typed, which knows the command that it is running.
+type commandReporter interface {
+	// RunningCommand returns the index 0 if no command is running.
+	RunningCommand() (index raft.Index, name, argument string)
+}
+
+// locatePanic returns the error for a panic of the state machine, with the entry that has caused it, as exactly as that
+// is known. It must be called by the deferred function.
+func (a *Applier) locatePanic(panicked any) *Panic {
+	where, argument := fmt.Sprintf("the state machine at index %d", a.at), ""
+	if a.batchEnd > a.at {
+		where += fmt.Sprintf(" or later, in a batch that ends at index %d", a.batchEnd)
+	}
+	if reporter := findReporter(a.machine); reporter != nil {
+		if index, name, arg := reporter.RunningCommand(); index != 0 {
+			where, argument = fmt.Sprintf("the state machine at index %d, in the command %q", index, name), arg
+		}
+	}
+	p := Recovered(where, panicked)
+	p.Argument = argument
+	return p
+}
+
+// findReporter returns the [commandReporter] among a state machine and those that it wraps, or nil.
+func findReporter(sm fsm.StateMachine) commandReporter {
+	switch m := sm.(type) {
+	case commandReporter:
+		return m
+	case interface{ Unwrap() fsm.StateMachine }:
+		return findReporter(m.Unwrap())
+	}
+	return nil
+}
