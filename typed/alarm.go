@@ -2,9 +2,11 @@ package typed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,6 +27,8 @@ import (
 // should be quick. The alarm rings for as long as it is due, so ring may do a part of the work,
 // such as the first thousand things. If it does not catch up for a minute, the verdict warns.
 //
+// With the option [Atomic], an alarm that would panic does not ring. The verdict warns, and other commands go on.
+//
 // The result is for tests: the command does nothing unless the alarm is due. The options, the name
 // and the panics are those of [Command].
 func Alarm[S any](
@@ -42,6 +46,7 @@ func Alarm[S any](
 
 func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(any) time.Time) {
 	_ = app.add(func() { // Command has checked that it is not too late
+		command.method.alarm = true
 		app.alarms = append(app.alarms, command)
 		app.duties = append(app.duties, duty{
 			name: fmt.Sprintf("the alarm %q", command.method.name), warning: warnAlarm,
@@ -109,6 +114,10 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		"it handles what is due, and enough of that at a time", due.UTC().Format(time.RFC3339)))
 	err = apply(ctx, a.worker, a.command, struct{}{})
 	a.last = time.Now()
+	if errors.Is(err, bridge.ErrFinal) { // waiting can't mend a panic, so the verdict shows it at once
+		a.worker.behind(tolerated, fmt.Sprintf("it has been due since %s, and can't ring until the program is corrected",
+			due.UTC().Format(time.RFC3339)))
+	}
 	return 0, err
 }
 

@@ -56,6 +56,9 @@ type method struct {
 	arg                 *pack.Type
 	shape               []byte // of a query, see shapeOf
 	replaces            []predecessor
+	fallback            *fallback // set by [Fallback], or nil
+	panics              panicLog
+	alarm               bool // it is the command of an [Alarm]
 	timed               bool // it is a [TimedQuery]
 	feed                int  // it polls registry.feeds[feed-1]; 0: none
 }
@@ -71,7 +74,7 @@ type method struct {
 // Restore is called on a new S. If S inherits these methods from an embedded field, they save
 // nothing but that field.
 //
-// New panics if S would not survive a snapshot, or if an option is invalid.
+// Give a new application the option [Atomic]. New panics if S would not survive a snapshot, or if an option is invalid.
 func New[S any](opts ...Option) *App[S] {
 	a := &App[S]{}
 	a.commands, a.queries = map[string]*method{}, map[string]*method{}
@@ -99,7 +102,8 @@ func (r *registry) newMachine() fsm.StateMachine {
 		r.sealed, r.schemas.own = true, r.newSchema()
 	}
 	r.mu.Unlock()
-	m := &machine{app: r, state: r.state.empty(), version: unknownVersion}
+	m := &machine{app: r, state: r.state.empty()}
+	m.version.Store(unknownVersion)
 	r.state.setReadOnly(m.state, true)
 	m.actor = actor{app: r, view: m.view, readers: make([]readers, len(r.feeds))}
 	if r.state.digests {
@@ -140,6 +144,9 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 		return err
 	}
 	m.app, m.since, m.errors = r, o.since, map[string]error{}
+	if err := m.setFallback(o.fallback); err != nil {
+		return err
+	}
 	if err := m.inherit(o.replaces); err != nil {
 		return err
 	}

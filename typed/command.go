@@ -34,9 +34,9 @@ type CommandOf[A, R any] struct {
 // the clock, and don't depend on the order of a map. The entry's Index is a unique id; its Data is
 // nil. The state may keep the argument, and the result may be a part of the state.
 //
-// To refuse the command, f returns an error, and the caller gets that with a zero result. Nothing
-// is rolled back, so check first and then change. If f panics, every member fails at that entry
-// until it runs a corrected program.
+// To refuse the command, f returns an error, and the caller gets that with a zero result. With the option [Atomic], the
+// changes of a refused command are rolled back, and a command that would panic fails before it enters the log. Without
+// the option nothing is rolled back, and a panic stops every member at that entry until it runs a corrected program.
 //
 // Command panics if A or R would not survive encoding, or if the name is taken.
 func Command[S, A, R any](
@@ -57,7 +57,7 @@ func Command[S, A, R any](
 // still have been applied.
 func (c *CommandOf[A, R]) Do(ctx context.Context, to Target, arg A, opts ...DoOption) (R, error) {
 	o := merged(opts)
-	result, err := c.do(ctx, to, arg, o)
+	result, err := c.doOrFallBack(ctx, to, arg, o)
 	if o.key != "" {
 		err = failureWithKey(err)
 	}
@@ -70,6 +70,8 @@ func (c *CommandOf[A, R]) do(ctx context.Context, to Target, arg A, o DoOption) 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = c.method.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
+		// The leader's process may run a release that can't decode the flag. If it can, its trial sets the flag again.
+		cmd[flagsOffset] &^= flagAtomic
 		err = c.method.checkRouter(r)
 	}
 	if err != nil {
@@ -185,7 +187,7 @@ func (m *method) machineOf(n *node.Node) (local, error) {
 
 func (c *CommandOf[A, R]) encode(arg *A, key string) (cmd []byte, err error) {
 	app := c.method.app
-	e := envelope{ownCodec: app.codec != nil, since: uint64(c.method.since),
+	e := envelope{ownCodec: app.codec != nil, atomic: app.atomic, since: uint64(c.method.since),
 		name: []byte(c.method.name), limits: app.limits}
 	if key != "" {
 		e.keyed, e.key = true, hashOf([]byte(key))

@@ -12,9 +12,11 @@ import (
 const (
 	commandMagic  = "\xc1t" // no text, JSON or MessagePack begins like this
 	formatVersion = 1
+	flagsOffset   = len(commandMagic) + 1 // where a command has its flags
 
 	flagOwnCodec    = 1 << 0
 	flagKey         = 1 << 1 // of a command
+	flagAtomic      = 1 << 2 // of a command
 	flagOwnSnapshot = 1 << 1 // of a snapshot
 	flagStaged      = 1 << 2 // of a snapshot, see bridge.Staged
 )
@@ -22,6 +24,7 @@ const (
 // envelope is a command as it is in the log.
 type envelope struct {
 	ownCodec bool
+	atomic   bool // the command is rolled back if its method returns an error
 	since    uint64
 	name     []byte
 	keyed    bool
@@ -53,7 +56,7 @@ func flag(set bool, bit byte) byte {
 
 func (c *envelope) append(b []byte) []byte {
 	b = append(b, commandMagic...)
-	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey))
+	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic))
 	b = appendBytes(binary.AppendUvarint(b, c.since), c.name)
 	if c.keyed {
 		b = append(b, c.key[:]...)
@@ -70,11 +73,12 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 		return c, errors.New("it was not made by package typed")
 	}
 	flags := rest[1]
-	if err := checkFormat(rest[0], flags); err != nil {
+	if err := checkFormat(rest[0], flags&^flagAtomic); err != nil {
 		return c, err
 	}
 	r := fields{rest: rest[2:]}
 	c.ownCodec, c.keyed = flags&flagOwnCodec != 0, flags&flagKey != 0
+	c.atomic = flags&flagAtomic != 0
 	c.since, c.name = r.number(), r.bytes()
 	if c.keyed {
 		copy(c.key[:], r.take(uint64(len(c.key))))

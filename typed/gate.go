@@ -44,6 +44,9 @@ func (r *registry) newSchema() *schema {
 		c := r.commands[name]
 		types = append(types, pack.Named{Name: name, Type: c.arg, GoType: c.argType})
 	}
+	if r.atomic {
+		types = append(types, pack.Named{Name: atomicMark})
+	}
 	s := &schema{}
 	s.flags = flag(r.codec != nil, flagOwnCodec) | flag(r.state.savesItself, flagOwnSnapshot)
 	for _, unsaid := range []int{0, 1, len(types)} {
@@ -100,6 +103,9 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 			return err
 		}
 		s := all.find(data)
+		if s != nil && c.atomic && !s.isAtomic() {
+			return notAtomicError(s == all.own)
+		}
 		if s == nil || c.since > uint64(version) { // every release answers the latter with replyEarly
 			return nil
 		}

@@ -20,17 +20,25 @@ import (
 type machine struct {
 	app     *registry
 	id      raft.PeerID   // of its member; empty: it has none
-	version uint64        // of the group
+	version atomic.Uint64 // of the group
 	others  otherPrograms // in the group
 
 	zeros      pack.Zeros // of its digests
 	localTimes bool       // see followZones
 
-	mu     sync.RWMutex
-	state  any // points to a value of app.state.goType
-	keys   keyTable
-	latest time.Time // of the last command
-	torn   bool      // a command has panicked, and may have changed a part of the state
+	mu          sync.RWMutex
+	state       any // points to a value of app.state.goType
+	keys        keyTable
+	latest      time.Time  // of the last command
+	latestIndex raft.Index // of the last command
+	torn        bool       // a command has panicked, and may have changed a part of the state
+
+	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
+	running raft.Entry
+	// savepoint holds the state from before the atomic command or trial that is running.
+	savepoint savepoint
+	// notAtomic lists the members whose programs lack [Atomic]. It is nil if there are none.
+	notAtomic atomic.Pointer[[]raft.PeerID]
 
 	pressure keyPressure
 	comparer comparer
@@ -51,8 +59,10 @@ const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
 func (m *machine) OnConfiguration(c raft.Configuration) {
-	m.version, m.others = uint64(c.Version), m.app.schemas.otherPrograms(&c, m.id)
+	m.version.Store(uint64(c.Version))
+	m.others = m.app.schemas.otherPrograms(&c, m.id)
 	m.zeros = digestZeros(&c)
+	m.noteAtomicSupport(&c)
 	m.followZones(&c)
 	if c.Verification.Pending == c.Index {
 		m.comparer.setChanged(false)
@@ -85,10 +95,12 @@ func (m *machine) ApplyBatch(b *fsm.Batch) error {
 			b.SetResult(i, errEnded)
 			continue
 		}
-		if m.latest = e.Time; len(e.Data) == 0 {
+		if m.latest, m.latestIndex = e.Time, e.Index; len(e.Data) == 0 {
 			continue // a barrier
 		}
+		m.running = *e
 		reply, err := m.apply(e)
+		m.running = raft.Entry{}
 		if err != nil {
 			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
 				"start this member with a release that can, and register new commands with typed.Since",
@@ -113,8 +125,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.since > m.version { // it has gone past the gate of the leader, see [CommandOf.Encode]
-		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, m.version), nil
+	if version := m.version.Load(); c.since > version { // it has gone past the gate of the leader, see [CommandOf.Encode]
+		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
 	if c.keyed {
 		m.keys.keep = c.limits.keep
@@ -141,8 +153,27 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	return reply, err
 }
 
-// run calls the method of a command.
+// run calls the method of a committed command. The entry alone decides whether a failure is rolled back, so that every
+// program and every replay gets the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
+	if !c.atomic {
+		return m.call(e, c)
+	}
+	if err := m.app.state.rollback.impossible; err != nil {
+		return nil, fmt.Errorf("it is a command of a release with typed.Atomic, and %w", err)
+	}
+	m.savepoint.begin(&m.app.state.rollback, m.state)
+	reply, err := m.call(e, c)
+	if err != nil || reply[0] == replyRefusal {
+		m.savepoint.rollBack()
+	} else {
+		m.savepoint.commit()
+	}
+	return reply, err
+}
+
+// call calls the method of a command.
+func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
 	command := m.app.commands[string(c.name)]
 	switch {
 	case command == nil:

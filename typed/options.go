@@ -24,8 +24,10 @@ type options struct {
 	since  uint32
 	limits limits
 	codec  *ownCodec // nil: the default
+	atomic bool
 
 	replaces []predecessor
+	fallback *fallback
 	rebuild  any // a func(*S), or nil
 }
 

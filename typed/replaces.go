@@ -17,31 +17,45 @@ import (
 //
 // If the two have different types of results, the retry fails with the outcome raft.Committed. The
 // option has no effect on the state, so it may be dropped once the old keys have expired.
+//
+// The new command is refused until all members are upgraded. Use [Fallback] instead to serve its callers meanwhile.
 func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 	return Option{"Replaces", []usage{forCommand}, func(o *options) error {
 		if old == nil || argument == nil {
 			return errors.New("the command or the function is nil")
 		}
 		args, err := newCoder[A](old.method.app.codec, false)
-		o.replaces = append(o.replaces, predecessor{old.method, reflect.TypeFor[A](),
-			func(encoded []byte) (converted []byte, ok bool) {
-				defer func() { _ = recover() }() // it would fail every member, for the sake of a reply
-				var arg A
-				if args.decode(encoded, &arg) != nil {
-					return nil, false
-				}
-				converted, err := old.args.append(nil, new(argument(arg)))
-				return converted, err == nil
-			}})
+		convert := recode(args, old.args, func(arg A) (B, bool) { return argument(arg), true })
+		o.replaces = append(o.replaces, predecessor{method: old.method, from: reflect.TypeFor[A](), convert: convert})
 		return err
 	}}
 }
 
-// predecessor is what [Replaces] was given.
+// recode returns a function that decodes a value, converts it, and encodes the result. That function reports whether
+// all three steps have succeeded.
+func recode[A, B any](from coder[A], to coder[B], convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
+	return func(encoded []byte) (recoded []byte, ok bool) {
+		defer func() { _ = recover() }() // it would fail every member, for the sake of a reply
+		var value A
+		if from.decode(encoded, &value) != nil {
+			return nil, false
+		}
+		converted, expressible := convert(value)
+		if !expressible {
+			return nil, false
+		}
+		recoded, err := to.append(nil, &converted)
+		return recoded, err == nil
+	}
+}
+
+// predecessor is what [Replaces] or [Fallback] was given.
 type predecessor struct {
 	*method
 	from    reflect.Type // the argument of the command that replaces it
 	convert func(arg []byte) ([]byte, bool)
+	// convertResult turns the predecessor's result into that of the new command. It is nil for [Replaces].
+	convertResult func(result []byte) ([]byte, bool)
 }
 
 // inherit gives a command its predecessors.
@@ -79,6 +93,12 @@ func (m *method) inheritedReply(t *keyTable, key hash, arg []byte) []byte {
 		reply := t.recall(key, earlier.fingerprint())
 		if reply[0] == replyReused {
 			reply = p.inheritedReply(t, key, converted)
+		}
+		if reply != nil && reply[0] == replyResult && p.convertResult != nil {
+			if result, ok := p.convertResult(reply[1:]); ok {
+				return append([]byte{replyResult}, result...)
+			}
+			return textReply(replyLost, "the request was applied as %q, whose result can't be converted", p.name)
 		}
 		if reply != nil && reply[0] == replyResult && p.resultType != m.resultType {
 			return textReply(replyLost, "the request was applied as %q, whose result has another type",

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,10 @@ type stateType struct {
 	rebuild     func(any)  // see Rebuild; nil: none
 	savesItself bool
 	digests     bool
+
+	// rollback says how an atomic command is undone. An application without [Atomic] has one too, because its log may
+	// have commands of a release that had the option.
+	rollback rollbackPlan
 }
 
 // What a state has that saves itself.
@@ -44,7 +49,12 @@ func newStateType[S any](o *options) (t stateType, err error) {
 		return t, fmt.Errorf("the function of Rebuild is a %T, not a %T", o.rebuild, rebuild)
 	}
 	t.goType, t.own = reflect.TypeFor[S](), o.codec
-	err = t.compile()
+	if err = t.compile(); err != nil {
+		return t, err
+	}
+	if t.rollback = newRollbackPlan(t.goType); o.atomic {
+		err = cmp.Or(t.rollback.impossible, t.rollback.costly)
+	}
 	return t, err
 }
 

@@ -73,3 +73,6 @@ func (r *Readable) agree(offset int64, now time.Duration, wall time.Time) bool {
 func (r *Readable) LeaseLeft(now time.Duration) time.Duration {
 	return max(time.Duration(r.leaseEnd.Load())-now, 0)
 }
+
+// Committed returns the commit index. On a leader it is never behind the commit index that a follower has been sent.
+func (r *Readable) Committed() raft.Index { return raft.Index(r.committed.Load()) }

@@ -122,7 +122,7 @@ var mayImport = map[string][]string{
 	// rafttest, the transports and autopilot: only in tests
 	"internal/bridge": {"raft", "fsm"},
 	"typed": {
-		"raft", "fsm", "node", "typed/internal/pack", "rafttest", "transport", "autopilot",
+		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "rafttest", "transport", "autopilot",
 		"transport/tcptransport", "internal/bridge",
 	},
 	"typed/internal/pack":  {"typed/internal/btree"},

@@ -21,7 +21,7 @@ func (r *Replica) Apply(
 	var schemasBy time.Duration
 	for caughtUp := false; ; {
 		leader, applied := r.leader.load(), r.applied.Load()
-		result, err := r.attempt(ctx, cmd, o)
+		result, err := r.tryAndAttempt(ctx, cmd, o)
 		if err == nil {
 			return result, nil
 		}

@@ -35,12 +35,14 @@ type Options struct {
 	Logger       *slog.Logger
 	Owner        Owner
 
-	Labels           map[string]string
-	Version          uint32
-	HoldsVersion     func() bool // if it says so, the group's version does not rise; may be nil
-	VerifyInterval   time.Duration
-	Schema           string // see core.Options
-	CheckCommand     func(cmd []byte, schema string, version uint32) error
+	Labels         map[string]string
+	Version        uint32
+	HoldsVersion   func() bool // if it says so, the group's version does not rise; may be nil
+	VerifyInterval time.Duration
+	Schema         string // see core.Options
+	CheckCommand   func(cmd []byte, schema string, version uint32) error
+	// Trier is the state machine if it may ask for a trial of a command, and otherwise nil.
+	Trier            Trier
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool

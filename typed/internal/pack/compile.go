@@ -208,20 +208,49 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 	return p, err
 }
 
+// Tag is the tag "codec" of a field.
+type Tag struct {
+	// Name is the name under which the field is stored. It is empty if that is the field's own name.
+	Name string
+	// Unshared promises that the field shares no memory that a command changes.
+	Unshared bool
+	// Small allows an atomic application to copy the field before each command.
+	Small bool
+	// Unknown is an option other than those two, if the tag has any.
+	Unknown string
+}
+
+// TagOf parses the tag of a field.
+func TagOf(f reflect.StructField) Tag {
+	name, options, _ := strings.Cut(f.Tag.Get("codec"), ",")
+	tag := Tag{Name: name}
+	for option := range strings.SplitSeq(options, ",") {
+		switch option {
+		case "unshared":
+			tag.Unshared = true
+		case "small":
+			tag.Small = true
+		default:
+			tag.Unknown = cmp.Or(tag.Unknown, option)
+		}
+	}
+	return tag
+}
+
 // addFields adds the fields of t, which is p itself or embedded in it.
 func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) error {
 	for f := range t.Fields() {
 		if c.skips(f) {
 			continue
 		}
-		name, option, _ := strings.Cut(f.Tag.Get("codec"), ",")
-		at := place{path: in.path + "." + f.Name, unshared: option == "unshared"}
+		tag := TagOf(f)
+		name, at := tag.Name, place{path: in.path + "." + f.Name, unshared: tag.Unshared}
 		index := append(slices.Clone(outer), f.Index...)
 		inline := f.Anonymous && name == "" && !IsTable(f.Type)
 		switch {
-		case option != "" && !at.unshared:
+		case tag.Unknown != "":
 			return at.refuse("has the option %q in its tag: remove it; a field that is zero is left out "+
-				"anyway", option)
+				"anyway", tag.Unknown)
 		case inline && f.Type.Kind() == reflect.Pointer:
 			return at.refuse("is an embedded pointer, which might come back as nil: give the field a " +
 				"name, or embed the struct itself")

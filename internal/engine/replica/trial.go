@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Trier is bridge.Trier, which documents the methods.
+type Trier interface {
+	NeedsTrial(cmd []byte) bool
+	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+}
+
+// tryAndAttempt proposes a command once, after its trial if the state machine asks for one.
+//
+// The trial sees every command that was acknowledged before the call. An older state could refuse a valid command, or
+// pass a command that then panics on every member. A follower therefore begins with a linearizable read.
+func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
+	trier := r.opts.Trier
+	if trier == nil || o.restore || !trier.NeedsTrial(cmd) {
+		return r.attempt(ctx, cmd, o)
+	}
+	if result, done, err := r.tryAsLeader(ctx, cmd, o); done {
+		return result, err
+	}
+	if err := r.checkMayWait(o); err != nil {
+		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+	}
+	applied, err := r.Read(ctx, ReadOptions{})
+	if err != nil {
+		return Result{}, r.Wrap("apply", raft.NotAppended, errors.Unwrap(err))
+	}
+	if cmd, err = trier.Try(cmd, raft.LogID{Term: r.view.Load().Term, Index: applied + 1}, true); err != nil {
+		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+	}
+	return r.attempt(ctx, cmd, o)
+}
+
+// tryAsLeader is [Replica.tryAndAttempt] without the read's round trip. A leader that has committed an entry of its
+// term knows of every acknowledged command, and if it has been deposed, a command that is tied to its term is never
+// committed. Done is false if the command was not proposed, and needs the read after all.
+func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions) (_ Result, done bool, _ error) {
+	v, committed := r.view.Load(), r.published.Committed()
+	// The first entry of a term is a configuration, so the latest configuration of a leader is of its own term.
+	if v.Role != core.Leader || committed < v.Configuration.Index || o.ExpectTerm != 0 && o.ExpectTerm != v.Term {
+		return Result{}, false, nil
+	}
+	applied, err := r.Read(ctx, ReadOptions{Mode: Stale, AtLeast: committed})
+	if err == nil {
+		cmd, err = r.opts.Trier.Try(cmd, raft.LogID{Term: v.Term, Index: applied + 1}, false)
+	}
+	if err != nil {
+		return Result{}, false, nil
+	}
+	tied := o
+	tied.ExpectTerm = v.Term
+	result, err := r.attempt(ctx, cmd, tied)
+	termEnded := o.ExpectTerm == 0 && errors.Is(err, raft.ErrTermChanged) && raft.OutcomeOf(err) == raft.NotAppended
+	return result, !termEnded, err
+}
+
+// checkMayWait returns the refusal that a command with NoForward gets from a member that does not lead. Such a command
+// must not wait for a leader in the read before its trial.
+func (r *Replica) checkMayWait(o CommandOptions) error {
+	leader := r.leader.load().ID
+	if err := r.CheckMember(); err != nil || !o.NoForward || leader == r.opts.ID {
+		return err
+	}
+	if err := r.ended(); err != nil {
+		return err
+	}
+	if leader == "" {
+		return raft.ErrNoLeader
+	}
+	return raft.ErrNotLeader
+}

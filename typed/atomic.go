@@ -1,0 +1,86 @@
+package typed
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Atomic is an option of [New] with which a command that fails changes nothing.
+//
+// If a command returns an error, its changes are rolled back. If it would panic, its caller gets an error with the
+// outcome raft.NotAppended, the member logs the stack, and the group goes on. To find that out, the member runs each
+// command on trial before it proposes the command, and undoes the changes. The trial sees all commands that completed
+// before the call, but not those that are still under way. So a panic that only a concurrent command brings about
+// still stops every member; docs/STATE_MACHINES.md lists all such cases.
+//
+// Numbers, strings, times, a [Map], a [Log], and arrays and structs of those are rolled back at a cost that does not
+// grow with the state. [New] panics for any other field, such as a Go map, a slice or a pointer, unless the field has
+// the tag `codec:",small"`. Such a field is copied before each command. The values of a Map may contain anything.
+//
+// A running service can add the option in a rolling upgrade. Its commands are rolled back once all members have the
+// option, and earlier entries keep their effect when they are replayed.
+func Atomic() Option {
+	return Option{"Atomic", []usage{forNew}, func(o *options) error {
+		o.atomic = true
+		return nil
+	}}
+}
+
+// atomicMark is listed like a command in the schema of a program with [Atomic]. Release 7 would ignore the whole schema
+// if it had a new flag instead.
+const atomicMark = "\xc1atomic"
+
+func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
+
+// notAtomicError returns why a program without [Atomic] refuses an atomic command. Own says that the program is that of
+// the leader itself.
+func notAtomicError(own bool) error {
+	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
+	if own {
+		return fmt.Errorf("%w: %w", raft.ErrVersion, err)
+	}
+	return err
+}
+
+// noteAtomicSupport finds the members that keep commands from being atomic. As at the gate, a member that has never
+// reported a schema does not count. Otherwise a new group would leave failed commands half done while a member is down.
+func (m *machine) noteAtomicSupport(c *raft.Configuration) {
+	if !m.app.atomic || m.id == "" {
+		return
+	}
+	var lacking []raft.PeerID
+	for _, noted := range c.Schemas {
+		if s := m.app.schemas.find(noted.Data); s != nil && !s.isAtomic() {
+			lacking = append(lacking, noted.Members...)
+		}
+	}
+	if slices.Sort(lacking); lacking == nil {
+		m.notAtomic.Store(nil)
+	} else {
+		m.notAtomic.Store(&lacking)
+	}
+}
+
+// The kinds of warnings about atomic commands, which docs/FINDINGS.md explains.
+const (
+	warnNotAtomic = "not-atomic"
+	warnNotSmall  = "not-small"
+)
+
+// Warnings implements bridge.Actor.
+func (m *machine) Warnings() []bridge.Warning {
+	all := m.actor.Warnings()
+	if lacking := m.notAtomic.Load(); lacking != nil {
+		all = append(all, bridge.Warning{Kind: warnNotAtomic, Text: fmt.Sprintf("failed commands are not rolled back, "+
+			"because the program of %v lacks typed.Atomic; finish the upgrade, or remove members that are gone", *lacking)})
+	}
+	if field := m.savepoint.grown.Load(); field != nil && m.app.atomic {
+		all = append(all, bridge.Warning{Kind: warnNotSmall, Text: fmt.Sprintf("%s has grown beyond %d MiB, and each "+
+			"command copies it; move the data into a typed.Map", field.path, maxSmallBytes>>20)})
+	}
+	return all
+}

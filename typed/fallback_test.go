@@ -1,0 +1,73 @@
+package typed_test
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+type (
+	tickets       struct{ Sold, Urgent int }
+	ticketRequest struct {
+		Count  int
+		Urgent bool
+	}
+)
+
+func (s *tickets) Sell(_ raft.Entry, count int) (int, error) {
+	s.Sold += count
+	return s.Sold, nil
+}
+
+func (s *tickets) Sell2(_ raft.Entry, r ticketRequest) (string, error) {
+	if s.Sold += r.Count; r.Urgent {
+		s.Urgent += r.Count
+	}
+	return "new " + strconv.Itoa(s.Sold), nil
+}
+
+func TestFallbackServesCallsDuringAnUpgrade(t *testing.T) {
+	old, next := typed.New[tickets](), typed.New[tickets]()
+	typed.Command(old, "sell", (*tickets).Sell)
+	sell := typed.Command(next, "sell2", (*tickets).Sell2, typed.Since(2),
+		typed.Fallback(typed.Command(next, "sell", (*tickets).Sell),
+			func(r ticketRequest) (int, bool) { return r.Count, !r.Urgent },
+			func(sold int) string { return "old " + strconv.Itoa(sold) }))
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		g := newReleases(t, old.NewMachine)
+		g.deploy(next.NewMachine, "n3")
+		for i, leader := range []raft.PeerID{"n1", "n3"} {
+			g.lead(leader)
+			var at raft.Index
+			got := must(sell.Do(ctx, g.Node("n3"), ticketRequest{Count: 1}, typed.Key(string(leader)), typed.IndexTo(&at)))
+			require.Equal(t, "old "+strconv.Itoa(i+1), got)
+			require.NotZero(t, at)
+			_, err := sell.Do(ctx, g.Node("n3"), ticketRequest{Count: 1, Urgent: true})
+			requireFails(t, err, raft.ErrVersion, raft.NotAppended)
+		}
+
+		g.deploy(next.NewMachine, "n1", "n2")
+		g.requireAllRun()
+
+		require.Equal(t, "new 3", must(sell.Do(ctx, g.Node("n1"), ticketRequest{Count: 1, Urgent: true})))
+		require.Equal(t, "old 1", must(sell.Do(ctx, g.Node("n1"), ticketRequest{Count: 1}, typed.Key("n1"))), "a retry")
+		_, err := sell.Do(ctx, g.Node("n1"), ticketRequest{Count: 1, Urgent: true}, typed.Key("n1"))
+		require.ErrorIs(t, err, typed.ErrKeyReused)
+	})
+}
+
+func TestFallbackMustFitItsCommand(t *testing.T) {
+	app := typed.New[tickets]()
+	sell := typed.Command(app, "sell", (*tickets).Sell)
+	wrongResult := typed.Fallback(sell, func(r ticketRequest) (int, bool) { return r.Count, true }, func(n int) int { return n })
+
+	text := panicOf(func() { typed.Command(app, "sell2", (*tickets).Sell2, wrongResult) })
+
+	require.Contains(t, text, "return a int, but the command takes a typed_test.ticketRequest and returns a string")
+}

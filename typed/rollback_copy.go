@@ -1,0 +1,166 @@
+package typed
+
+import (
+	"bytes"
+	"encoding"
+	"fmt"
+	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// copier makes deep copies of the values of one type, for the small fields of a state. A nil copier is that of a flat
+// type, which needs no work.
+type copier struct {
+	// elem copies the elements of a pointer, slice, array or map.
+	elem   *copier
+	fields []copiedField
+	// marshals is set for a type that is copied by its MarshalBinary and UnmarshalBinary, as at a restart.
+	marshals bool
+	// mayFail is set if some values can't be copied, because the type contains itself or has such methods.
+	mayFail bool
+}
+
+type copiedField struct {
+	index  int
+	copier *copier
+}
+
+// binaryMarshaler is a type that encodes itself.
+type binaryMarshaler interface {
+	encoding.BinaryMarshaler
+	encoding.BinaryUnmarshaler
+}
+
+func marshalsItself(t reflect.Type) bool {
+	return reflect.PointerTo(t).Implements(reflect.TypeFor[binaryMarshaler]())
+}
+
+// newCopier returns the copier of a type, or why there is none. Open has the types that contain t.
+func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *copier, err error) {
+	if outer := open[t]; outer != nil {
+		outer.mayFail = true
+		return outer, nil
+	}
+	c = &copier{}
+	open[t] = c
+	defer delete(open, t)
+	switch k := t.Kind(); {
+	case isLog(t) || pack.IsTable(t):
+		return nil, fmt.Errorf("%s is a %v inside a field that typed.Atomic would have to copy before each command: "+
+			"make it a field of the state, or of a struct that is one", path, t)
+	case isFlat(t):
+		return nil, nil
+	case marshalsItself(t):
+		c.marshals, c.mayFail = true, true
+	case k == reflect.Struct:
+		err = c.addFields(t, path, open)
+	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Array || k == reflect.Map:
+		if k != reflect.Pointer {
+			path += "[]"
+		}
+		c.elem, err = newCopier(t.Elem(), path, open)
+		c.mayFail = c.mayFail || c.elem != nil && c.elem.mayFail
+	default:
+		err = fmt.Errorf("%s is a %v, which typed.Atomic can't copy: keep it outside the state", path, t)
+	}
+	return c, err
+}
+
+func (c *copier) addFields(t reflect.Type, path string, open map[reflect.Type]*copier) error {
+	for f := range t.Fields() {
+		if isFlat(f.Type) {
+			continue
+		}
+		embedded := f.Anonymous && f.Type.Kind() == reflect.Struct && !marshalsItself(f.Type)
+		if !f.IsExported() && !embedded || f.Tag.Get("codec") == "-" {
+			return fmt.Errorf("%s.%s is a %v that is unexported or not stored, so typed.Atomic can't copy it: store it, "+
+				"or give %v the methods MarshalBinary and UnmarshalBinary", path, f.Name, f.Type, t)
+		}
+		field, err := newCopier(f.Type, path+"."+f.Name, open)
+		if err != nil {
+			return err
+		}
+		c.fields = append(c.fields, copiedField{f.Index[0], field})
+		c.mayFail = c.mayFail || field.mayFail
+	}
+	return nil
+}
+
+// copying is the progress of one deep copy.
+type copying struct {
+	depth int
+	bytes uintptr
+}
+
+// maxCopyDepth ends the copy of a value that contains itself. A snapshot has the same limit.
+const maxCopyDepth = 10_000
+
+// detach replaces all the memory that v refers to by copies. V is addressable, and the original memory is not changed.
+// It panics for a value that a snapshot could not store either.
+func (c *copier) detach(at *copying, v reflect.Value) {
+	if c == nil || v.IsZero() {
+		return
+	}
+	if at.depth++; at.depth > maxCopyDepth {
+		panic(fmt.Sprintf("typed: a %v in the state contains itself, or is nested more than %d levels deep", v.Type(), maxCopyDepth))
+	}
+	switch k := v.Kind(); {
+	case c.marshals:
+		at.bytes += remarshal(v)
+	case k == reflect.Struct:
+		for _, f := range c.fields {
+			f.copier.detach(at, v.Field(f.index))
+		}
+	case k == reflect.Pointer:
+		fresh := reflect.New(v.Type().Elem())
+		fresh.Elem().Set(v.Elem())
+		at.bytes += v.Type().Elem().Size()
+		c.elem.detach(at, fresh.Elem())
+		v.Set(fresh)
+	case k == reflect.Map:
+		c.detachMap(at, v)
+	default:
+		c.detachList(at, v)
+	}
+	at.depth--
+}
+
+func (c *copier) detachList(at *copying, v reflect.Value) {
+	if v.Kind() == reflect.Slice {
+		fresh := reflect.MakeSlice(v.Type(), v.Len(), v.Len()+1) // many commands append one element
+		reflect.Copy(fresh, v)
+		at.bytes += uintptr(v.Len()) * v.Type().Elem().Size()
+		v.Set(fresh)
+	}
+	for i := 0; c.elem != nil && i < v.Len(); i++ {
+		c.elem.detach(at, v.Index(i))
+	}
+}
+
+func (c *copier) detachMap(at *copying, v reflect.Value) {
+	t := v.Type()
+	fresh, key, elem := reflect.MakeMapWithSize(t, v.Len()), reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+	for entry := v.MapRange(); entry.Next(); {
+		key.SetIterKey(entry)
+		elem.SetIterValue(entry)
+		c.elem.detach(at, elem)
+		fresh.SetMapIndex(key, elem)
+	}
+	at.bytes += uintptr(v.Len()) * (t.Key().Size() + t.Elem().Size())
+	v.Set(fresh)
+}
+
+// remarshal replaces a value that encodes itself by the result of decoding it, and returns the size of its encoding.
+func remarshal(v reflect.Value) uintptr {
+	fresh := reflect.New(v.Type())
+	b, err := v.Addr().Interface().(binaryMarshaler).MarshalBinary()
+	if err == nil {
+		err = fresh.Interface().(binaryMarshaler).UnmarshalBinary(bytes.Clone(b))
+	}
+	if err != nil {
+		panic(fmt.Sprintf("typed: a %v in the state can't be marshaled and unmarshaled: %v", v.Type(), err))
+	}
+	v.Set(fresh.Elem())
+	return uintptr(len(b))
+}

@@ -1,0 +1,155 @@
+package typed
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// rollbackPlan lists the fields of a state that a [savepoint] can't restore by assignment.
+type rollbackPlan struct {
+	tables, logs []fieldPath
+	small        []*smallField
+
+	// impossible says why some field can't be rolled back at all.
+	impossible error
+	// costly says which field has to be copied although it is not tagged as small. Such a plan works, so a program
+	// without [Atomic] uses it to replay atomic commands.
+	costly error
+}
+
+// smallField is a field that is copied before each command.
+type smallField struct {
+	path   string
+	at     fieldPath
+	copier *copier
+}
+
+// fieldPath leads from a state to a part of it. Each number is that of a struct's field, or of an array's element.
+type fieldPath []int
+
+func (p fieldPath) in(v reflect.Value) reflect.Value {
+	for _, i := range p {
+		if v.Kind() == reflect.Array {
+			v = v.Index(i)
+		} else {
+			v = v.Field(i)
+		}
+	}
+	return v
+}
+
+func (p fieldPath) then(i int) fieldPath { return append(slices.Clip(p), i) }
+
+// maxArrayBytes is the size up to which an array is cheap enough to be copied without a tag.
+const maxArrayBytes = 16 << 10
+
+func newRollbackPlan(state reflect.Type) rollbackPlan {
+	var p rollbackPlan
+	p.add(state, planned{path: cmp.Or(state.Name(), state.String()), stored: true})
+	return p
+}
+
+// planned is the part of a state that is being added to a plan.
+type planned struct {
+	path string
+	at   fieldPath
+	// small is set if the field, or a struct that contains it, has that tag.
+	small bool
+	// stored is false if the field, or a struct that contains it, is unexported or is tagged `codec:"-"`.
+	stored bool
+}
+
+func (p *rollbackPlan) add(t reflect.Type, f planned) {
+	switch {
+	case pack.IsTable(t):
+		p.tables = append(p.tables, f.at)
+	case isLog(t):
+		p.logs = append(p.logs, f.at)
+	case t.Kind() == reflect.Struct && !marshalsItself(t):
+		for field := range t.Fields() {
+			exported := field.IsExported() || field.Anonymous && field.Type.Kind() == reflect.Struct
+			p.add(field.Type, planned{
+				path: f.path + "." + field.Name, at: f.at.then(field.Index[0]),
+				small: f.small || pack.TagOf(field).Small, stored: f.stored && exported && field.Tag.Get("codec") != "-",
+			})
+		}
+	case isFlat(t):
+		if t.Size() > maxArrayBytes && !f.small {
+			p.noteCostly(t, f)
+		}
+	case t.Kind() == reflect.Array && !marshalsItself(t) && !f.small && f.stored && isLog(t.Elem()):
+		for i := range t.Len() {
+			p.logs = append(p.logs, f.at.then(i))
+		}
+	case !f.stored:
+		p.impossible = cmp.Or(p.impossible, fmt.Errorf("%s is a %v that is not stored, so typed.Atomic can't roll it back: "+
+			"make an index a typed.Map with the tag `codec:\"-\"`, and keep anything else outside the state", f.path, t))
+	default:
+		c, err := newCopier(t, f.path, map[reflect.Type]*copier{})
+		p.impossible = cmp.Or(p.impossible, err)
+		if p.small = append(p.small, &smallField{f.path, f.at, c}); !f.small {
+			p.noteCostly(t, f)
+		}
+	}
+}
+
+func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
+	instead := "keep it as a value of a typed.Map"
+	switch k := t.Kind(); {
+	case marshalsItself(t):
+	case k == reflect.Map:
+		instead = fmt.Sprintf("use a typed.Map[%v, %v], which is stored in the same way", t.Key(), t.Elem())
+		if key := reflect.Zero(t.Key()); key.Kind() != reflect.String && !key.CanInt() && !key.CanUint() {
+			instead = "use a typed.Map with strings or integers as keys"
+		}
+	case k == reflect.Slice || k == reflect.Array:
+		instead = fmt.Sprintf("use a typed.Map[uint64, %v] with a number as the key, which keeps the order", t.Elem())
+	case k == reflect.Pointer:
+		instead = fmt.Sprintf("use the %v itself", t.Elem())
+	}
+	if len(f.at) > 0 {
+		instead += ", or tag the field `codec:\",small\"` if it stays small"
+	}
+	p.costly = cmp.Or(p.costly, fmt.Errorf("%s is a %v, which typed.Atomic would have to copy before each command: %s",
+		f.path, t, instead))
+}
+
+// checkCopies panics if a command has left a small field that the next command's savepoint could not copy.
+func (p *rollbackPlan) checkCopies(state any) {
+	for _, f := range p.small {
+		if f.copier.mayFail {
+			f.copier.detach(new(copying), f.at.in(reflect.ValueOf(state).Elem()))
+		}
+	}
+}
+
+// isLog reports whether t is a [Log].
+func isLog(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && t.NumField() == 1 && t.Field(0).Type == reflect.TypeFor[eventLog]()
+}
+
+// isFlat reports whether the values of a type refer to no memory that a command can change, so that an assignment is a
+// deep copy.
+func isFlat(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Array:
+		return t.Len() == 0 || isFlat(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !isFlat(f.Type) {
+				return false
+			}
+		}
+		return true
+	case reflect.Pointer:
+		return t == reflect.TypeFor[*time.Location]()
+	case reflect.Slice, reflect.Map, reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return false
+	}
+	return true
+}
