@@ -40,14 +40,15 @@ func TestLongClusterStored(t *testing.T) {
 
 // TestLongUpgradeOfACluster takes a typed cluster from a release to this checkout, under load and
 // one process at a time. Half way it is operated under a directory leader of each version, and
-// rolled back. With --hold-version it can also go back after the last process; without, it can't.
+// rolled back. With --hold-version it can also go back after the last process. Without that flag,
+// it can go back only to a release that has the directory's present format.
 func TestLongUpgradeOfACluster(t *testing.T) {
 	long(t)
 	oldestAndNewest(t, withTypedCluster, func(t *testing.T, r release) {
 		build := func(name string, s source) version {
 			return version{name, s.buildCluster(t, "process"), s.build(t, "cmd/raftctl")}
 		}
-		(&site{t: t, old: build("old", r.source(t)), new: build("new", checkout(t)),
+		(&site{t: t, from: r, old: build("old", r.source(t)), new: build("new", checkout(t)),
 			processes: newProcesses(t, 4), tenants: map[string]*upgrade{}}).run()
 	})
 }
@@ -55,6 +56,7 @@ func TestLongUpgradeOfACluster(t *testing.T) {
 // site is the processes of a cluster, and its tenants by name.
 type site struct {
 	t         *testing.T
+	from      release
 	old, new  version
 	processes []*process
 	tenants   map[string]*upgrade
@@ -109,7 +111,12 @@ func (s *site) run() {
 		p.start(s.new)
 	}
 	s.verify()
-	s.refuseRollback(b)
+	if s.from == withTypedCluster {
+		s.refuseRollback(b)
+	} else {
+		s.restart(b, s.old)
+		s.reuseName(b, a)
+	}
 	s.reuseName(c, d)
 	s.compareStates()
 	endLoad()

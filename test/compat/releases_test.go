@@ -17,10 +17,11 @@ const (
 	withCluster  release = "v0-e04932a2" // and the packages typed and service
 
 	withTypedCluster release = "v0-8c3307c8" // the first whose cluster is recorded
+	withWitnesses    release = "v0-9e341301" // and typed.Map, alarms and feeds
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses}
 
 var allReleases = flag.Bool("all-releases", false,
 	"build and run every release, not only the oldest and the newest one that a test applies to")
