@@ -36,6 +36,7 @@ type Group struct {
 	replay  string   // how to repeat the last Chaos
 	checked int      // how many events SameState has checked
 	empty   string   // the state of a new machine
+	noted   notes    // those that were logged
 }
 
 // settings are what a test says about the state machine and the members.
@@ -46,6 +47,7 @@ type settings struct {
 	state    func(machine fsm.StateMachine) any // what must be equal; nil: the snapshots
 	model    func() Model                       // nil: none
 	sessions bool                               // see WithSessions
+	strict   bool                               // see WithStrictChecks
 }
 
 // Option changes how a group is tested.
@@ -270,6 +272,7 @@ func (g *Group) stop() {
 	}
 	if !g.t.Failed() {
 		g.checkSessions()
+		g.checkSlips()
 	}
 	if g.t.Failed() {
 		g.later.close()

@@ -14,7 +14,8 @@ import (
 // time zone, in other batches, continued from snapshots at several places, with some commands once
 // more at the end. That finds mistakes before they do harm, and the reason if they have done some.
 // The digests of an [fsm.Digester] must be equal, too, and see [WithSessions] for results. Typed
-// queries that the test has asked must change nothing, and answer the same after a restore.
+// queries that the test has asked must change nothing, and answer the same after a restore. For
+// the notes that it logs about typed commands, see [WithStrictChecks].
 //
 // When the test has ended, the log is applied once more, decades later. That is left out if other
 // goroutines are still in the bubble. The other zone is left out in a parallel test, and with the
@@ -34,6 +35,7 @@ func (g *Group) SameState() {
 	}
 	g.later.close()
 	g.later = c.prepareLater()
+	g.logNotes(c.notes)
 	if c.hint != "" && !hinted {
 		g.t.Log("rafttest: " + c.hint)
 	}

@@ -3,6 +3,7 @@ package rafttest
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -34,13 +35,14 @@ import (
 // [fsm.LeaderWatcher] is not called.
 func Simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...Option) {
 	t.Helper()
-	if failure := simulate(t, seeds, machine, opts...); failure != "" {
+	if failure := simulate(t, t.Log, seeds, machine, opts...); failure != "" {
 		t.Fatal("rafttest: " + failure)
 	}
 }
 
-// simulate returns the failure of the first seed that has one.
-func simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...Option) string {
+// simulate returns the failure of the first seed that has one. It passes its notes to log.
+func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.StateMachine, opts ...Option) string {
+	t.Helper()
 	s := &settings{machine: machine}
 	for _, o := range opts {
 		o(s)
@@ -63,7 +65,7 @@ func simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 	} else if all := variable(seedsVariable); all != 0 {
 		n = all
 	}
-	found, reports := make([]mistake, n), make([]record.Report, n)
+	found, reports, noted := make([]mistake, n), make([]record.Report, n), make([]notes, n)
 	var next, stop atomic.Uint64
 	stop.Store(n)
 	var workers sync.WaitGroup
@@ -76,7 +78,7 @@ func simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 					stop.Store(0)
 					return
 				}
-				reports[i] = one.report
+				reports[i], noted[i] = one.report, one.notes
 			}
 		})
 	}
@@ -86,7 +88,10 @@ func simulate(t *testing.T, seeds int, machine func() fsm.StateMachine, opts ...
 			return found[i].shrink(t) + replay(t, seed, fmt.Sprintf("%s=%d ", seedVariable, seed))
 		}
 	}
-	t.Log("rafttest: " + tested(reports))
+	for _, n := range new(notes).add(slices.Concat(noted...)...) {
+		log(n.String())
+	}
+	log("rafttest: " + tested(reports))
 	return ""
 }
 

@@ -24,6 +24,7 @@ type simulation struct {
 	empty    string    // see checker
 	report   record.Report
 	later    *later // nil: the run has shown a mistake
+	notes    notes
 
 	mismatch   string               // see journal
 	mismatched *moment              // where that was seen
@@ -130,7 +131,7 @@ func (r *simulation) judge(violation string) mistake {
 		return mistake{text, c}
 	}
 	if r.failure == "" {
-		r.later = c.prepareLater()
+		r.later, r.notes = c.prepareLater(), c.notes
 	}
 	return mistake{text: r.failure}
 }

@@ -26,12 +26,40 @@ func text(v any) string {
 	return strings.Join(w.lines, "\n")
 }
 
+// leaves returns the lines of a value's [text] by their paths. Unlike that text, it also has a line for an entry or an
+// element that has no parts, such as the member of a set, and only one line for a typed.Log.
+func leaves(v any) map[string]string {
+	w := &textWriter{seen: map[reference]bool{}, leaves: map[string]string{}}
+	w.value("", reflect.ValueOf(v))
+	return w.leaves
+}
+
+// changedPaths returns, in order, the paths at which the [leaves] of two values differ. Those that only before has come
+// last, because they say least.
+func changedPaths(before, after map[string]string) []string {
+	var changed, removed []string
+	for path, leaf := range after {
+		if before[path] != leaf {
+			changed = append(changed, path)
+		}
+	}
+	for path := range before {
+		if _, kept := after[path]; !kept {
+			removed = append(removed, path)
+		}
+	}
+	slices.Sort(changed)
+	slices.Sort(removed)
+	return append(changed, removed...)
+}
+
 // plainError is what [errors.New] makes, and most state machines return to refuse a command.
 var plainError = reflect.TypeOf(errors.New("")).Elem()
 
 type textWriter struct {
-	lines []string
-	seen  map[reference]bool // those that lead here
+	lines  []string
+	seen   map[reference]bool // those that lead here
+	leaves map[string]string  // nil unless the writer is that of [leaves]
 }
 
 // reference identifies a pointer, map or slice.
@@ -41,11 +69,25 @@ type reference struct {
 }
 
 func (w *textWriter) add(path string, v any) {
+	if w.leaves != nil {
+		w.leaves[path] = fmt.Sprint(v)
+	}
 	if path != "" {
 		path += " = "
 	}
 	w.lines = append(w.lines, path+fmt.Sprint(v))
 }
+
+// element describes an entry of a map, or an element of a list.
+func (w *textWriter) element(path string, v reflect.Value) {
+	lines := len(w.lines)
+	if w.value(path, v); w.leaves != nil && len(w.lines) == lines && lines <= maxLines {
+		w.add(path, "present")
+	}
+}
+
+// maxLines is where a text is cut off.
+const maxLines = 100_000
 
 func (w *textWriter) value(path string, v reflect.Value) {
 	// A field may lead into a database's memory map, which is longer than its file.
@@ -58,8 +100,7 @@ func (w *textWriter) value(path string, v reflect.Value) {
 			w.add(path, "unreadable")
 		}
 	}()
-	const enough = 100_000 // lines
-	if len(w.lines) > enough {
+	if len(w.lines) > maxLines {
 		return
 	}
 	if k := v.Kind(); k == reflect.Pointer || k == reflect.Map || k == reflect.Slice {
@@ -88,7 +129,7 @@ func (w *textWriter) value(path string, v reflect.Value) {
 			return
 		}
 		for i := range v.Len() {
-			w.value(fmt.Sprintf("%s[%d]", path, i), v.Index(i))
+			w.element(fmt.Sprintf("%s[%d]", path, i), v.Index(i))
 		}
 	default:
 		w.add(path, v)
@@ -108,6 +149,10 @@ func (w *textWriter) fields(path string, v reflect.Value) {
 	}
 	if v.Type().PkgPath() == typedPackage && strings.HasPrefix(v.Type().Name(), "Map[") {
 		w.orderedEntries(path, v)
+		return
+	}
+	if w.leaves != nil && v.Type().PkgPath() == typedPackage && strings.HasPrefix(v.Type().Name(), "Log[") {
+		w.add(path, "the cursor "+pointerTo(v).MethodByName("End").Call(nil)[0].String())
 		return
 	}
 	if v.Type() == plainError {
@@ -135,7 +180,7 @@ func (w *textWriter) entries(path string, v reflect.Value) {
 	}
 	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.key, b.key) })
 	for _, e := range all {
-		w.value(path+"["+e.key+"]", e.value)
+		w.element(path+"["+e.key+"]", e.value)
 	}
 }
 
@@ -143,16 +188,21 @@ const typedPackage = "github.com/jraft-go/jraft/typed"
 
 // orderedEntries describes a typed.Map, whose fields differ with the order of its changes.
 func (w *textWriter) orderedEntries(path string, v reflect.Value) {
-	m := reflect.New(v.Type())
+	for key, value := range pointerTo(v).MethodByName("All").Call(nil)[0].Seq2() {
+		w.element(path+"["+text(key.Interface())+"]", value)
+	}
+}
+
+// pointerTo returns a pointer to a value or to its copy, so that its methods can be called.
+func pointerTo(v reflect.Value) reflect.Value {
+	p := reflect.New(v.Type())
 	switch {
 	case v.CanAddr(): // also if its field is not exported
-		m = reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
+		p = reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
 	case v.CanInterface():
-		m.Elem().Set(v)
+		p.Elem().Set(v)
 	}
-	for key, value := range m.MethodByName("All").Call(nil)[0].Seq2() {
-		w.value(path+"["+text(key.Interface())+"]", value)
-	}
+	return p
 }
 
 func bytesOf(v reflect.Value) []byte {

@@ -24,6 +24,7 @@ type checker struct {
 	mismatch  string           // see journal
 	backup    bool             // see journal
 	hint      string           // what would be a mistake in another program
+	notes     notes            // see WithStrictChecks
 	queries   []query          // that the test has asked
 	alone     bool             // no other test runs, see isAlone
 	reference *trial           // the first one

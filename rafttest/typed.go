@@ -19,6 +19,10 @@ type typedMachine interface {
 	TypedOnQuery(f func(name string, arg []byte))
 	TypedQueryArgument(name string, arg []byte) any
 	TypedAnswer(name string, arg []byte) any
+	TypedWatchMaps(f func(field string, key, value any, write bool))
+	TypedStoredCopy(value any) (any, error)
+	TypedRefused(value any) bool
+	TypedStateSaver() (fsm.Saver, error)
 	Losses() []string
 }
 

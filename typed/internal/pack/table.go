@@ -20,6 +20,7 @@ import (
 type Table struct {
 	tree     *btree.Tree // nil: empty
 	readOnly bool
+	watcher  Watcher // nil outside tests
 }
 
 // IsTable reports whether t is a typed.Map.
@@ -64,6 +65,7 @@ func (t *Table) Get(key, value any) (ok bool) {
 	b, ok := t.tree.Get(treeKey(reflect.ValueOf(key).Elem()))
 	if ok {
 		must(valueTypeOf(value).Decode(b, value))
+		t.report(key, value, false)
 	}
 	return ok
 }
@@ -75,6 +77,7 @@ func (t *Table) Set(key, value any) {
 	must(err)
 	t.Make()
 	t.tree.Set(treeKey(reflect.ValueOf(key).Elem()), b)
+	t.report(key, value, true)
 }
 
 // Stored returns the encoded value of a key, or nil if the table does not have the key.
@@ -98,6 +101,7 @@ func (t *Table) Track(j *btree.Journal) {
 func (t *Table) Delete(key any) {
 	if t.checkWrite(); t.tree != nil {
 		t.tree.Delete(treeKey(reflect.ValueOf(key).Elem()))
+		t.report(key, nil, true)
 	}
 }
 
@@ -126,6 +130,7 @@ func (t *Table) Range(span Span, key, value any, yield func() bool) {
 		setKey(k, stored)
 		v.SetZero()
 		must(typ.Decode(b, value))
+		t.report(key, value, false)
 		return yield()
 	})
 }

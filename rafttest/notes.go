@@ -1,0 +1,98 @@
+package rafttest
+
+import (
+	"cmp"
+	"slices"
+)
+
+// WithStrictChecks makes the test fail for these slips of a typed command, which otherwise only get a note in the
+// test's log, because a correct program may do the same on purpose:
+//
+//   - The command changes a value of a typed.Map through a pointer, slice or map, and does not store the value
+//     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
+//   - The command changes the state and then returns an error, in an application without typed.Atomic.
+//
+// [Group.SameState], [Group.Chaos] and [Simulate] look for them. With this option, so does the end of a [Group]'s test.
+func WithStrictChecks() Option { return func(s *settings) { s.strict = true } }
+
+// note describes a slip that fails the test only with [WithStrictChecks].
+type note struct {
+	// topic is the same for all notes about one kind of slip, one command and one field.
+	topic string
+	text  string
+}
+
+// String returns the note as it is logged.
+func (n note) String() string {
+	return "rafttest: this fails the test only with WithStrictChecks: " + n.text
+}
+
+// notes has the first note on each topic.
+type notes []note
+
+func (all notes) has(topic string) bool {
+	return slices.ContainsFunc(all, func(n note) bool { return n.topic == topic })
+}
+
+// add adds the notes whose topics are new, and returns them.
+func (all *notes) add(found ...note) (added notes) {
+	before := len(*all)
+	for _, n := range found {
+		if !all.has(n.topic) {
+			*all = append(*all, n)
+		}
+	}
+	return (*all)[before:]
+}
+
+// commandsSlip looks for the slips that [WithStrictChecks] lists. They are a mistake only with that option.
+func (c *checker) commandsSlip(first *trial) string {
+	if _, typed := first.machine.(typedMachine); !typed {
+		return ""
+	}
+	c.findSlips(first)
+	if !c.strict || len(c.notes) == 0 {
+		return ""
+	}
+	return c.notes[0].text
+}
+
+func (c *checker) findSlips(first *trial) {
+	if !c.strict {
+		// The search encodes values that the program never stores. If that panics, the test must pass all the same.
+		defer func() { _ = recover() }()
+	}
+	c.findLostChanges()
+	c.findChangesBeforeErrors(first)
+}
+
+// commandName returns the name of the typed command of an event.
+func (c *checker) commandName(t *trial, i int) string {
+	name, _, _ := t.machine.(typedMachine).TypedCommand(c.log[i].Data)
+	return name
+}
+
+// logNotes logs the notes on topics that the test has not been told about.
+func (g *Group) logNotes(found notes) {
+	g.t.Helper()
+	for _, n := range g.noted.add(found...) {
+		g.t.Log(n.String())
+	}
+}
+
+// checkSlips covers the commands that no [Group.SameState] has seen. It runs when the test ends, and only if the
+// test has asked for it: a test that never calls SameState may have commands that can't be applied again.
+func (g *Group) checkSlips() {
+	c := g.checker()
+	defer c.close()
+	if !c.strict || c.backup || c.past == g.checked {
+		return
+	}
+	mistake := c.guard(func() string { return c.commandsSlip(c.replay(1)) })
+	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
+		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
+	}
+}
+
+// orMissing returns one of the [leaves] of a value as it is shown in messages.
+func orMissing(leaf string) string { return brief(cmp.Or(leaf, "missing")) }

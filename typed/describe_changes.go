@@ -1,0 +1,47 @@
+package typed
+
+import (
+	"reflect"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// These methods let package rafttest see what a command changes. It finds them by their names, and calls them only on
+// machines that belong to no member.
+
+// TypedWatchMaps has f called for each entry of a Map that the next command reads or writes. The field is the Map's
+// path in the state, such as ".Seats". For the value, see [pack.Watcher].
+func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool)) {
+	for _, index := range m.app.state.maps {
+		v := fieldOf(m.state, index)
+		if v.Kind() == reflect.Map {
+			continue
+		}
+		field := ""
+		for depth := range index {
+			field += "." + m.app.state.goType.FieldByIndex(index[:depth+1]).Name
+		}
+		pack.TableIn(v).Watch(func(key string, value any, write bool) {
+			f(field, pack.KeyOf(v.Type(), key), value, write)
+		})
+	}
+}
+
+// TypedStoredCopy is [pack.StoredCopy] for a value that the function of TypedWatchMaps has got.
+func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
+
+// TypedRefused reports whether Apply has returned the value because the command has returned an error.
+func (m *machine) TypedRefused(value any) bool {
+	reply, _ := value.([]byte)
+	return len(reply) > 0 && reply[0] == replyRefusal
+}
+
+// TypedStateSaver is Snapshot without the idempotency keys, which also remember a refusal.
+func (m *machine) TypedStateSaver() (fsm.Saver, error) {
+	if m.app.state.savesItself {
+		return m.state.(snapshotter).Snapshot()
+	}
+	state, err := m.encode(pack.OmitZero)
+	return encodedState{draft: state.draft}, err
+}

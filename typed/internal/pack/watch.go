@@ -1,0 +1,53 @@
+package pack
+
+import (
+	"reflect"
+	"strings"
+)
+
+// Watcher sees the values that a [Table] hands out and stores. Only tests have one.
+//
+// The key is in the form of the tree, see [KeyOf]. The value points to a shallow copy of the caller's value, so it
+// shows what the caller later changes through a pointer, slice or map. It is nil if the key is deleted.
+type Watcher func(key string, value any, write bool)
+
+// Watch has w called after each read and each write of an entry.
+func (t *Table) Watch(w Watcher) { t.watcher = w }
+
+// report calls the watcher, if there is one. The arguments point to a key and a value, as in the table's methods.
+func (t *Table) report(key, value any, write bool) {
+	if t.watcher != nil {
+		t.callWatcher(key, value, write)
+	}
+}
+
+// callWatcher passes on copies, so that the key and the value of a table without a watcher can stay on the stack.
+func (t *Table) callWatcher(key, value any, write bool) {
+	var shallow any
+	if value != nil {
+		v := reflect.ValueOf(value).Elem()
+		p := reflect.New(v.Type())
+		p.Elem().Set(v)
+		shallow = p.Interface()
+	}
+	t.watcher(strings.Clone(treeKey(reflect.ValueOf(key).Elem())), shallow, write)
+}
+
+// KeyOf returns the key that a [Watcher] has got, as the typed.Map of the given type has it.
+func KeyOf(mapType reflect.Type, key string) any {
+	k := reflect.New(mapType.Field(0).Type.Elem().In(0)).Elem()
+	setKey(k, key)
+	return k.Interface()
+}
+
+// StoredCopy returns a pointer to what a table would hand out if it had stored the value that value points to. The
+// result shares no memory with that value, and lacks the fields that are not stored.
+func StoredCopy(value any) (any, error) {
+	t := valueTypeOf(value)
+	b, err := t.Append(nil, value)
+	if err != nil {
+		return nil, err
+	}
+	copied := reflect.New(reflect.TypeOf(value).Elem()).Interface()
+	return copied, t.Decode(b, copied)
+}
