@@ -61,10 +61,24 @@ func (c *chaos) load() {
 	for range 1 + c.rng.IntN(3) {
 		m, cmd := c.any(), c.next()
 		if m.node != nil {
-			c.pending.Add(1)
-			m.node.Submit(cmd, func(node.Result, error) { c.pending.Done() })
+			c.submit(m, cmd)
 		}
 	}
+}
+
+// submit passes a command to a member, and does not wait for it.
+func (c *chaos) submit(m *member, cmd []byte) {
+	n := m.node
+	if !m.observer.NeedsTrial(cmd) {
+		c.pending.Add(1)
+		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
+		return
+	}
+	c.pending.Go(func() { // Submit would skip the trial
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_, _ = n.Apply(ctx, cmd) // the member may crash
+	})
 }
 
 func (c *chaos) next() []byte {

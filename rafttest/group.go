@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -30,6 +31,7 @@ type Group struct {
 	members []*member
 	journal journal
 	queries queries
+	panics  refusedPanics
 	later   *later   // of the last SameState; nil: none
 	alone   bool     // see isAlone
 	applied [][]byte // the commands given to Apply
@@ -192,7 +194,7 @@ func (g *Group) Apply(cmd []byte) any {
 		if err == nil {
 			return r.Value
 		}
-		if raft.OutcomeOf(err) != raft.NotAppended || ctx.Err() != nil {
+		if raft.OutcomeOf(err) != raft.NotAppended || errors.As(err, new(panicError)) || ctx.Err() != nil {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
 	}
@@ -274,6 +276,7 @@ func (g *Group) stop() {
 		g.checkSessions()
 		g.checkSlips()
 	}
+	g.reportPanics()
 	if g.t.Failed() {
 		g.later.close()
 	} else if mistake := g.later.finish(); mistake != "" {

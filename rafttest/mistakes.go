@@ -19,7 +19,7 @@ func (c *checker) firstMistake() string {
 	if c.backup {
 		return c.sameMembers()
 	}
-	first := c.replay(1)
+	first := c.firstReplay()
 	c.reference = first
 	for i, check := range []func(*trial) string{
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,

@@ -11,6 +11,7 @@ import (
 //   - The command changes a value of a typed.Map through a pointer, slice or map, and does not store the value
 //     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
 //   - The command changes the state and then returns an error, in an application without typed.Atomic.
+//   - The command panics in an application with typed.Atomic, which refuses the command and goes on.
 //
 // [Group.SameState], [Group.Chaos] and [Simulate] look for them. With this option, so does the end of a [Group]'s test.
 func WithStrictChecks() Option { return func(s *settings) { s.strict = true } }
@@ -88,7 +89,7 @@ func (g *Group) checkSlips() {
 	if !c.strict || c.backup || c.past == g.checked {
 		return
 	}
-	mistake := c.guard(func() string { return c.commandsSlip(c.replay(1)) })
+	mistake := c.guard(func() string { return c.commandsSlip(c.firstReplay()) })
 	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}

@@ -71,7 +71,7 @@ func newHotel(f visit, opts ...typed.Option) (machine func() fsm.StateMachine, c
 // testHotel applies the commands in a group, and returns what the test logs, and why it fails.
 func testHotel(t *testing.T, f visit, then func(*rafttest.Group), opts ...rafttest.Option) (log, failure string) {
 	machine, commands := newHotel(f)
-	return testGroup(t, machine, func(g *rafttest.Group) {
+	return testGroup(t, 1, machine, func(g *rafttest.Group) {
 		for _, cmd := range commands {
 			g.Apply(cmd)
 		}
@@ -80,7 +80,7 @@ func testHotel(t *testing.T, f visit, then func(*rafttest.Group), opts ...raftte
 }
 
 func testGroup(
-	t *testing.T, machine func() fsm.StateMachine, use func(*rafttest.Group), opts ...rafttest.Option,
+	t *testing.T, members int, machine func() fsm.StateMachine, use func(*rafttest.Group), opts ...rafttest.Option,
 ) (log, failure string) {
 	var notes noting
 	test := failing{TB: &notes}
@@ -89,7 +89,7 @@ func testGroup(
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			use(rafttest.New(&test, 1, machine, opts...))
+			use(rafttest.New(&test, members, machine, opts...))
 		}()
 		<-done
 	})
@@ -169,6 +169,13 @@ func TestSoundCommandsGetNoNote(t *testing.T) {
 		"refuses instead of storing": func(_ *hotel, _ raft.Entry, _ guest, seven *room) (receipt, error) {
 			seven.Holder = "ann"
 			return receipt{}, errBooked
+		},
+		"ignores the error of an Update": func(h *hotel, _ raft.Entry, _ guest, _ *room) (receipt, error) {
+			_ = h.Wing.Rooms.Update(7, func(r **room) error {
+				(*r).Holder = "ann"
+				return errBooked
+			})
+			return receipt{}, nil
 		},
 		"hides a field from its caller": func(_ *hotel, _ raft.Entry, _ guest, seven *room) (receipt, error) {
 			seven.Code = ""

@@ -17,6 +17,7 @@ type observer struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
 	journal *journal
+	panics  *refusedPanics
 	log     logmanager.Store
 	// turn is full while a method of machine runs. A mutex would stop the time for those who wait.
 	turn chan struct{}
@@ -34,7 +35,7 @@ func newObserver(m *member) *observer {
 		t.TypedOnQuery(m.group.queries.add)
 	}
 	return &observer{id: m.id, machine: machine, journal: &m.group.journal, log: m.log,
-		turn: make(chan struct{}, 1)}
+		panics: &m.group.panics, turn: make(chan struct{}, 1)}
 }
 
 // wrapped returns the observer with the optional methods that make a difference to the member. It

@@ -28,6 +28,7 @@ func (g *Group) SameState() {
 		return c != nil
 	})
 	defer c.close()
+	g.reportPanics()
 	hinted := g.checked > 0
 	g.checked = c.past
 	if mistake := c.find(); mistake != "" {

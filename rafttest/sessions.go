@@ -80,7 +80,7 @@ func (g *Group) checkSessions() {
 	if !used || c.backup || c.past == g.checked {
 		return
 	}
-	mistake := c.guard(func() string { return c.losesResults(c.replay(1)) })
+	mistake := c.guard(func() string { return c.losesResults(c.firstReplay()) })
 	if mistake != "" && c.found >= 0 { // a panic or a hang may be the very thing that was tested
 		g.t.Errorf("rafttest: %s", mistake)
 	} else if mistake == "" && c.hint != "" {

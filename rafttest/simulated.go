@@ -80,6 +80,15 @@ func (m *simulated) Apply(e raft.Entry) any {
 	m.do(fmt.Sprintf("Apply of entry %d (%s)", e.Index, command), func() error {
 		next, isNew := m.next(m.at, event{Entry: e, by: m.id})
 		m.at = next // also if it panics
+		if isNew {
+			var n note
+			if n, next.refused = panicsOnTrial(m.machine, e); next.refused {
+				m.notes.add(n)
+			}
+		}
+		if next.refused {
+			return nil
+		}
 		result, err := applyOne(m.machine, e)
 		switch got := resultText(m.machine, e.Data, result); {
 		case isNew:

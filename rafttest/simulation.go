@@ -43,6 +43,9 @@ type moment struct {
 	before     *moment
 	after      map[raft.Index]*moment
 	configured raft.Index // of the newest configuration
+	// refused says that the command panics on trial. A real member would have kept it out of the log, so no simulated
+	// member applies it.
+	refused bool
 }
 
 // follows reports whether this state results from another one.
@@ -150,11 +153,15 @@ func (r *simulation) checker() *checker {
 	}
 	var log []event
 	for m := newest; m.before != nil; m = m.before {
-		log = append(log, m.event)
+		if m.refused {
+			m.before.restored = m.before.restored || m.restored
+		} else {
+			log = append(log, m.event)
+		}
 	}
 	slices.Reverse(log)
 	c := newChecker(r.settings, log)
-	c.empty, c.mismatch = r.empty, r.mismatch
+	c.empty, c.mismatch, c.notes = r.empty, r.mismatch, r.notes
 	c.repeat()
 	for _, i := range slices.Sorted(maps.Keys(r.members)) {
 		m := r.members[i]

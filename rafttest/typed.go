@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // typedMachine is a state machine of package typed, whose commands and results are not meant to be
@@ -23,7 +24,21 @@ type typedMachine interface {
 	TypedStoredCopy(value any) (any, error)
 	TypedRefused(value any) bool
 	TypedStateSaver() (fsm.Saver, error)
+	TypedTrial(e raft.Entry) (value string, stack []byte)
+	NeedsTrial(cmd []byte) bool
+	Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 	Losses() []string
+}
+
+// typedWithin returns the typed machine that m is or wraps, or nil.
+func typedWithin(m fsm.StateMachine) fsm.StateMachine {
+	switch outer := m.(type) {
+	case typedMachine:
+		return m
+	case interface{ Unwrap() fsm.StateMachine }:
+		return typedWithin(outer.Unwrap())
+	}
+	return nil
 }
 
 // withoutKeys returns the commands that have an idempotency key, without it. To repeat them only as

@@ -38,7 +38,7 @@ func (m *machine) Try(cmd []byte, next raft.LogID, confirmed bool) ([]byte, erro
 		}
 		err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
 			c.name, m.id, p.value))
-		if p.keyUnused {
+		if err = (panicError{err, p}); p.keyUnused {
 			err = bridge.KeyUnused(err)
 		}
 		return nil, err
